@@ -1,6 +1,6 @@
 # Every field of the ten kinds, as the configuration guide and its schema notes list them: how `kubectl explain`
-# has to show it (type, enum, default, whether it is required), and which list it stands in. A field that is
-# declared in order to be refused with a sentence is listed, too.
+# has to show it (type, enum, default, whether it is required), and which list it is in. A field that is
+# declared only to be rejected with a message is listed, too.
 
 GitProvider:
   - {path: "spec.allowedGitBranches", type: "[]Object", list: field table}

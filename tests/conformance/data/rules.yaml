@@ -1,4 +1,4 @@
-# Every validation rule of the ten kinds: what it accepts, what it refuses, and the words that a person reads.
+# Every validation rule of the ten kinds: what it accepts, what it refuses, and its error message.
 #
 # A case takes the object of a kind below, puts a value at each place in `at`, and gives it to the API server:
 # once with `accepted` and once with `refused`. `says` is the whole refusal, in any order; PLACE in it is

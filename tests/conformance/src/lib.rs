@@ -1,1 +1,1 @@
-//! What a real API server says about our schemas, and what real clients say about our API: tests only.
+//! Conformance tests of the CRD schemas and the extension API, with a real API server and real clients.

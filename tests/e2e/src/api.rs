@@ -1,4 +1,4 @@
-//! The API server without the start of a program for each request, for many changes in a short time.
+//! An API client for bulk changes, which avoids starting kubectl for each request.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -8,10 +8,9 @@ use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
 use testkit::{Kubectl, Process, Workbench, ports, wait};
 
-/// How many requests are under way at the same time where many are made at once.
-const MAX_CONCURRENT_RECONCILES: usize = 8;
+const MAX_CONCURRENT_REQUESTS: usize = 8;
 
-/// A `kubectl proxy`, which turns plain requests into those of the user that runs it.
+/// A `kubectl proxy`, which authenticates plain HTTP requests as one user.
 pub struct Api {
     port: u16,
     _proxy: Process,
@@ -49,16 +48,20 @@ impl Api {
         self.send("PATCH", object, kind, &patch.to_string())
     }
 
-    /// Does something for each number below `count`, several at the same time, and fails with the first failure.
-    pub fn at_once(&self, count: usize, each: impl Fn(usize) -> Result<()> + Sync) -> Result<()> {
+    /// Calls `each` concurrently for `0..count`, and returns the first error.
+    pub fn in_parallel(
+        &self,
+        count: usize,
+        each: impl Fn(usize) -> Result<()> + Sync,
+    ) -> Result<()> {
         let each = &each;
         let share = |first: usize| {
             (first..count)
-                .step_by(MAX_CONCURRENT_RECONCILES)
+                .step_by(MAX_CONCURRENT_REQUESTS)
                 .try_for_each(each)
         };
         thread::scope(|scope| {
-            let shares: Vec<_> = (0..MAX_CONCURRENT_RECONCILES)
+            let shares: Vec<_> = (0..MAX_CONCURRENT_REQUESTS)
                 .map(|first| scope.spawn(move || share(first)))
                 .collect();
             shares.into_iter().try_for_each(|share| {
@@ -72,19 +75,20 @@ impl Api {
         self.request(method, path, kind, body).map(drop)
     }
 
-    /// Sends a body of a media type and returns that of the answer; fails unless the answer is a success.
+    /// Sends a request with the content type `kind`, and returns the response body. Fails unless the status is 2xx.
     pub fn request(&self, method: &str, path: &str, kind: &str, body: &str) -> Result<String> {
-        let mut wire = TcpStream::connect(("127.0.0.1", self.port)).context("no kubectl proxy")?;
-        // Of this version, because its answers end with the connection.
+        let mut stream =
+            TcpStream::connect(("127.0.0.1", self.port)).context("no kubectl proxy")?;
+        // With HTTP/1.0, the response ends when the connection closes.
         let request = format!(
             "{method} {path} HTTP/1.0\r\nHost: localhost\r\nContent-Type: {kind}\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         );
-        wire.write_all(request.as_bytes())?;
-        let mut answer = String::new();
-        wire.read_to_string(&mut answer)?;
-        let first = answer.lines().next().unwrap_or_default();
-        let (_, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
+        stream.write_all(request.as_bytes())?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
+        let first = response.lines().next().unwrap_or_default();
+        let (_, body) = response.split_once("\r\n\r\n").unwrap_or_default();
         ensure!(first.contains(" 20"), "{method} {path}: {first}: {body}");
         Ok(body.to_owned())
     }
@@ -115,7 +119,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn objects_are_created_where_their_kind_belongs() {
+    fn the_collection_path_follows_group_kind_and_namespace() {
         let of = |version: &str, kind: &str, metadata: Value| {
             collection_of(&json!({"apiVersion": version, "kind": kind, "metadata": metadata}))
                 .unwrap()

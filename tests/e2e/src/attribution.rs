@@ -11,13 +11,13 @@ use testkit::control_plane::ControlPlaneBuilder;
 use testkit::{Workbench, ports};
 
 use crate::chart;
+use crate::env::{EnvOptions, OPERATOR_NAMESPACE, TestEnv};
 use crate::helm::{Helm, Release};
-use crate::stage::{OPERATOR_NAMESPACE, Setting, Stage};
 
 /// The audit route of the chart's KubeProvider.
 pub const ROUTE: &str = "gitops-reverser.local";
 
-/// The files that connect an API server to the operator's audit listener. Must outlive the stage.
+/// The files that connect an API server to the operator's audit listener. Must outlive the [`TestEnv`].
 pub struct AuditSetup {
     /// The port of the audit listener on this machine.
     pub port: u16,
@@ -59,19 +59,19 @@ impl AuditSetup {
         Ok(setup)
     }
 
-    /// Starts a control plane that posts its audit events, and prepares a stage with attribution on. The values of
-    /// the setting win; without them facts are kept in memory. Neither a mirror nor the operator is started.
-    pub fn prepare(&self, setting: &mut Setting) -> Result<Stage> {
-        setting.values = chart::overlay(self.values(), &setting.values);
-        let control_plane = self.posting(setting.control_plane.clone(), ROUTE)?;
-        let mut stage = Stage::prepare(setting, control_plane.start()?)?;
-        // Where a Pod has the Secret mounted.
+    /// Starts a control plane that posts audit events, and prepares a [`TestEnv`] with attribution on. Facts are kept in
+    /// memory unless `options.values` overrides that. Neither a mirror nor the operator is started.
+    pub fn prepare(&self, options: &mut EnvOptions) -> Result<TestEnv> {
+        options.values = chart::overlay(self.values(), &options.values);
+        let control_plane = self.posting(options.control_plane.clone(), ROUTE)?;
+        let mut env = TestEnv::prepare(options, control_plane.start()?)?;
+        // Replaces the path at which a Pod mounts the Secret.
         let mounted = self.workbench.path("tls");
         for flag in ["audit-cert-path", "audit-client-ca-path"] {
             let argument = format!("--{flag}={}", mounted.display());
-            stage.chart.args.push(argument);
+            env.chart.args.push(argument);
         }
-        Ok(stage)
+        Ok(env)
     }
 
     /// Lets a control plane post its audit events to a route.

@@ -1,4 +1,4 @@
-//! Our chart, rendered: what an installation would create, and how it would start the operator.
+//! Renders the chart, and extracts the operator's identity, arguments and environment.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::helm::{Helm, Release};
 
-/// The kinds that give an identity its rights, in the order in which they are applied.
+/// The RBAC kinds, in apply order.
 const ACCESS_KINDS: [&str; 5] = [
     "ServiceAccount",
     "ClusterRole",
@@ -18,7 +18,7 @@ const ACCESS_KINDS: [&str; 5] = [
     "RoleBinding",
 ];
 
-/// What the chart renders for one set of values.
+/// The chart's output for one set of values.
 #[derive(Clone, Debug)]
 pub struct RenderedChart {
     /// Every object, the kinds in `crds/` excepted.
@@ -47,7 +47,7 @@ pub fn render(helm: &Helm, release: &Release, values: &Value) -> Result<Rendered
 /// Reads a stream of YAML documents.
 pub fn objects(text: &str) -> Result<Vec<Value>> {
     serde_yaml::Deserializer::from_str(text)
-        .map(|document| Value::deserialize(document).context("a manifest is no YAML"))
+        .map(|document| Value::deserialize(document).context("invalid YAML in a manifest"))
         .filter(|object| !matches!(object, Ok(Value::Null)))
         .collect()
 }
@@ -81,8 +81,7 @@ impl RenderedChart {
             .with_context(|| format!("the chart renders no {kind} {name}"))
     }
 
-    /// Returns the ServiceAccount with its roles and bindings as one list that can be applied: everything
-    /// that lets the operator run outside the cluster with the rights that it has inside.
+    /// Returns the ServiceAccount, its roles and its bindings as one `List`.
     pub fn access(&self) -> Value {
         let of_kind = |kind: &'static str| {
             self.manifests
@@ -95,7 +94,7 @@ impl RenderedChart {
     }
 }
 
-/// Resolves what the kubelet would resolve.
+/// Resolves a container's environment variables as the kubelet would.
 fn environment(entries: &Value, release: &Release) -> Result<BTreeMap<String, String>> {
     let mut environment = BTreeMap::new();
     for entry in entries.as_array().into_iter().flatten() {
@@ -121,7 +120,7 @@ fn environment(entries: &Value, release: &Release) -> Result<BTreeMap<String, St
 fn text(value: &Value) -> Result<String> {
     Ok(value
         .as_str()
-        .with_context(|| format!("{value} is no text"))?
+        .with_context(|| format!("{value} is not a string"))?
         .to_owned())
 }
 
@@ -142,7 +141,7 @@ pub fn outside_the_cluster(api_port: u16) -> Value {
     })
 }
 
-/// Lays values over others, maps key by key, as Helm does with several files.
+/// Deep-merges values, as Helm does with several values files.
 pub fn overlay(mut under: Value, over: &Value) -> Value {
     match (under.as_object_mut(), over.as_object()) {
         (Some(map), Some(over)) => {

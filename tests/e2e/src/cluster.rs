@@ -1,26 +1,26 @@
-//! What a stage needs of a cluster, whether we started it or somebody else did.
+//! The interface between a test environment and its cluster, local or external.
 
 use std::time::Duration;
 
 use anyhow::Result;
 use testkit::{ControlPlane, Kubeconfig, Kubectl, Person};
 
-/// How long the operator's token is valid: longer than anybody plays with a demo.
+/// Lifetime of the operator's token; longer than any demo session.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(86_400);
 
-/// A cluster that hands out identities.
+/// A cluster that can issue kubeconfigs.
 pub trait Cluster {
-    /// Returns the kubeconfig of somebody who may install the product.
+    /// Returns the administrator's kubeconfig.
     fn administrator(&self) -> &Kubeconfig;
 
-    /// Returns kubectl in the hands of the user of that kubeconfig.
+    /// Returns kubectl for the user of that kubeconfig.
     fn kubectl_of(&self, kubeconfig: &Kubeconfig) -> Result<Kubectl>;
 
     /// Writes a kubeconfig of a ServiceAccount, which has to exist.
-    fn workload(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig>;
+    fn service_account_user(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig>;
 
-    /// Writes a kubeconfig of a person without rights of their own.
-    fn newcomer(&self, name: &str) -> Result<Kubeconfig>;
+    /// Writes a kubeconfig of a user without permissions.
+    fn unprivileged_user(&self, name: &str) -> Result<Kubeconfig>;
 }
 
 impl Cluster for ControlPlane {
@@ -32,11 +32,11 @@ impl Cluster for ControlPlane {
         self.kubectl(kubeconfig)
     }
 
-    fn workload(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig> {
+    fn service_account_user(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig> {
         self.service_account(namespace, service_account, Some(TOKEN_LIFETIME))
     }
 
-    fn newcomer(&self, name: &str) -> Result<Kubeconfig> {
+    fn unprivileged_user(&self, name: &str) -> Result<Kubeconfig> {
         self.person(&Person::named(name))
     }
 }
@@ -50,11 +50,11 @@ impl<C: Cluster> Cluster for &C {
         (**self).kubectl_of(kubeconfig)
     }
 
-    fn workload(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig> {
-        (**self).workload(namespace, service_account)
+    fn service_account_user(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig> {
+        (**self).service_account_user(namespace, service_account)
     }
 
-    fn newcomer(&self, name: &str) -> Result<Kubeconfig> {
-        (**self).newcomer(name)
+    fn unprivileged_user(&self, name: &str) -> Result<Kubeconfig> {
+        (**self).unprivileged_user(name)
     }
 }

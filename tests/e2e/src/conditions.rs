@@ -1,23 +1,19 @@
-//! What `kubectl get` shows of an object's conditions.
+//! Reads and waits for status conditions.
 
 use anyhow::{Context, Result, anyhow};
 use testkit::{Kubectl, wait};
 
-/// One condition.
 #[derive(Clone, Debug)]
 pub struct Condition {
     /// `True`, `False` or `Unknown`.
     pub status: String,
-    /// Why, in one word.
     pub reason: String,
-    /// Why, for people.
     pub message: String,
 }
 
 /// The conditions of one object.
 #[derive(Clone, Copy, Debug)]
 pub struct Conditions<'a> {
-    /// Who asks.
     pub kubectl: &'a Kubectl,
     /// The namespace of the object.
     pub namespace: &'a str,
@@ -42,7 +38,7 @@ impl Conditions<'_> {
         }))
     }
 
-    /// Waits until `wanted` accepts the condition of that type; else its last words say why not.
+    /// Waits until `wanted` accepts the condition of that type. A timeout reports its last value.
     pub fn wait(&self, kind: &str, wanted: impl Fn(&Condition) -> bool) -> Result<Condition> {
         let what = format!("{kind} of {} in {}", self.object, self.namespace);
         wait::until_ok(what, wait::GENEROUS, || {

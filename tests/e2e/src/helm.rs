@@ -1,7 +1,7 @@
-//! The package manager, with nothing of the machine's own configuration.
+//! A Helm wrapper, isolated from the user's configuration.
 #![allow(
     clippy::disallowed_methods,
-    reason = "tests and the demo start the package manager as a person does"
+    reason = "tests and the demo run the Helm binary"
 )]
 
 use std::ffi::OsStr;
@@ -15,7 +15,7 @@ use testkit::{Kubeconfig, Tool, Tools, Workbench};
 /// The version that rendering without a cluster assumes.
 const KUBERNETES: &str = "1.36.0";
 
-/// Runs Helm. Its caches and its release files stay in a folder that goes with this value.
+/// Runs Helm, with its cache and configuration in a temporary directory.
 #[derive(Debug)]
 pub struct Helm {
     program: PathBuf,
@@ -23,7 +23,7 @@ pub struct Helm {
 }
 
 impl Helm {
-    /// Builds Helm where that has not happened yet.
+    /// Builds Helm if necessary.
     pub fn new() -> Result<Self> {
         let program = Tools::ensure(&[Tool::Helm])?.path(Tool::Helm)?.to_owned();
         Ok(Self {
@@ -83,7 +83,7 @@ impl Helm {
         self.run(Some(kubeconfig), &arguments)
     }
 
-    /// Runs Helm and returns its standard output, or fails with what it complained about.
+    /// Runs Helm and returns its stdout, or an error with its stderr.
     pub fn run<A: AsRef<OsStr>>(
         &self,
         kubeconfig: Option<&Kubeconfig>,
@@ -132,7 +132,7 @@ impl Helm {
     }
 }
 
-/// Where and under which name a chart is installed.
+/// A Helm release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
     /// The name of the release.
@@ -142,7 +142,7 @@ pub struct Release {
 }
 
 impl Default for Release {
-    /// Returns the names that the documents use.
+    /// Returns the names used in the manual.
     fn default() -> Self {
         Self {
             name: "gitops-reverser".to_owned(),

@@ -1,4 +1,4 @@
-//! What `helm install` would do for an operator that runs on this machine: kinds, rights, objects.
+//! The equivalent of `helm install` for an operator that runs outside the cluster.
 
 use std::fs;
 
@@ -35,9 +35,9 @@ pub(crate) fn values(ports: Ports) -> Value {
     chart::overlay(chart::outside_the_cluster(ports.api), &more)
 }
 
-/// Installs the kinds that are missing and everything of the chart except what only a node can run.
+/// Installs the missing CRDs, and the chart's objects except those that need a node.
 pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
-    for crd in missing_kinds(admin)? {
+    for crd in missing_crds(admin)? {
         let file = chart::folder().join("crds").join(file_of(&crd));
         admin.run(&["apply", "--server-side", "-f", &file.display().to_string()])?;
     }
@@ -69,7 +69,7 @@ pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
 }
 
 /// Returns the names of our CustomResourceDefinitions that the cluster does not have.
-pub fn missing_kinds(admin: &Kubectl) -> Result<Vec<String>> {
+pub fn missing_crds(admin: &Kubectl) -> Result<Vec<String>> {
     let present = admin.run(&["get", "crds", "-o", "name"])?;
     let is_missing = |crd: &String| {
         let listed = format!("customresourcedefinition.apiextensions.k8s.io/{crd}");

@@ -1,19 +1,18 @@
-//! What the tests of the whole product share with the demo.
+//! Fixtures shared by the end-to-end tests, the demo and the benchmarks.
 //!
-//! [`helm`] runs the package manager; [`chart`] renders our chart with it, and [`operator`] starts the built
-//! program from that, so that it always runs as the ServiceAccount, with the rights and with the arguments
-//! that an installation gives it. [`stage`] puts it between a cluster and a Git host, [`mirror`] describes what is
-//! mirrored, [`api`] is the way to change many objects in a short time, and [`oracle`] says what Git holds in the end.
+//! [`env::TestEnv`] is the entry point. [`chart`] renders the chart with [`helm`], and [`operator`] starts the binary
+//! with the rendered ServiceAccount and arguments. [`mirror`] builds the configuration objects, [`api`] makes bulk
+//! changes, and [`oracle`] checks the resulting Git history.
 
 pub mod api;
 pub mod attribution;
 pub mod chart;
 pub mod cluster;
 pub mod conditions;
-pub mod current;
+pub mod env;
 pub mod helm;
 pub mod installation;
+pub mod metrics;
 pub mod mirror;
 pub mod operator;
 pub mod oracle;
-pub mod stage;

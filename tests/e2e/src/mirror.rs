@@ -2,22 +2,22 @@
 
 use serde_json::{Value, json};
 
-use crate::stage::{FOLDER, GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE, TEAM};
+use crate::env::{FOLDER, GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE, TEAM};
 
 /// A mirror of the ConfigMaps of one namespace into one folder of one branch of one repository.
 #[derive(Clone, Debug)]
 pub struct Mirror {
-    /// The namespace, which holds the objects below too.
+    /// The mirrored namespace, which also contains the configuration objects.
     pub namespace: String,
-    /// Where the repository is.
+    /// The repository URL.
     pub url: String,
-    /// What the Secret holds that opens it.
+    /// The `stringData` of the Git credential Secret.
     pub credential: Value,
     /// The branch that is written.
     pub branch: String,
     /// The branch that a missing branch is created from, if one is named.
     pub parent: Option<String>,
-    /// When a commit window closes after silence, as the target spells it.
+    /// The target's `commit.window.idleTimeout`.
     pub idle_timeout: String,
     /// The prune mode of the target.
     pub prune: String,

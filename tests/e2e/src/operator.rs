@@ -13,13 +13,12 @@ use testkit::{Kubeconfig, Process, Workbench};
 
 use crate::chart::RenderedChart;
 
-/// Returns the program, which whoever runs us has built together with us.
+/// Returns the path of the operator binary, which must be built already.
 ///
-/// It is not built here: cargo would choose other features for one package than for the workspace, and
-/// build everything again.
+/// Building it here would select other features than the workspace build, and recompile everything.
 pub fn program() -> Result<PathBuf> {
-    // Tests lie one folder below the programs of their profile.
-    let own = env::current_exe().context("cannot tell where this program is")?;
+    // Test binaries are one directory below the binaries of their profile.
+    let own = env::current_exe().context("cannot locate the current executable")?;
     own.ancestors()
         .skip(1)
         .take(3)
@@ -38,7 +37,7 @@ pub fn start(
     kubeconfig: &Kubeconfig,
     more: &[String],
 ) -> Result<Process> {
-    // Within the workbench, so that whoever searches it for secrets finds temporary files as well.
+    // Inside the workbench, so that leak scans cover temporary files.
     let temporary = workbench.path("tmp");
     std::fs::create_dir_all(&temporary)?;
     let mut command = Command::new(program);
@@ -50,12 +49,12 @@ pub fn start(
         .envs(&chart.env)
         .env("KUBECONFIG", kubeconfig.path())
         .env("TMPDIR", &temporary)
-        // No program of the machine: the operator must not need one.
+        // The operator must not depend on any external binary.
         .env("PATH", "/nonexistent");
     workbench.start(name, &mut command)
 }
 
-/// Returns the folder that the operator keeps its stores in.
+/// Returns the operator's data directory.
 pub fn data_folder(workbench: &Workbench) -> PathBuf {
     workbench.path("data")
 }

@@ -1,9 +1,9 @@
-//! The judge of what a host holds in the end: a fresh clone by the real git, and nothing of ours.
+//! Checks a branch's history in a fresh clone, using only the real git.
 
 use anyhow::{Context, Result, ensure};
 use testkit::GitClone;
 
-/// A branch as somebody sees it who comes anew.
+/// A branch in a fresh clone.
 #[derive(Debug)]
 pub struct Oracle {
     clone: GitClone,
@@ -11,7 +11,7 @@ pub struct Oracle {
 }
 
 impl Oracle {
-    /// Looks at a branch in a fresh clone. Fails when an object is missing or broken, or when the history is not one line.
+    /// Opens a branch. Fails if an object is missing or corrupt, or if the history is not linear.
     pub fn of(clone: GitClone, branch: &str) -> Result<Self> {
         clone.fsck()?;
         let tip = format!("refs/remotes/origin/{branch}");
@@ -31,7 +31,7 @@ impl Oracle {
         self.list(&["log", "--reverse", "--format=%s", &self.tip])
     }
 
-    /// Fails unless what was there before is still there: each of these commits is below the tip.
+    /// Fails unless each of these commits is an ancestor of the tip.
     pub fn check_kept<'a>(&self, commits: impl IntoIterator<Item = &'a str>) -> Result<()> {
         for commit in commits {
             let arguments = ["merge-base", "--is-ancestor", commit, &self.tip];
@@ -41,7 +41,7 @@ impl Oracle {
         Ok(())
     }
 
-    /// Returns what history wrote for a key of a file, in its order: each edit of it stands there once.
+    /// Returns the values that commits wrote for a key of a file, oldest first.
     pub fn values(&self, path: &str, key: &str) -> Result<Vec<String>> {
         let [reverse, format] = ["--reverse", "--format="];
         let patches = self.clone.git(&[

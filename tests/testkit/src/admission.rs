@@ -1,4 +1,4 @@
-//! An admission webhook that pauses chosen writes, so that a test can act at an exact point of somebody's work.
+//! An admission webhook that pauses chosen writes, so that a test can act at an exact step of a controller.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 

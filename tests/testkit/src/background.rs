@@ -1,4 +1,4 @@
-//! A small HTTP server on a thread of its own, whatever runtime the test itself uses or not.
+//! A small HTTP server with its own thread and runtime.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -20,14 +20,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
-/// What a handler is given.
 pub(crate) type Request = http::Request<Incoming>;
-/// What a handler returns.
 pub(crate) type Response = http::Response<Full<Bytes>>;
 
-/// Answers requests.
 pub(crate) trait Handler: Send + Sync + 'static {
-    /// Answers one request; whoever calls has nowhere to put an error, so it becomes a response.
+    /// Handles one request. Errors must be turned into responses.
     fn answer(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response>;
 }
 
@@ -51,7 +48,9 @@ impl HttpServer {
         listener
             .set_nonblocking(true)
             .context("cannot prepare a listener")?;
-        let address = listener.local_addr().context("a listener has an address")?;
+        let address = listener
+            .local_addr()
+            .context("cannot get the listener's address")?;
         let runtime = Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -80,7 +79,7 @@ impl Drop for HttpServer {
     fn drop(&mut self) {
         drop(self.stop.take());
         if let Some(thread) = self.thread.take() {
-            // Its panic, if any, has been printed; there is nobody to give it to.
+            // A panic of the thread has been printed already.
             thread.join().ok();
         }
     }
@@ -126,7 +125,7 @@ async fn accept(listener: &TcpListener, tls: Option<TlsAcceptor>, handler: Arc<d
 async fn serve(stream: TcpStream, tls: Option<TlsAcceptor>, handler: Arc<dyn Handler>) {
     match tls {
         None => serve_http(stream, handler).await,
-        // A client that does not trust us hangs up here, which is its right.
+        // The handshake fails when the client does not trust our CA.
         Some(tls) => {
             if let Ok(stream) = tls.accept(stream).await {
                 serve_http(stream, handler).await;
@@ -143,7 +142,7 @@ async fn serve_http(
         let handler = Arc::clone(&handler);
         async move { Ok::<_, Infallible>(handler.answer(request).await) }
     });
-    // Clients may hang up at any time; tests look at what was answered, not at how they left.
+    // Clients may disconnect at any time.
     http1::Builder::new()
         .serve_connection(TokioIo::new(stream), service)
         .await

@@ -1,4 +1,4 @@
-//! A wire to a server that can be cut, so that a test can break connections without touching either end.
+//! A TCP forwarder whose connections a test can cut.
 
 use std::io;
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -11,14 +11,14 @@ use anyhow::{Context, Result};
 #[derive(Debug)]
 pub struct Forwarder {
     address: SocketAddr,
-    wire: Arc<Mutex<Wire>>,
+    state: Arc<Mutex<State>>,
     accepting: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct Wire {
+struct State {
     cut: bool,
-    over: bool,
+    stopped: bool,
     /// Both ends of every connection that was accepted since the last cut.
     open: Vec<TcpStream>,
 }
@@ -41,70 +41,72 @@ impl Forwarder {
     pub fn at(address: (Ipv4Addr, u16), server: &str) -> Result<Self> {
         let server = server.to_owned();
         let listener = TcpListener::bind(address).context("cannot listen for a forwarder")?;
-        let address = listener.local_addr().context("a listener has an address")?;
-        let wire = Arc::new(Mutex::new(Wire::default()));
-        let shared = Arc::clone(&wire);
+        let address = listener
+            .local_addr()
+            .context("cannot get the listener's address")?;
+        let state = Arc::new(Mutex::new(State::default()));
+        let shared = Arc::clone(&state);
         let accepting = thread::Builder::new()
             .name(format!("forwarder-{}", address.port()))
             .spawn(move || accept(&listener, &server, &shared))
             .context("cannot start a thread")?;
         Ok(Self {
             address,
-            wire,
+            state,
             accepting: Some(accepting),
         })
     }
 
-    /// Returns where to connect instead of to the server.
+    /// Returns the forwarder's URL.
     pub fn url(&self) -> String {
         format!("https://{}", self.address)
     }
 
     /// Ends every connection, and every new one at once. Returns how many were accepted since the last cut.
     pub fn cut(&self) -> usize {
-        let mut wire = lock(&self.wire);
-        wire.cut = true;
-        hang_up(&mut wire)
+        let mut state = lock(&self.state);
+        state.cut = true;
+        close_all(&mut state)
     }
 
     /// Forwards again.
     pub fn repair(&self) {
-        lock(&self.wire).cut = false;
+        lock(&self.state).cut = false;
     }
 }
 
 impl Drop for Forwarder {
     fn drop(&mut self) {
-        let mut wire = lock(&self.wire);
-        wire.over = true;
-        hang_up(&mut wire);
-        drop(wire);
-        // Whoever accepts looks up only when somebody knocks.
-        let knocked = TcpStream::connect(self.address);
-        if let (Ok(_), Some(accepting)) = (knocked, self.accepting.take()) {
-            // Its panic, if any, has been printed; there is nobody to give it to.
+        let mut state = lock(&self.state);
+        state.stopped = true;
+        close_all(&mut state);
+        drop(state);
+        // Connect once to unblock `accept`.
+        let woken = TcpStream::connect(self.address);
+        if let (Ok(_), Some(accepting)) = (woken, self.accepting.take()) {
+            // A panic of the thread has been printed already.
             accepting.join().ok();
         }
     }
 }
 
-fn accept(listener: &TcpListener, server: &str, wire: &Mutex<Wire>) {
+fn accept(listener: &TcpListener, server: &str, state: &Mutex<State>) {
     for from in listener.incoming().flatten() {
-        let mut wire = lock(wire);
-        if wire.over {
+        let mut state = lock(state);
+        if state.stopped {
             return;
         }
-        // Where the wire is cut, the connection ends as soon as it was accepted.
-        if !wire.cut && connect(&from, server, &mut wire).is_err() {
+        // While cut, accepted connections are closed immediately.
+        if !state.cut && connect(&from, server, &mut state).is_err() {
             from.shutdown(Shutdown::Both).ok();
         }
     }
 }
 
-fn connect(from: &TcpStream, server: &str, wire: &mut Wire) -> io::Result<()> {
+fn connect(from: &TcpStream, server: &str, state: &mut State) -> io::Result<()> {
     let to = TcpStream::connect(server)?;
-    wire.open.push(from.try_clone()?);
-    wire.open.push(to.try_clone()?);
+    state.open.push(from.try_clone()?);
+    state.open.push(to.try_clone()?);
     for (source, sink) in [
         (from.try_clone()?, to.try_clone()?),
         (to, from.try_clone()?),
@@ -116,20 +118,20 @@ fn connect(from: &TcpStream, server: &str, wire: &mut Wire) -> io::Result<()> {
 }
 
 fn copy(mut source: TcpStream, mut sink: TcpStream) {
-    // A connection may break at any time, which is what a forwarder is for.
+    // Broken connections are expected.
     io::copy(&mut source, &mut sink).ok();
     sink.shutdown(Shutdown::Both).ok();
     source.shutdown(Shutdown::Both).ok();
 }
 
-fn hang_up(wire: &mut Wire) -> usize {
-    let open = std::mem::take(&mut wire.open);
+fn close_all(state: &mut State) -> usize {
+    let open = std::mem::take(&mut state.open);
     for end in &open {
         end.shutdown(Shutdown::Both).ok();
     }
     open.len() / 2
 }
 
-fn lock(wire: &Mutex<Wire>) -> MutexGuard<'_, Wire> {
-    wire.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

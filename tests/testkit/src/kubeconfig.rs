@@ -1,4 +1,4 @@
-//! Kubeconfig files: who somebody is, and how they reach an API server.
+//! Kubeconfig files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,14 +11,14 @@ use serde_json::{Value, json};
 use crate::pki::CertifiedKey;
 use crate::workbench::replace_file;
 
-/// A kubeconfig file that needs no other file.
+/// A self-contained kubeconfig file.
 #[derive(Clone, Debug)]
 pub struct Kubeconfig {
     path: PathBuf,
 }
 
 impl Kubeconfig {
-    /// Names a file that exists already, such as the one of a cluster that somebody else runs.
+    /// Refers to an existing file.
     pub fn existing(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into() }
     }
@@ -28,7 +28,7 @@ impl Kubeconfig {
         &self.path
     }
 
-    /// Returns the content, which is what belongs into a Secret.
+    /// Returns the content of the file.
     pub fn text(&self) -> Result<String> {
         fs::read_to_string(&self.path)
             .with_context(|| format!("cannot read {}", self.path.display()))
@@ -48,20 +48,20 @@ impl Kubeconfig {
             "contexts": [{ "name": "testkit", "context": { "cluster": "testkit", "user": "user" } }],
             "current-context": "testkit",
         });
-        // JSON is YAML, and nobody reads these files for pleasure.
+        // JSON is valid YAML.
         replace_file(&path, format!("{content:#}\n").as_bytes())?;
         Ok(Self { path })
     }
 }
 
-/// Where a server is, and which authority vouches for it when it speaks TLS.
+/// A server's URL, and its CA if it uses TLS.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Endpoint<'a> {
     pub(crate) url: &'a str,
     pub(crate) authority: Option<&'a str>,
 }
 
-/// Builds the `user` entry of somebody with a client certificate.
+/// Builds a `user` entry with a client certificate.
 pub(crate) fn certificate_user(keys: &CertifiedKey) -> Value {
     json!({
         "client-certificate-data": encode(&keys.certificate),
@@ -69,7 +69,7 @@ pub(crate) fn certificate_user(keys: &CertifiedKey) -> Value {
     })
 }
 
-/// Builds the `user` entry of somebody with a bearer token.
+/// Builds a `user` entry with a bearer token.
 pub(crate) fn token_user(token: &str) -> Value {
     json!({ "token": token })
 }

@@ -1,4 +1,4 @@
-//! The `kubectl` that was built for the tests, in the hands of one user.
+//! A wrapper for the `kubectl` that was built for the tests.
 
 use std::ffi::OsStr;
 use std::io::Write;
@@ -32,7 +32,7 @@ impl Kubectl {
         }
     }
 
-    /// Returns the program, for a person who wants to type the commands.
+    /// Returns the path of the binary.
     pub fn program(&self) -> &Path {
         &self.program
     }
@@ -47,7 +47,7 @@ impl Kubectl {
         command
     }
 
-    /// Runs kubectl and returns whatever came out, also when it failed.
+    /// Runs kubectl and returns its output, even if it failed.
     pub fn output<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Result<Output> {
         self.command()
             .args(arguments)
@@ -55,18 +55,18 @@ impl Kubectl {
             .with_context(|| format!("cannot run {}", self.program.display()))
     }
 
-    /// Runs kubectl and returns its standard output, or fails with what it complained about.
+    /// Runs kubectl and returns its stdout, or an error with its stderr.
     pub fn run<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Result<String> {
         finish(arguments, &self.output(arguments)?)
     }
 
-    /// Runs kubectl, expects it to fail, and returns what it complained about.
+    /// Runs kubectl, expects it to fail, and returns its stderr.
     pub fn refused<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Result<String> {
         let output = self.output(arguments)?;
         if output.status.success() {
             bail!(
                 "{} was expected to fail and printed:\n{}",
-                shown(arguments),
+                command_line(arguments),
                 text(&output.stdout)
             );
         }
@@ -79,7 +79,7 @@ impl Kubectl {
         all.extend([OsStr::new("-o"), OsStr::new("json")]);
         let printed = self.run(&all)?;
         serde_json::from_str(&printed)
-            .with_context(|| format!("{} did not print JSON:\n{printed}", shown(&all)))
+            .with_context(|| format!("{} did not print JSON:\n{printed}", command_line(&all)))
     }
 
     /// Runs kubectl with text on its standard input, for arguments such as `apply -f -`.
@@ -87,7 +87,7 @@ impl Kubectl {
         finish(arguments, &self.output_with_input(arguments, input)?)
     }
 
-    /// Does the same, and returns whatever came out, also when it failed.
+    /// Like [`Self::run_with_input`], but returns the output even if kubectl failed.
     pub fn output_with_input<A: AsRef<OsStr>>(
         &self,
         arguments: &[A],
@@ -103,7 +103,7 @@ impl Kubectl {
             .spawn()
             .with_context(failed)?;
         let mut pipe = child.stdin.take().with_context(failed)?;
-        // A kubectl that has seen enough closes the pipe, and says why on standard error.
+        // If kubectl closes the pipe early, its stderr has the reason.
         pipe.write_all(input.as_bytes()).ok();
         drop(pipe);
         child.wait_with_output().with_context(failed)
@@ -134,7 +134,7 @@ fn finish<A: AsRef<OsStr>>(arguments: &[A], output: &Output) -> Result<String> {
     if !output.status.success() {
         bail!(
             "{} failed ({}):\n{}{}",
-            shown(arguments),
+            command_line(arguments),
             output.status,
             text(&output.stdout),
             text(&output.stderr)
@@ -143,7 +143,7 @@ fn finish<A: AsRef<OsStr>>(arguments: &[A], output: &Output) -> Result<String> {
     Ok(text(&output.stdout))
 }
 
-fn shown<A: AsRef<OsStr>>(arguments: &[A]) -> String {
+fn command_line<A: AsRef<OsStr>>(arguments: &[A]) -> String {
     let words: Vec<_> = arguments
         .iter()
         .map(|argument| argument.as_ref().to_string_lossy())

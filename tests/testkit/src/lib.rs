@@ -1,17 +1,15 @@
-//! Real programs for tests and the demo: a Kubernetes control plane, Git servers, and the people
-//! who use both.
+//! Real servers and clients for tests and the demo: a Kubernetes control plane, Git servers, kubectl and git.
 //!
-//! Everything here blocks, works from `#[test]` and `#[tokio::test]` alike, and cleans up after
-//! itself when it is dropped. It deliberately knows nothing of the product: no kind of ours, no
-//! flag of the operator. Reading order: [`workbench`] owns folders and programs, [`tools`] builds
-//! the programs, [`control_plane`] and [`git`] run them, [`wait`] waits for their effects.
+//! Everything here blocks, works in `#[test]` and `#[tokio::test]`, and cleans up on drop. Nothing depends on the
+//! product. [`workbench`] owns directories and processes, [`tools`] builds the binaries, [`control_plane`] and [`git`]
+//! run them, and [`wait`] polls for their effects.
 #![allow(
     clippy::disallowed_methods,
     reason = "this is the one place that starts other programs, on behalf of all tests"
 )]
 #![allow(
     clippy::print_stderr,
-    reason = "whoever waits for a build or looks for a log reads the terminal"
+    reason = "build progress and log paths go to the terminal"
 )]
 
 pub mod admission;
@@ -40,11 +38,11 @@ mod background;
 pub use control_plane::{AuditWebhook, ControlPlane, Controllers, FrontProxy, Person};
 pub use forwarder::Forwarder;
 pub use git::{
-    Access, GitClone, GitServer, Gitea, ObjectFormat, Repository, Served, Shown, SshKey, SshServer,
-    SshSetup, hash_known_hosts,
+    Access, BackendUsage, GitClone, GitServer, Gitea, ObjectFormat, Repository, ServerCertificate,
+    SshKey, SshServer, SshSetup, hash_known_hosts,
 };
 pub use kubeconfig::Kubeconfig;
 pub use kubectl::Kubectl;
 pub use toolchain::{self as tools, Tool, Tools};
-pub use usage::{Together, Usage};
+pub use usage::{GroupUsage, Usage};
 pub use workbench::{Process, Workbench};

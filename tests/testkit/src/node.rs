@@ -16,7 +16,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::{Kubeconfig, Kubectl, Workbench, tools, wait};
 
-/// Where Pods reach the servers of a test, also as `git.example.com` and `redis.example.com`.
+/// The address of test servers as seen from Pods; also `git.example.com` and `redis.example.com`.
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 
 const START_TIMEOUT: Duration = Duration::from_mins(10);
@@ -104,7 +104,7 @@ fn repeat_test(command: &mut Command) -> Result<bool> {
     for line in BufReader::new(child.stdout.take().context("no output")?).lines() {
         let line = line?;
         has_passed |= line.starts_with("test result: ok. 1 passed");
-        // Whoever counts results must not see this test twice.
+        // Hide the inner result, so that the test is not counted twice.
         if !line.starts_with("test ") {
             eprintln!("{line}");
         }

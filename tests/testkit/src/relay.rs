@@ -1,9 +1,8 @@
-//! Stands between an HTTP client and its server and spoils what passes: the faults that a real server cannot be made
-//! to produce.
+//! An HTTP proxy that injects faults which a real server cannot be made to produce.
 
 #![allow(
     clippy::unwrap_used,
-    reason = "a relay is a part of a test, which ends at the first surprise"
+    reason = "test code reports a failure by panicking"
 )]
 
 use std::io::{Read, Write};
@@ -12,22 +11,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
-/// What happens to one request.
+/// The relay's action for one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fate {
-    /// It passes.
+    /// Forward it unchanged.
     Pass,
-    /// It is answered with these bytes and never reaches the server.
+    /// Respond with these bytes, without forwarding.
     Answer(String),
-    /// It reaches the server, and the answer is replaced by these bytes.
+    /// Forward it, and replace the response with these bytes.
     Replace(String),
-    /// It reaches the server, and only so many bytes of the answer's body come back.
+    /// Forward it, and truncate the response body to this length.
     Cut(usize),
-    /// Nothing ever comes back.
+    /// Never respond.
     Silence,
 }
 
-/// Chooses the fate of a request by its first line.
+/// Chooses the action for a request by its request line.
 type Choose = dyn Fn(&str) -> Fate + Send + Sync;
 
 /// The head and the body of a request.
@@ -95,9 +94,13 @@ impl Relay {
         seen.iter().map(|(head, _)| head.clone()).collect()
     }
 
-    /// Returns the bodies of the requests so far whose first line holds these words.
-    pub fn bodies(&self, words: &str) -> Vec<Vec<u8>> {
-        let is_wanted = |head: &str| head.lines().next().is_some_and(|line| line.contains(words));
+    /// Returns the bodies of the requests whose request line contains this string.
+    pub fn bodies(&self, pattern: &str) -> Vec<Vec<u8>> {
+        let is_wanted = |head: &str| {
+            head.lines()
+                .next()
+                .is_some_and(|line| line.contains(pattern))
+        };
         let seen = self.seen.lock().unwrap();
         let wanted = seen.iter().filter(|(head, _)| is_wanted(head));
         wanted.map(|(_, body)| body.clone()).collect()
@@ -115,7 +118,7 @@ impl Drop for Relay {
     }
 }
 
-/// Serves one request; returns the connection when it must stay open in silence.
+/// Serves one request; returns the connection if it must stay open without a response.
 fn serve(
     mut client: TcpStream,
     target: SocketAddr,
@@ -143,7 +146,7 @@ fn serve(
         }
         Fate::Pass | Fate::Answer(_) | Fate::Silence => answer,
     };
-    // The client may have gone; that is its business.
+    // The client may have disconnected.
     drop(client.write_all(&answer));
     None
 }
@@ -202,7 +205,7 @@ fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
         .position(|window| window == wanted)
 }
 
-/// Builds an answer.
+/// Builds an HTTP response.
 pub fn answer(status: &str, headers: &[(&str, &str)], body: &str) -> String {
     let mut text = format!("HTTP/1.1 {status}\r\n");
     for (name, value) in headers {

@@ -1,4 +1,4 @@
-//! What a running program uses, as the kernel counts it.
+//! Resource usage of processes, as reported by the kernel.
 
 use std::fmt;
 use std::fs;
@@ -10,27 +10,25 @@ use nix::unistd::Pid;
 
 use crate::workbench::Process;
 
-/// How often in a second the kernel counts processor time for `/proc`; the same number on every machine we
-/// run on.
+/// `USER_HZ`, the unit of CPU time in `/proc`; the same on all supported platforms.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// What a program uses at one moment.
+/// A snapshot of a process's resource usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
-    /// The memory that it holds, in KiB.
+    /// Resident memory, in KiB.
     pub resident: u64,
-    /// The most memory that it has held so far, in KiB.
+    /// Peak resident memory, in KiB.
     pub peak: u64,
-    /// The files, sockets and pipes that it has open.
+    /// Open file descriptors.
     pub descriptors: u64,
-    /// Its threads.
     pub threads: u64,
-    /// The processor time since it was started, also that of threads which have ended.
-    pub processor: Duration,
+    /// Total CPU time, including finished threads.
+    pub cpu_time: Duration,
 }
 
 impl Process {
-    /// Returns what the program uses now; what it started is not counted.
+    /// Returns the current usage, excluding child processes.
     pub fn usage(&self) -> Result<Usage> {
         let folder = format!("/proc/{}", self.id());
         let read = |name: &str| {
@@ -46,7 +44,7 @@ impl Process {
             peak: field(&status, "VmHWM")?,
             descriptors: descriptors as u64,
             threads: field(&status, "Threads")?,
-            processor: processor(self.id())?,
+            cpu_time: cpu_time(self.id())?,
         })
     }
 }
@@ -61,8 +59,8 @@ fn field(status: &str, name: &str) -> Result<u64> {
         .with_context(|| format!("no number {name} in the status of a process"))
 }
 
-/// Reads the processor clock of a process. `/proc` counts in steps of 10 ms, which is more than an edit costs.
-fn processor(id: u32) -> Result<Duration> {
+/// Reads the CPU clock of a process. `/proc` counts in steps of 10 ms, which is more than an edit costs.
+fn cpu_time(id: u32) -> Result<Duration> {
     let clock = ClockId::pid_cpu_clock_id(Pid::from_raw(i32::try_from(id)?));
     let time = clock.and_then(ClockId::now);
     Ok(time
@@ -70,12 +68,12 @@ fn processor(id: u32) -> Result<Duration> {
         .into())
 }
 
-/// Returns the processor time of a process and of everything below it that has ended.
+/// Returns the CPU time of a process and its reaped children.
 pub(crate) fn with_children(id: u32) -> Result<Duration> {
     Ok(of_ticks(times(&read_stat(&id.to_string())?)?.iter().sum()))
 }
 
-/// Returns the processor time of everything below this process that has ended.
+/// Returns the CPU time of this process's reaped children.
 pub(crate) fn of_ended_children() -> Result<Duration> {
     let [.., user, system] = times(&read_stat("self")?)?;
     Ok(of_ticks(user + system))
@@ -86,9 +84,9 @@ fn read_stat(process: &str) -> Result<String> {
     fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))
 }
 
-/// Returns the time in the program, in the kernel on its behalf, and both of its children that have ended.
+/// Returns `utime`, `stime`, `cutime` and `cstime`.
 fn times(stat: &str) -> Result<[u64; 4]> {
-    // The name of the program is in parentheses and may hold anything, also parentheses and blanks.
+    // The command name is in parentheses, and may itself contain parentheses and spaces.
     let fields = stat.rsplit_once(") ").map(|(_, rest)| rest.split(' '));
     let ticks = fields.and_then(|fields| {
         let mut times = fields.skip(11).map(str::parse::<u64>);
@@ -102,28 +100,27 @@ fn of_ticks(ticks: u64) -> Duration {
     Duration::from_millis(ticks * 1000 / TICKS_PER_SECOND)
 }
 
-/// Programs that run at the same time.
+/// The combined usage of several running processes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Together {
-    /// How many there are.
-    pub programs: u64,
-    /// The memory that they hold, in KiB; what they share counts for each.
+pub struct GroupUsage {
+    pub processes: u64,
+    /// Resident memory, in KiB; shared pages count once per process.
     pub resident: u64,
 }
 
-/// Returns the programs of this machine that were started with that environment variable.
-pub(crate) fn started_with(name: &str, value: &str) -> Together {
+/// Returns the combined usage of the processes that have that environment variable.
+pub(crate) fn started_with(name: &str, value: &str) -> GroupUsage {
     let wanted = format!("{name}={value}\0");
-    let mut found = Together::default();
+    let mut found = GroupUsage::default();
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        // Whatever ends meanwhile, or belongs to somebody else, is none of them.
+        // Skip processes that have exited or belong to another user.
         let environment = fs::read(entry.path().join("environ")).unwrap_or_default();
         let is_wanted = environment
             .windows(wanted.len())
             .any(|window| window == wanted.as_bytes());
         let status = is_wanted.then(|| fs::read_to_string(entry.path().join("status")));
         if let Some(Ok(status)) = status {
-            found.programs += 1;
+            found.processes += 1;
             found.resident += field(&status, "VmRSS").unwrap_or_default();
         }
     }
@@ -134,11 +131,11 @@ impl fmt::Display for Usage {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             formatter,
-            "{:.1} MiB, {} descriptors, {} threads, {:.2} s of a processor",
+            "{:.1} MiB, {} descriptors, {} threads, {:.2} s of CPU",
             self.resident as f64 / 1024.0,
             self.descriptors,
             self.threads,
-            self.processor.as_secs_f64()
+            self.cpu_time.as_secs_f64()
         )
     }
 }
@@ -151,7 +148,7 @@ mod tests {
     use crate::wait;
     use crate::workbench::Workbench;
 
-    /// Returns what a shell uses that opened some files and then waits.
+    /// Returns the usage of a shell that opens some files and then sleeps.
     fn usage_after(workbench: &Workbench, name: &str, opening: &str) -> Usage {
         let mut command = Command::new("sh");
         command.args(["-c", &format!("{opening} echo ready; exec sleep 1000")]);
@@ -164,45 +161,45 @@ mod tests {
     }
 
     #[test]
-    fn each_open_file_of_a_program_counts() {
+    fn usage_counts_descriptors_threads_cpu_and_memory() {
         let workbench = Workbench::new("test").unwrap();
-        // What we have open ourselves may be inherited, and is the same in both.
+        // Inherited descriptors are the same in both.
         let few = usage_after(&workbench, "few", "exec 7<&- 8<&-;");
         let more = usage_after(&workbench, "more", "exec 7</dev/null 8</dev/null;");
         assert_eq!(more.descriptors, few.descriptors + 2);
         assert_eq!(more.threads, 1);
-        assert!(more.processor > Duration::ZERO, "{more}");
+        assert!(more.cpu_time > Duration::ZERO, "{more}");
         assert!(more.resident > 0, "{more}");
         assert!(more.peak >= more.resident, "{more}");
     }
 
     #[test]
-    fn processor_time_is_read_behind_a_name_with_blanks() {
+    fn stat_is_parsed_when_the_command_name_has_spaces() {
         let stat = "7 (a) b (c) S 1 7 7 0 -1 4194304 98 0 0 0 12 30 0 0 20 0 1 0 5 6 7";
         assert_eq!(times(stat).unwrap(), [12, 30, 0, 0]);
         assert!(times("7 (a").is_err());
     }
 
     #[test]
-    fn children_that_ended_count_with_whoever_waited_for_them() {
+    fn cpu_time_includes_reaped_children() {
         let stat = "7 (a) S 1 7 7 0 -1 4194304 98 0 0 0 12 30 5 3 20 0 1 0 5 6 7";
         assert_eq!(times(stat).unwrap(), [12, 30, 5, 3]);
         assert!(with_children(std::process::id()).unwrap() >= Duration::ZERO);
     }
 
     #[test]
-    fn programs_are_found_by_what_they_were_started_with() {
+    fn processes_are_found_by_environment_variable() {
         let workbench = Workbench::new("test").unwrap();
         let folder = workbench.folder().display().to_string();
-        assert_eq!(started_with("BENCH", &folder), Together::default());
+        assert_eq!(started_with("BENCH", &folder), GroupUsage::default());
         let mut command = Command::new("sleep");
         command.arg("1000").env("BENCH", &folder);
         let _process = workbench.start("sleep", &mut command).unwrap();
         wait::until("the program", wait::GENEROUS, || {
             let found = started_with("BENCH", &folder);
-            (found.programs == 1 && found.resident > 0).then_some(())
+            (found.processes == 1 && found.resident > 0).then_some(())
         })
         .unwrap();
-        assert_eq!(started_with("BENCH", "elsewhere"), Together::default());
+        assert_eq!(started_with("BENCH", "elsewhere"), GroupUsage::default());
     }
 }

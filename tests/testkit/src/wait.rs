@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_ends_the_wait() {
+    fn until_returns_the_first_value() {
         let mut calls = 0;
         let value = until("the third call", GENEROUS, || {
             calls += 1;
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_error_is_told_when_the_deadline_passes() {
+    fn a_timeout_reports_the_last_error() {
         let error = until_ok("a miracle", Duration::ZERO, || -> Result<()> {
             Err(anyhow!("no miracle today"))
         })

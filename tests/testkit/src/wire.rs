@@ -1,4 +1,4 @@
-//! A wire to a server whose connections break at a given byte: each at a byte of its own, or the first to carry so many more.
+//! A TCP proxy that cuts or stalls connections at a given byte offset.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -8,43 +8,41 @@ use std::thread::{self, JoinHandle};
 
 use anyhow::{Context, Result};
 
-/// Which way bytes go.
+/// The direction of traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
-    /// From the client.
     ToServer,
-    /// From the server.
     ToClient,
 }
 
 /// How a connection breaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Break {
-    /// Both sides see the end.
+    /// Both sides are closed.
     Cut,
-    /// Nothing passes any more in this direction, and nobody is told.
+    /// Data in this direction is silently discarded.
     Stall,
 }
 
-/// Where one connection breaks; `None` never breaks.
+/// The fault of one connection, if any: direction, byte offset and kind.
 pub type Fate = Option<(Way, usize, Break)>;
 
-/// A wire that carries connections until it is dropped.
+/// A proxy that runs until it is dropped.
 #[derive(Debug)]
 pub struct Wire {
     address: SocketAddr,
     carried: Arc<[AtomicUsize; 2]>,
     stop: Arc<AtomicBool>,
     open: Arc<Mutex<Vec<TcpStream>>>,
-    armed: Arc<Armed>,
+    armed: Arc<PendingFault>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// What breaks next, whichever connection it is.
+/// The pending fault, shared by all connections.
 #[derive(Debug, Default)]
-struct Armed(Mutex<Fate>);
+struct PendingFault(Mutex<Fate>);
 
-impl Armed {
+impl PendingFault {
     fn lock(&self) -> MutexGuard<'_, Fate> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -67,23 +65,25 @@ impl Armed {
 }
 
 impl Wire {
-    /// Starts a wire to `target` that holds until it is told otherwise.
-    pub fn whole(target: SocketAddr) -> Result<Self> {
+    /// Starts a proxy for `target` that injects no fault until [`Self::break_after`] is called.
+    pub fn healthy(target: SocketAddr) -> Result<Self> {
         Self::to(target, |_| None)
     }
 
-    /// Starts a wire to `target`. `fate` is asked for each connection, which it gets the number of.
+    /// Starts a proxy for `target`. `fate` is called with the index of each connection.
     pub fn to(
         target: SocketAddr,
         fate: impl Fn(usize) -> Fate + Send + Sync + 'static,
     ) -> Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0").context("cannot listen for a wire")?;
-        let address = listener.local_addr().context("a listener has an address")?;
+        let listener = TcpListener::bind("127.0.0.1:0").context("cannot bind the proxy")?;
+        let address = listener
+            .local_addr()
+            .context("cannot get the listener's address")?;
         let carried = Arc::new([AtomicUsize::new(0), AtomicUsize::new(0)]);
         let stop = Arc::new(AtomicBool::new(false));
         let open = Arc::new(Mutex::new(Vec::new()));
-        let armed = Arc::<Armed>::default();
-        let line = Line {
+        let armed = Arc::<PendingFault>::default();
+        let shared = Shared {
             target,
             carried: Arc::clone(&carried),
             open: Arc::clone(&open),
@@ -96,9 +96,9 @@ impl Wire {
                 if over.load(Ordering::SeqCst) {
                     break;
                 }
-                // A connection that does not come about is one that broke at once.
+                // A failed connect looks like an immediate cut to the client.
                 if let Ok(client) = client {
-                    threads.extend(line.join(&client, fate(number)).unwrap_or_default());
+                    threads.extend(shared.join(&client, fate(number)).unwrap_or_default());
                 }
             }
             for thread in threads {
@@ -115,17 +115,17 @@ impl Wire {
         })
     }
 
-    /// Breaks the connection that carries more than so many bytes that way from now on.
+    /// Breaks a connection after `bytes` more bytes in that direction.
     pub fn break_after(&self, way: Way, bytes: usize, how: Break) {
         *self.armed.lock() = Some((way, bytes, how));
     }
 
-    /// Says whether what was armed has not broken yet.
+    /// Returns whether the fault of [`Self::break_after`] is still pending.
     pub fn is_armed(&self) -> bool {
         self.armed.lock().is_some()
     }
 
-    /// Returns the port at which the wire begins.
+    /// Returns the listening port.
     pub fn port(&self) -> u16 {
         self.address.port()
     }
@@ -152,16 +152,16 @@ impl Drop for Wire {
     }
 }
 
-/// What the connections of a wire have in common.
-struct Line {
+/// The state shared by all connections.
+struct Shared {
     target: SocketAddr,
     carried: Arc<[AtomicUsize; 2]>,
     open: Arc<Mutex<Vec<TcpStream>>>,
-    armed: Arc<Armed>,
+    armed: Arc<PendingFault>,
 }
 
-impl Line {
-    /// Carries both ways of one connection, each in a thread.
+impl Shared {
+    /// Forwards one connection, with a thread for each direction.
     fn join(&self, client: &TcpStream, fate: Fate) -> std::io::Result<Vec<JoinHandle<()>>> {
         let server = TcpStream::connect(self.target)?;
         for stream in [client, &server] {
@@ -189,11 +189,11 @@ impl Line {
     }
 }
 
-/// One way of one connection.
+/// One direction of one connection.
 struct Direction {
     way: Way,
     carried: Arc<[AtomicUsize; 2]>,
-    armed: Arc<Armed>,
+    armed: Arc<PendingFault>,
 }
 
 impl Direction {
@@ -222,7 +222,7 @@ impl Direction {
             }
         };
         if ended == Some(Break::Stall) {
-            // Swallows what comes, until the other side gives up.
+            // Discard data until the sender disconnects.
             while from.read(&mut buffer).is_ok_and(|count| count > 0) {}
         }
         drop(from.shutdown(Shutdown::Both));
@@ -235,9 +235,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_armed_breaks_the_connection_that_carries_more() {
+    fn break_after_cuts_the_connection_at_the_given_byte() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
-        let wire = Wire::whole(server.local_addr().unwrap()).unwrap();
+        let wire = Wire::healthy(server.local_addr().unwrap()).unwrap();
         let mut client = TcpStream::connect(("127.0.0.1", wire.port())).unwrap();
         let (mut served, _) = server.accept().unwrap();
         client.write_all(b"before").unwrap();

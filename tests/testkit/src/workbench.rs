@@ -1,9 +1,7 @@
-//! A temporary folder, the programs that work in it, and a guardian that outlives us.
+//! A temporary directory and the processes that run in it.
 //!
-//! A [`Workbench`] removes its folder when it is dropped, and a [`Process`] is stopped with all its
-//! children when it is dropped, also while a panic unwinds. Neither helps when this process itself
-//! is killed or interrupted, or when the value sits in a `static`. For that there is the guardian:
-//! a shell that waits on a pipe of ours, and cleans up when the pipe closes without a goodbye.
+//! Dropping a [`Workbench`] removes its directory, and dropping a [`Process`] kills its process group. Neither happens if
+//! this process is killed or the value is in a `static`, so a watchdog shell cleans up when its stdin closes.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -21,11 +19,11 @@ use toolchain::tail;
 
 use crate::wait;
 
-/// The environment variable that keeps every folder, with the logs in it.
+/// The environment variable that keeps every directory, with the logs in it.
 pub const KEEP: &str = "TESTKIT_KEEP";
 
-/// Kills every process group that it was told to watch once its input ends, then removes a folder.
-const GUARDIAN: &str = r#"
+/// When stdin closes, kills every registered process group and removes a directory.
+const WATCHDOG: &str = r#"
 groups=
 while read -r verb group; do
     case $verb in
@@ -45,24 +43,24 @@ done
 rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }
 "#;
 
-/// A temporary folder with the programs that were started in it.
+/// A temporary directory with the processes that were started in it.
 #[derive(Debug)]
 pub struct Workbench {
-    guardian: Arc<Guardian>,
+    watchdog: Arc<Watchdog>,
     folder: Option<TempDir>,
     is_kept: bool,
 }
 
 impl Workbench {
-    /// Creates the folder, named after `purpose`, and starts the guardian.
+    /// Creates the directory, named after `purpose`, and starts the watchdog.
     pub fn new(purpose: &str) -> Result<Self> {
         let folder = tempfile::Builder::new()
             .prefix(&format!("testkit-{purpose}-"))
             .tempdir()
             .context("cannot create a temporary folder")?;
-        let guardian = Arc::new(Guardian::start(folder.path())?);
+        let watchdog = Arc::new(Watchdog::start(folder.path())?);
         Ok(Self {
-            guardian,
+            watchdog,
             folder: Some(folder),
             is_kept: false,
         })
@@ -73,7 +71,7 @@ impl Workbench {
         self.is_kept = true;
     }
 
-    /// Returns the folder, which exists as long as this value does.
+    /// Returns the directory, which exists as long as this value does.
     pub fn folder(&self) -> &Path {
         self.folder
             .as_ref()
@@ -81,21 +79,21 @@ impl Workbench {
             .path()
     }
 
-    /// Returns the path of a file or folder of that name in the folder.
+    /// Returns the path of a file or directory of that name in the directory.
     pub fn path(&self, name: impl AsRef<Path>) -> PathBuf {
         self.folder().join(name)
     }
 
-    /// Writes a file into the folder, at once and only for us, and returns its path.
+    /// Atomically writes an owner-only file into the directory, and returns its path.
     pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> Result<PathBuf> {
         let path = self.path(name);
         replace_file(&path, content.as_ref())?;
         Ok(path)
     }
 
-    /// Starts a program whose output goes to `NAME.log` in the folder.
+    /// Starts a process whose output goes to `NAME.log` in the directory.
     ///
-    /// The program gets a process group of its own: an interrupt at the terminal does not reach
+    /// The process gets a process group of its own: an interrupt at the terminal does not reach
     /// it, and stopping it stops what it started.
     pub fn start(&self, name: &str, command: &mut Command) -> Result<Process> {
         let log_path = self.path(format!("{name}.log"));
@@ -111,12 +109,12 @@ impl Workbench {
             .process_group(0)
             .spawn()
             .with_context(|| format!("cannot start {}", command.get_program().display()))?;
-        self.guardian.tell("watch", child.id());
+        self.watchdog.send("watch", child.id());
         Ok(Process {
             name: name.to_owned(),
             child,
             log_path,
-            guardian: Arc::clone(&self.guardian),
+            watchdog: Arc::clone(&self.watchdog),
             ended: None,
             killed: false,
         })
@@ -125,7 +123,7 @@ impl Workbench {
 
 impl Drop for Workbench {
     fn drop(&mut self) {
-        self.guardian.dismiss();
+        self.watchdog.disarm();
         let Some(folder) = self.folder.take() else {
             return;
         };
@@ -135,8 +133,7 @@ impl Drop for Workbench {
     }
 }
 
-/// Writes a file under another name first, so that whoever reads `path` sees all of it or the old
-/// one.
+/// Replaces a file atomically.
 pub(crate) fn replace_file(path: &Path, content: &[u8]) -> Result<()> {
     let failed = || format!("cannot write {}", path.display());
     let folder = path.parent().with_context(failed)?;
@@ -148,13 +145,13 @@ pub(crate) fn replace_file(path: &Path, content: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// A program that runs until it is stopped or dropped.
+/// A process that runs until it is stopped or dropped.
 #[derive(Debug)]
 pub struct Process {
     name: String,
     child: Child,
     log_path: PathBuf,
-    guardian: Arc<Guardian>,
+    watchdog: Arc<Watchdog>,
     ended: Option<ExitStatus>,
     killed: bool,
 }
@@ -165,19 +162,19 @@ impl Process {
         self.child.id()
     }
 
-    /// Returns the file that holds what the program printed.
+    /// Returns the path of the log file.
     pub fn log_path(&self) -> &Path {
         &self.log_path
     }
 
-    /// Returns what the program printed so far.
+    /// Returns the output so far.
     pub fn log(&self) -> String {
         fs::read(&self.log_path)
             .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
             .unwrap_or_default()
     }
 
-    /// Returns how the program ended, or nothing while it runs.
+    /// Returns the exit status, or `None` while the process runs.
     pub fn ended(&mut self) -> Result<Option<ExitStatus>> {
         if self.ended.is_none() {
             self.ended = self
@@ -188,7 +185,7 @@ impl Process {
         Ok(self.ended)
     }
 
-    /// Fails, with the end of the log, when the program no longer runs.
+    /// Fails, with the end of the log, when the process no longer runs.
     pub fn check_running(&mut self) -> Result<()> {
         match self.ended()? {
             None => Ok(()),
@@ -196,7 +193,7 @@ impl Process {
         }
     }
 
-    /// Asks the program to end, waits for it, and returns how it ended.
+    /// Sends SIGTERM, waits, and returns the exit status.
     pub fn terminate(&mut self, deadline: Duration) -> Result<ExitStatus> {
         self.signal(Signal::TERM);
         let name = self.name.clone();
@@ -208,10 +205,10 @@ impl Process {
         Ok(ended)
     }
 
-    /// Kills the program with everything in its process group, and waits until it is gone.
+    /// Kills the process with everything in its process group, and waits until it is gone.
     pub fn kill(&mut self) {
         if self.killed {
-            // By now another program may have the same id.
+            // The process id may have been reused.
             return;
         }
         self.killed = true;
@@ -219,18 +216,18 @@ impl Process {
         if self.ended.is_none() {
             self.ended = self.child.wait().ok();
         }
-        self.guardian.tell("forget", self.child.id());
+        self.watchdog.send("forget", self.child.id());
     }
 
     fn signal(&self, signal: Signal) {
         let group = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
         if let Some(group) = group {
-            // An error means that nobody is left in the group, which is what we want.
+            // An error means that the group is already empty.
             kill_process_group(group, signal).ok();
         }
     }
 
-    /// Returns the last lines of what the program printed.
+    /// Returns the last lines of the output.
     pub fn log_tail(&self) -> String {
         tail(&self.log(), 25)
     }
@@ -243,15 +240,15 @@ impl Drop for Process {
 }
 
 #[derive(Debug)]
-struct Guardian {
+struct Watchdog {
     child: Mutex<Child>,
     input: Mutex<ChildStdin>,
 }
 
-impl Guardian {
+impl Watchdog {
     fn start(folder: &Path) -> Result<Self> {
         let mut child = Command::new("sh")
-            .args(["-c", GUARDIAN, "guardian"])
+            .args(["-c", WATCHDOG, "watchdog"])
             .arg(folder)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
@@ -259,21 +256,21 @@ impl Guardian {
             .process_group(0)
             .spawn()
             .context("cannot start sh")?;
-        let input = child.stdin.take().context("the guardian has no input")?;
+        let input = child.stdin.take().context("the watchdog has no stdin")?;
         Ok(Self {
             child: Mutex::new(child),
             input: Mutex::new(input),
         })
     }
 
-    fn tell(&self, verb: &str, group: u32) {
+    fn send(&self, verb: &str, group: u32) {
         let mut input = self.input.lock().unwrap_or_else(PoisonError::into_inner);
-        // Without a guardian only the clean-up after our own violent death is lost.
+        // If the watchdog is gone, only the cleanup after a kill is lost.
         writeln!(input, "{verb} {group}").ok();
     }
 
-    /// Ends the guardian before its input ends, so that it leaves everything as it is.
-    fn dismiss(&self) {
+    /// Kills the watchdog before its stdin closes, so that it does not clean up.
+    fn disarm(&self) {
         let mut child = self.child.lock().unwrap_or_else(PoisonError::into_inner);
         child.kill().ok();
         child.wait().ok();
@@ -293,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dropped_process_is_gone() {
+    fn dropping_a_process_kills_it() {
         let workbench = Workbench::new("test").unwrap();
         let mut process = workbench.start("sleep", &mut sleep()).unwrap();
         process.check_running().unwrap();
@@ -303,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ended_process_is_told_with_its_log() {
+    fn check_running_reports_the_log_of_an_exited_process() {
         let workbench = Workbench::new("test").unwrap();
         let mut command = Command::new("sh");
         command.args(["-c", "echo no such flag; exit 3"]);
@@ -314,16 +311,16 @@ mod tests {
     }
 
     #[test]
-    fn the_guardian_cleans_up_when_its_input_ends() {
+    fn the_watchdog_cleans_up_when_its_stdin_closes() {
         let folder = tempfile::tempdir().unwrap();
-        let guardian = Guardian::start(folder.path()).unwrap();
+        let watchdog = Watchdog::start(folder.path()).unwrap();
         let mut forgotten = sleep().process_group(0).spawn().unwrap();
         let mut watched = sleep().process_group(0).spawn().unwrap();
-        guardian.tell("watch", forgotten.id());
-        guardian.tell("watch", watched.id());
-        guardian.tell("forget", forgotten.id());
+        watchdog.send("watch", forgotten.id());
+        watchdog.send("watch", watched.id());
+        watchdog.send("forget", forgotten.id());
 
-        let Guardian { child, input } = guardian;
+        let Watchdog { child, input } = watchdog;
         drop(input);
         child.into_inner().unwrap().wait().unwrap();
 

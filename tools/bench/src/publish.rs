@@ -1,12 +1,10 @@
-//! What it costs to commit and push some files of a large folder, beside the `git` command line.
+//! The time to commit and push files of a large folder, compared with the `git` command line.
 //!
-//! Both sides change the same files of equal repositories on the same hosts, in turn, so that whatever else the machine
-//! does hits both. Ours is what a branch writer does with a planned write: an attempt on its local store, a commit, a
-//! pack, a push session, and taking the objects into the store. The other side is what a person or a script does in a
-//! clone: `git commit --all` and `git push`; writing the files into the working tree is not counted. Our connections are
-//! kept from one push to the next, as a branch writer keeps them; git opens its own each time.
+//! Both sides take turns changing the same files in equal repositories. Ours commits in the local store, packs, pushes
+//! and stores the objects, and reuses its connections like a branch writer. git runs `git commit --all` and `git push`,
+//! with a new connection each time; writing the working tree is not counted.
 //!
-//! We have no way to a repository in a folder. Its rows show what git takes there, against ours over HTTP.
+//! We have no file transport, so those rows compare git's with ours over HTTP.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -22,19 +20,18 @@ use testkit::{GitClone, GitServer, Repository, SshServer, Workbench};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
-/// How many files the folder has unless the caller says another number.
+/// The default number of files.
 const FILES: usize = 10_000;
 const FOLDER: &str = "clusters/prod/team-a/configmaps";
 /// How many of them change in one commit.
 const CHANGES: [usize; 3] = [1, 10, 1_000];
-/// Of so many commits the median counts; one more before them opens connections and fills caches.
+/// The number of measured commits, after one for warm-up.
 const ROUNDS: usize = 5;
-/// What the repository has that all others are copies of.
+/// The name of the repository that all others are copied from.
 const ORIGINAL: &str = "original";
 
-/// A way to a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum Transport {
     Http,
     Ssh,
     File,
@@ -42,26 +39,26 @@ enum Way {
 
 /// How long one commit took.
 #[derive(Clone, Copy)]
-struct Taken {
+struct Timing {
     commit: Duration,
     push: Duration,
 }
 
-impl Taken {
-    fn whole(self) -> Duration {
+impl Timing {
+    fn total(self) -> Duration {
         self.commit + self.push
     }
 }
 
-impl fmt::Display for Taken {
+impl fmt::Display for Timing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [commit, push, whole] = [self.commit, self.push, self.whole()].map(milliseconds);
-        write!(f, "{commit:>9.1} {push:>8.1} {whole:>8.1}")
+        let [commit, push, total] = [self.commit, self.push, self.total()].map(milliseconds);
+        write!(f, "{commit:>9.1} {push:>8.1} {total:>8.1}")
     }
 }
 
-/// The hosts, and where our stores are.
-struct Scene {
+/// The Git servers, and the directory of our stores.
+struct Fixture {
     ssh: SshServer,
     server: GitServer,
     runtime: Runtime,
@@ -69,22 +66,22 @@ struct Scene {
     files: usize,
 }
 
-/// The two sides of one way.
+/// Both sides for one transport.
 struct Pair {
-    way: Way,
+    transport: Transport,
     ours: Option<Ours>,
     git: GitSide,
     round: usize,
 }
 
 pub(crate) fn run(files: &[usize]) -> Result<()> {
-    // Another part of this program may have been faster.
+    // It may be installed already.
     drop(rustls::crypto::ring::default_provider().install_default());
     let files = files.first().copied().unwrap_or(FILES);
-    let scene = Scene::new(files)?;
-    let mut pairs = [Way::Http, Way::Ssh, Way::File]
+    let fixture = Fixture::new(files)?;
+    let mut pairs = [Transport::Http, Transport::Ssh, Transport::File]
         .into_iter()
-        .map(|way| Pair::new(&scene, way))
+        .map(|transport| Pair::new(&fixture, transport))
         .collect::<Result<Vec<_>>>()?;
     println!("commit and push in a folder of {files} files, medians of {ROUNDS}, milliseconds");
     println!(
@@ -96,20 +93,20 @@ pub(crate) fn run(files: &[usize]) -> Result<()> {
         for pair in &mut pairs {
             let (ours, git) = pair.measure(files, changes)?;
             over_http = over_http.or(ours);
-            let against = ours.or(over_http).map_or(Duration::ZERO, Taken::whole);
-            let ratio = against.as_secs_f64() / git.whole().as_secs_f64();
+            let against = ours.or(over_http).map_or(Duration::ZERO, Timing::total);
+            let ratio = against.as_secs_f64() / git.total().as_secs_f64();
             let shown = ours.map_or(format!("{:>27}", "ours over http"), |ours| ours.to_string());
-            let way = pair.way;
-            println!("{way:<5} {changes:>7} | {shown} | {git} | {ratio:>8.2}");
+            let transport = pair.transport;
+            println!("{transport:<5} {changes:>7} | {shown} | {git} | {ratio:>8.2}");
         }
     }
     for pair in &pairs {
-        pair.check(&scene)?;
+        pair.check(&fixture)?;
     }
     Ok(())
 }
 
-impl fmt::Display for Way {
+impl fmt::Display for Transport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Http => "http",
@@ -119,7 +116,7 @@ impl fmt::Display for Way {
     }
 }
 
-impl Scene {
+impl Fixture {
     fn new(files: usize) -> Result<Self> {
         let server = GitServer::start()?;
         let seed: Vec<_> = (0..files).map(|at| (path(at), text(at, 0))).collect();
@@ -146,7 +143,7 @@ impl Scene {
         Ok(copy)
     }
 
-    fn remote(&self, way: Way, repository: &str) -> Result<Option<Box<dyn Remote>>> {
+    fn remote(&self, transport: Transport, repository: &str) -> Result<Option<Box<dyn Remote>>> {
         let (runtime, cancel) = (self.runtime.handle().clone(), CancellationToken::new());
         let endpoint = |url: String, credential, host_keys| {
             anyhow::Ok(Endpoint {
@@ -158,14 +155,14 @@ impl Scene {
                 limits: Limits::RECOMMENDED,
             })
         };
-        Ok(match way {
-            Way::File => None,
-            Way::Http => {
+        Ok(match transport {
+            Transport::File => None,
+            Transport::Http => {
                 let url = self.server.url(repository);
                 let endpoint = endpoint(url, Credential::Anonymous, HostKeyTrust::Nobody)?;
                 Some(Box::new(HttpRemote::new(&endpoint, runtime, cancel)?))
             }
-            Way::Ssh => {
+            Transport::Ssh => {
                 let key = self.ssh.client_key().private().as_bytes().to_vec();
                 let secret: SecretData = [("ssh-privatekey".to_owned(), key)].into_iter().collect();
                 let known = self.ssh.known_hosts();
@@ -182,26 +179,26 @@ impl Scene {
 }
 
 impl Pair {
-    fn new(scene: &Scene, way: Way) -> Result<Self> {
-        let name = ours_of(way);
-        let ours = match scene.remote(way, &name)? {
+    fn new(fixture: &Fixture, transport: Transport) -> Result<Self> {
+        let name = ours_of(transport);
+        let ours = match fixture.remote(transport, &name)? {
             None => None,
             Some(remote) => {
-                scene.copy(&name)?;
-                Some(Ours::new(remote, &scene.bench.path(&name))?)
+                fixture.copy(&name)?;
+                Some(Ours::new(remote, &fixture.bench.path(&name))?)
             }
         };
-        scene.copy(&git_of(way))?;
+        fixture.copy(&git_of(transport))?;
         Ok(Self {
-            way,
+            transport,
             ours,
-            git: GitSide::new(scene, way)?,
+            git: GitSide::new(fixture, transport)?,
             round: 0,
         })
     }
 
     /// Changes so many files on both sides, several times, and returns the medians.
-    fn measure(&mut self, files: usize, changes: usize) -> Result<(Option<Taken>, Taken)> {
+    fn measure(&mut self, files: usize, changes: usize) -> Result<(Option<Timing>, Timing)> {
         let (mut ours, mut git) = (Vec::new(), Vec::new());
         for round in 0..=ROUNDS {
             self.round += 1;
@@ -209,10 +206,10 @@ impl Pair {
                 .map(|change| (self.round * 7_919 + change) % files)
                 .map(|at| (path(at), text(at, self.round)))
                 .collect();
-            let taken = self.ours.as_mut().map(|ours| ours.publish(&edits));
+            let timing = self.ours.as_mut().map(|ours| ours.publish(&edits));
             let plain = self.git.publish(&edits)?;
             if round > 0 {
-                ours.extend(taken.transpose()?);
+                ours.extend(timing.transpose()?);
                 git.push(plain);
             }
         }
@@ -221,16 +218,16 @@ impl Pair {
     }
 
     /// Fails unless every commit of both sides is there, whole, and ends in the same files.
-    fn check(&self, scene: &Scene) -> Result<()> {
+    fn check(&self, fixture: &Fixture) -> Result<()> {
         let mut trees = Vec::new();
-        let ours = self.ours.as_ref().map(|_| ours_of(self.way));
-        for name in ours.into_iter().chain([git_of(self.way)]) {
-            let repository = scene.server.repository(&name)?;
+        let ours = self.ours.as_ref().map(|_| ours_of(self.transport));
+        for name in ours.into_iter().chain([git_of(self.transport)]) {
+            let repository = fixture.server.repository(&name)?;
             repository.git(&["fsck", "--full", "--strict"])?;
             let commits = repository.commits("main")?.len();
             ensure!(commits == self.round + 1, "{name}: {commits} commits");
             let listed = repository.files("main")?.len();
-            ensure!(listed == scene.files, "{name}: {listed} files");
+            ensure!(listed == fixture.files, "{name}: {listed} files");
             trees.push(repository.git(&["rev-parse", "main^{tree}"])?);
         }
         trees.dedup();
@@ -239,15 +236,15 @@ impl Pair {
     }
 }
 
-fn ours_of(way: Way) -> String {
-    format!("{way}-ours")
+fn ours_of(transport: Transport) -> String {
+    format!("{transport}-ours")
 }
 
-fn git_of(way: Way) -> String {
-    format!("{way}-git")
+fn git_of(transport: Transport) -> String {
+    format!("{transport}-git")
 }
 
-/// A branch writer's half of the work.
+/// The publish path of a branch writer.
 struct Ours {
     remote: Box<dyn Remote>,
     store: Store,
@@ -258,8 +255,8 @@ struct Ours {
 impl Ours {
     fn new(mut remote: Box<dyn Remote>, folder: &std::path::Path) -> Result<Self> {
         let branch = BranchName::new("main")?;
-        let told = remote.ls_remote()?;
-        let base = told.branch(&branch).context("no branch main")?.clone();
+        let refs = remote.ls_remote()?;
+        let base = refs.branch(&branch).context("no branch main")?.clone();
         let mut store = Store::create(folder, ObjectFormat::Sha1)?;
         remote.fetch(&mut store, &base, None)?;
         Ok(Self {
@@ -270,7 +267,7 @@ impl Ours {
         })
     }
 
-    fn publish(&mut self, edits: &[(String, String)]) -> Result<Taken> {
+    fn publish(&mut self, edits: &[(String, String)]) -> Result<Timing> {
         let edits = edits
             .iter()
             .map(|(path, text)| {
@@ -306,28 +303,33 @@ impl Ours {
         }
         self.store.accept(attempt)?;
         let push = start.elapsed() - commit;
-        Ok(Taken { commit, push })
+        Ok(Timing { commit, push })
     }
 }
 
-/// A person's clone.
+/// The `git` command line in a clone.
 struct GitSide(GitClone);
 
 impl GitSide {
-    fn new(scene: &Scene, way: Way) -> Result<Self> {
-        let name = git_of(way);
-        let clone = match way {
-            Way::Ssh => scene.ssh.clone(&name)?,
-            Way::Http | Way::File => scene.server.clone(&name)?,
+    fn new(fixture: &Fixture, transport: Transport) -> Result<Self> {
+        let name = git_of(transport);
+        let clone = match transport {
+            Transport::Ssh => fixture.ssh.clone(&name)?,
+            Transport::Http | Transport::File => fixture.server.clone(&name)?,
         };
-        if way == Way::File {
-            let path = scene.server.repository(&name)?.path().display().to_string();
+        if transport == Transport::File {
+            let path = fixture
+                .server
+                .repository(&name)?
+                .path()
+                .display()
+                .to_string();
             clone.git(&["remote", "set-url", "origin", &path])?;
         }
         Ok(Self(clone))
     }
 
-    fn publish(&self, edits: &[(String, String)]) -> Result<Taken> {
+    fn publish(&self, edits: &[(String, String)]) -> Result<Timing> {
         for (path, text) in edits {
             self.0.write(path, text)?;
         }
@@ -337,7 +339,7 @@ impl GitSide {
         let commit = start.elapsed();
         self.0.push()?;
         let push = start.elapsed() - commit;
-        Ok(Taken { commit, push })
+        Ok(Timing { commit, push })
     }
 }
 
@@ -351,12 +353,12 @@ fn text(at: usize, round: usize) -> String {
     )
 }
 
-/// Returns the one in the middle, by the time of the whole.
-fn median(mut taken: Vec<Taken>) -> Option<Taken> {
-    taken.sort_unstable_by_key(|taken| taken.whole());
-    taken.get(taken.len() / 2).copied()
+/// Returns the median by total time.
+fn median(mut timing: Vec<Timing>) -> Option<Timing> {
+    timing.sort_unstable_by_key(|timing| timing.total());
+    timing.get(timing.len() / 2).copied()
 }
 
-fn milliseconds(taken: Duration) -> f64 {
-    taken.as_secs_f64() * 1000.0
+fn milliseconds(timing: Duration) -> f64 {
+    timing.as_secs_f64() * 1000.0
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask generate`: writes the files that follow from the code, or checks that they do.
+//! `cargo xtask generate`: writes the generated files, or checks that they are up to date.
 
 mod bundle;
 mod defaults;
@@ -18,7 +18,7 @@ use testkit::ControlPlane;
 
 use crate::repository;
 
-/// Folders in which there is nothing but generated files, so that none is forgotten there.
+/// Directories that contain only generated files; any other file there is stale.
 const ONLY_GENERATED: [&str; 2] = [crds::CHART_DIRECTORY, "deploy"];
 
 /// Write the files that are generated from the code.
@@ -27,12 +27,12 @@ pub(crate) struct Arguments {
     /// Write nothing, name each file that differs, and fail when there is one.
     #[arg(long)]
     check: bool,
-    /// Leave out the files that are recorded from an API server, which is most of the time.
+    /// Skip the files that are recorded from an API server, which is the slow part.
     #[arg(long, conflicts_with = "check")]
     skip_recorded: bool,
 }
 
-/// A file that follows from the code.
+/// A generated file.
 struct Generated {
     /// The path from the root of the repository.
     path: String,
@@ -57,24 +57,23 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
             println!("wrote {}", file.path);
         }
     }
-    for path in forgotten(&root, &files)? {
+    for path in stale_files(&root, &files)? {
         fs::remove_file(root.join(&path)).with_context(|| format!("cannot remove {path}"))?;
         println!("removed {path}");
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns what an API server is recorded to have, its kinds and their defaults, and what kustomize merges. It takes
-/// an API server and a built program, so a check leaves it to tests.
+/// Records the API server's kinds and defaults, and kustomize's merge keys. Tests verify these, `--check` does not.
 fn recorded() -> Result<[Generated; 3]> {
     let control_plane = ControlPlane::start()?;
     let file = |path: &str, content: String| Generated {
         path: path.to_owned(),
         content,
     };
-    // First, because asking about defaults plants objects.
+    // First, because recording defaults writes objects to etcd.
     let kinds = kinds::record(&control_plane)?;
-    let defaults = defaults::Answers::of(&control_plane)?.record()?;
+    let defaults = defaults::Responses::of(&control_plane)?.record()?;
     Ok([
         file(kinds::PATH, kinds),
         file(defaults::PATH, defaults),
@@ -82,7 +81,7 @@ fn recorded() -> Result<[Generated; 3]> {
     ])
 }
 
-/// Returns whether every generated file is as it should be, and prints each that is not.
+/// Returns whether every generated file is up to date, and prints each that is not.
 pub(crate) fn check() -> Result<bool> {
     let root = repository::root();
     let files = generated()?;
@@ -91,7 +90,7 @@ pub(crate) fn check() -> Result<bool> {
         .filter(|file| fs::read(root.join(&file.path)).ok() != Some(file.content.clone().into()))
         .map(|file| file.path.clone())
         .collect();
-    wrong.extend(forgotten(&root, &files)?);
+    wrong.extend(stale_files(&root, &files)?);
     for path in &wrong {
         eprintln!("{path} is not what `cargo xtask generate` writes");
     }
@@ -128,9 +127,9 @@ fn documents() -> Result<Vec<Generated>> {
 }
 
 /// Finds files that no generator writes any more.
-fn forgotten(root: &Path, files: &[Generated]) -> Result<Vec<String>> {
+fn stale_files(root: &Path, files: &[Generated]) -> Result<Vec<String>> {
     let wanted: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).collect();
-    let mut forgotten = Vec::new();
+    let mut stale_files = Vec::new();
     for folder in ONLY_GENERATED {
         let Ok(entries) = fs::read_dir(root.join(folder)) else {
             continue;
@@ -139,11 +138,11 @@ fn forgotten(root: &Path, files: &[Generated]) -> Result<Vec<String>> {
             let entry = entry.with_context(|| format!("cannot list {folder}"))?;
             let path = format!("{folder}/{}", entry.file_name().to_string_lossy());
             if !wanted.contains(path.as_str()) {
-                forgotten.push(path);
+                stale_files.push(path);
             }
         }
     }
-    Ok(forgotten)
+    Ok(stale_files)
 }
 
 fn write_if_different(path: &Path, content: &str) -> Result<bool> {

@@ -1,32 +1,32 @@
-//! What has to be true of the repository after the story.
+//! Checks of the repository after the scenario.
 
 use anyhow::{Result, ensure};
 use e2e::cluster::Cluster;
-use e2e::stage::{FOLDER, Stage};
+use e2e::env::{FOLDER, TestEnv};
 
-use super::story::{ALICES_EDIT, BOBS_FILE, Commits, WRITTEN, WRITTEN_FILE};
+use super::scenario::{ALICES_EDIT, BOBS_FILE, Commits, SEED_FILE, SEED_MANIFEST};
 use super::terminal::{heading, say};
 
 /// The author and committer that a target has until it configures another one.
 pub(super) const AUTHOR: &str = "GitOps Reverser <noreply@configbutler.ai>";
 
-/// Fails with the first thing that is not as it should be, and says what is.
-pub(super) fn check<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
+/// Prints each check that passes, and fails at the first that does not.
+pub(super) fn check<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()> {
     heading("Checked");
-    one_line_and_its_comment(stage, told)?;
+    one_line_and_its_comment(env, edits)?;
     say("alice's commit changes exactly one line, and the comments are where they were");
-    bobs_object(stage, told)?;
+    bobs_object(env, edits)?;
     say("bob's object was placed, edited in one line, and removed with its file");
-    let subject = ["show", "--no-patch", "--format=%s", &told.edited_by_bob];
-    let subject = stage.repository.git(&subject)?;
+    let subject = ["show", "--no-patch", "--format=%s", &edits.edited_by_bob];
+    let subject = env.repository.git(&subject)?;
     ensure!(
         subject.trim() == super::save::MESSAGE,
         "bob's save has another message: {subject}"
     );
     say("his edit has the message of his CommitRequest");
-    history(stage, told)?;
+    history(env, edits)?;
     say("the history is linear: one commit for each edit, every push a fast-forward");
-    if is_attributed(stage) {
+    if is_attributed(env) {
         say("each of them authored by whoever made the edit: alice or bob");
     } else {
         say(&format!("each of them by {AUTHOR}"));
@@ -35,38 +35,38 @@ pub(super) fn check<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> 
 }
 
 /// Checks whether the operator receives audit events.
-pub(super) fn is_attributed<C: Cluster>(stage: &Stage<C>) -> bool {
-    let mut arguments = stage.chart.args.iter();
+pub(super) fn is_attributed<C: Cluster>(env: &TestEnv<C>) -> bool {
+    let mut arguments = env.chart.args.iter();
     arguments.any(|argument| argument == "--author-attribution=true")
 }
 
-fn one_line_and_its_comment<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
-    let changed = changes(stage, &told.edited_by_alice)?;
-    let wanted = format!("1\t1\t{FOLDER}/{WRITTEN_FILE}");
+fn one_line_and_its_comment<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()> {
+    let changed = changes(env, &edits.edited_by_alice)?;
+    let wanted = format!("1\t1\t{FOLDER}/{SEED_FILE}");
     ensure!(
         changed == wanted,
         "alice's commit should change one line of one file and changes: {changed}"
     );
     let [from, to] = ALICES_EDIT;
-    let file = stage
+    let file = env
         .repository
-        .file("main", &format!("{FOLDER}/{WRITTEN_FILE}"))?;
+        .file("main", &format!("{FOLDER}/{SEED_FILE}"))?;
     ensure!(
-        file == WRITTEN.replace(from, to),
+        file == SEED_MANIFEST.replace(from, to),
         "more than alice's line differs in the file, or a comment is gone:\n{file}"
     );
     Ok(())
 }
 
-fn bobs_object<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
+fn bobs_object<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()> {
     let path = format!("{FOLDER}/{BOBS_FILE}");
     let steps = [
-        (&told.created_by_bob, "7\t0"),
-        (&told.edited_by_bob, "1\t1"),
-        (&told.deleted_by_bob, "0\t7"),
+        (&edits.created_by_bob, "7\t0"),
+        (&edits.edited_by_bob, "1\t1"),
+        (&edits.deleted_by_bob, "0\t7"),
     ];
     for (commit, lines) in steps {
-        let changed = changes(stage, commit)?;
+        let changed = changes(env, commit)?;
         let wanted = format!("{lines}\t{path}");
         ensure!(
             changed == wanted,
@@ -76,15 +76,15 @@ fn bobs_object<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
     Ok(())
 }
 
-fn history<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
-    let range = format!("{}..main", told.seed);
-    let git = |arguments: &[&str]| stage.repository.git(arguments);
+fn history<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()> {
+    let range = format!("{}..main", edits.seed);
+    let git = |arguments: &[&str]| env.repository.git(arguments);
     let commits = git(&["rev-list", "--reverse", &range])?;
     let wanted = [
-        &told.edited_by_alice,
-        &told.created_by_bob,
-        &told.edited_by_bob,
-        &told.deleted_by_bob,
+        &edits.edited_by_alice,
+        &edits.created_by_bob,
+        &edits.edited_by_bob,
+        &edits.deleted_by_bob,
     ];
     ensure!(
         commits.lines().eq(wanted),
@@ -92,21 +92,21 @@ fn history<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
     );
     let merges = git(&["rev-list", "--min-parents=2", "main"])?;
     ensure!(merges.is_empty(), "the history has merges: {merges}");
-    for update in stage.repository.updates()? {
+    for update in env.repository.updates()? {
         ensure!(
             update.accepted,
-            "a push was no fast-forward: {} to {}",
+            "a push was not a fast-forward: {} to {}",
             update.old,
             update.new
         );
     }
     for (commit, editor) in [
-        (&told.edited_by_alice, "alice"),
-        (&told.created_by_bob, "bob"),
-        (&told.edited_by_bob, "bob"),
-        (&told.deleted_by_bob, "bob"),
+        (&edits.edited_by_alice, "alice"),
+        (&edits.created_by_bob, "bob"),
+        (&edits.edited_by_bob, "bob"),
+        (&edits.deleted_by_bob, "bob"),
     ] {
-        let wanted = if is_attributed(stage) {
+        let wanted = if is_attributed(env) {
             format!("{editor} <{editor}@noreply.cluster.local>")
         } else {
             AUTHOR.to_owned()
@@ -121,9 +121,8 @@ fn history<C: Cluster>(stage: &Stage<C>, told: &Commits) -> Result<()> {
 }
 
 /// Returns the added and removed lines of each file of a commit.
-fn changes<C: Cluster>(stage: &Stage<C>, commit: &str) -> Result<String> {
-    stage
-        .repository
+fn changes<C: Cluster>(env: &TestEnv<C>, commit: &str) -> Result<String> {
+    env.repository
         .git(&["show", "--numstat", "--format=", commit])
         .map(|text| text.trim().to_owned())
 }

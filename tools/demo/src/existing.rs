@@ -1,47 +1,47 @@
-//! A cluster that somebody else runs: entered only where nothing of ours is yet, and left as it was.
+//! Runs the demo in an existing cluster: refuses one with an installation, and cleans up afterwards.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use e2e::cluster::Cluster;
+use e2e::env::{OPERATOR_NAMESPACE, TEAM};
 use e2e::installation;
-use e2e::stage::{OPERATOR_NAMESPACE, TEAM};
 use serde_json::{Value, json};
 use testkit::{Kubeconfig, Kubectl, Tool, Tools, Workbench};
 
 const NAMESPACES: [&str; 2] = [OPERATOR_NAMESPACE, TEAM];
 const API_SERVICE: &str = "v1alpha1.views.configbutler.ai";
-/// What every object of the chart is labelled with.
+/// The label of every chart object.
 const LABEL: &str = "app.kubernetes.io/name=gitops-reverser";
-/// Where the chart's objects are outside its own namespace.
+/// kubectl arguments for the chart's objects outside its namespace.
 const OUTSIDE: [&[&str]; 2] = [
     &["clusterroles,clusterrolebindings"],
     &["rolebindings", "--namespace", "kube-system"],
 ];
 
-/// How often the deletion of the kinds is asked for, each time with ten seconds to wait.
+/// Attempts to delete the CRDs, each with a timeout of ten seconds.
 const DELETE_REQUESTS: usize = 12;
 
-/// A cluster that somebody else runs.
+/// A cluster that the demo did not start.
 pub(super) struct Existing {
     kubeconfig: Kubeconfig,
     tools: Tools,
     workbench: Workbench,
-    missing_kinds: Vec<String>,
+    missing_crds: Vec<String>,
 }
 
 impl Existing {
-    /// Enters the cluster, or says in one line why the demo cannot run in it.
-    pub(super) fn enter(kubeconfig: &Path, tools: Tools) -> Result<Self> {
+    /// Connects to the cluster, or returns a one-line error if the demo cannot run there.
+    pub(super) fn connect(kubeconfig: &Path, tools: Tools) -> Result<Self> {
         let mut existing = Self {
             kubeconfig: Kubeconfig::existing(kubeconfig),
             tools,
             workbench: Workbench::new("existing")?,
-            missing_kinds: Vec::new(),
+            missing_crds: Vec::new(),
         };
         let admin = existing.admin()?;
-        existing.missing_kinds = installation::missing_kinds(&admin)
+        existing.missing_crds = installation::missing_crds(&admin)
             .with_context(|| format!("cannot use the cluster of {}", kubeconfig.display()))?;
         for namespace in NAMESPACES {
             let found = admin.run(&["get", "namespace", namespace, "--ignore-not-found"])?;
@@ -65,7 +65,7 @@ impl Existing {
         }
         let present = installation::kinds()?
             .into_iter()
-            .filter(|kind| !self.missing_kinds.contains(kind));
+            .filter(|kind| !self.missing_crds.contains(kind));
         for kind in present {
             found.push_str(&admin.run(&["get", &kind, "-A", "-o", "name"])?);
         }
@@ -75,11 +75,11 @@ impl Existing {
         Ok(())
     }
 
-    /// Deletes the branches, which a running operator lets go; without one it is done by hand.
+    /// Deletes the GitBranches, and removes their finalizers if the operator does not.
     pub(super) fn release_branches(&self, operator_runs: bool) -> Result<()> {
         let admin = self.admin()?;
         let branches = "gitbranches.configbutler.ai";
-        if installation::missing_kinds(&admin)?
+        if installation::missing_crds(&admin)?
             .iter()
             .any(|kind| kind == branches)
         {
@@ -94,11 +94,11 @@ impl Existing {
             } else {
                 "--wait=false"
             };
-            let deleted = undisturbed(&admin, &[&delete[..], &[wait]].concat());
+            let deleted = run_uninterruptible(&admin, &[&delete[..], &[wait]].concat());
             if deleted.is_err() || !operator_runs {
                 let free = r#"{"metadata":{"finalizers":null}}"#;
                 let patch = ["--type=merge", "--patch", free];
-                undisturbed(
+                run_uninterruptible(
                     &admin,
                     &[&["patch", name, "--namespace", TEAM][..], &patch].concat(),
                 )?;
@@ -108,15 +108,15 @@ impl Existing {
     }
 
     /// Removes everything that the demo made; the operator has to be gone by now.
-    pub(super) fn leave(&self) -> Result<()> {
+    pub(super) fn clean_up(&self) -> Result<()> {
         let admin = self.admin()?;
         for place in OUTSIDE {
             let mut arguments = vec!["delete"];
             arguments.extend(place);
             arguments.extend(["-l", LABEL, "--ignore-not-found"]);
-            undisturbed(&admin, &arguments)?;
+            run_uninterruptible(&admin, &arguments)?;
         }
-        self.delete_kinds(&admin)?;
+        self.delete_crds(&admin)?;
         let mut arguments = vec![
             "delete",
             "namespace",
@@ -124,26 +124,25 @@ impl Existing {
             "--timeout=120s",
         ];
         arguments.extend(NAMESPACES);
-        undisturbed(&admin, &arguments)
+        run_uninterruptible(&admin, &arguments)
     }
 
-    /// Deletes the kinds that the demo made.
+    /// Deletes the CRDs that the demo created.
     ///
-    /// An API server that is asked for a kind's deletion while the storage of that kind still
-    /// starts (`InstanceDeletionFailed`, `storage is (re)initializing`) tries again after pauses
-    /// that grow to minutes. Each further request to delete makes it try at once.
-    fn delete_kinds(&self, admin: &Kubectl) -> Result<()> {
-        if self.missing_kinds.is_empty() {
+    /// If a CRD's storage is still initializing (`InstanceDeletionFailed`), the API server retries with a backoff that
+    /// grows to minutes. Each new delete request triggers an immediate retry.
+    fn delete_crds(&self, admin: &Kubectl) -> Result<()> {
+        if self.missing_crds.is_empty() {
             return Ok(());
         }
         let mut arguments = vec!["delete", "crd", "--ignore-not-found", "--timeout=10s"];
-        arguments.extend(self.missing_kinds.iter().map(String::as_str));
-        let mut deleted = undisturbed(admin, &arguments);
+        arguments.extend(self.missing_crds.iter().map(String::as_str));
+        let mut deleted = run_uninterruptible(admin, &arguments);
         for _ in 1..DELETE_REQUESTS {
             if deleted.is_ok() {
                 break;
             }
-            deleted = undisturbed(admin, &arguments);
+            deleted = run_uninterruptible(admin, &arguments);
         }
         deleted
     }
@@ -152,7 +151,7 @@ impl Existing {
         self.kubectl_of(&self.kubeconfig)
     }
 
-    /// Writes a kubeconfig that reaches the cluster as the user that `change` makes of the administrator.
+    /// Writes a copy of the administrator's kubeconfig, with `change` applied to its `user` entry.
     fn write(&self, name: &str, change: impl FnOnce(&mut Value)) -> Result<Kubeconfig> {
         let view = ["config", "view", "--raw", "--minify", "--flatten"];
         let mut config = self.admin()?.json(&view)?;
@@ -173,7 +172,7 @@ impl Cluster for Existing {
     }
 
     fn kubectl_of(&self, kubeconfig: &Kubeconfig) -> Result<Kubectl> {
-        // The home of the person, because a kubeconfig may run a program that keeps its login there.
+        // The real home directory, because a credential plugin may keep its login there.
         let home = std::env::home_dir().context("there is no home directory")?;
         Ok(Kubectl::new(
             self.tools.path(Tool::Kubectl)?,
@@ -182,7 +181,7 @@ impl Cluster for Existing {
         ))
     }
 
-    fn workload(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig> {
+    fn service_account_user(&self, namespace: &str, service_account: &str) -> Result<Kubeconfig> {
         let token = self.admin()?.run(&[
             "create",
             "token",
@@ -196,20 +195,20 @@ impl Cluster for Existing {
         })
     }
 
-    fn newcomer(&self, name: &str) -> Result<Kubeconfig> {
+    fn unprivileged_user(&self, name: &str) -> Result<Kubeconfig> {
         self.write(name, |user| user["as"] = json!(name))
     }
 }
 
-/// Runs kubectl where a second Ctrl-C at the terminal does not reach it.
-fn undisturbed(kubectl: &Kubectl, arguments: &[&str]) -> Result<()> {
+/// Runs kubectl in its own process group, so that a second Ctrl-C does not interrupt it.
+fn run_uninterruptible(kubectl: &Kubectl, arguments: &[&str]) -> Result<()> {
     let mut command = kubectl.command();
     let output = command.args(arguments).process_group(0).output();
     let output = output.context("cannot run kubectl")?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
-        "kubectl {} failed: {complaint}",
+        "kubectl {} failed: {stderr}",
         arguments.join(" ")
     );
     Ok(())

@@ -1,4 +1,4 @@
-//! Ctrl-C: noticed at once, acted on at the next step, so that nothing is left half removed.
+//! Ctrl-C handling: the signal takes effect at the next step, so that cleanup always completes.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -12,13 +12,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Whether a person asked us to end.
+/// A flag that SIGINT or SIGTERM sets.
 #[derive(Clone, Debug)]
 pub(super) struct Interrupt {
-    asked: Arc<AtomicBool>,
+    requested: Arc<AtomicBool>,
 }
 
-/// The outcome of a run that a person ended before it was through.
+/// The error of an interrupted run.
 #[derive(Debug)]
 pub(super) struct Interrupted;
 
@@ -39,14 +39,14 @@ impl Interrupt {
             .build()
             .context(failed)?;
         let (mut interrupt, mut terminate) = {
-            let _inside = runtime.enter();
+            let _inside = runtime.connect();
             (
                 signal(SignalKind::interrupt()).context(failed)?,
                 signal(SignalKind::terminate()).context(failed)?,
             )
         };
-        let asked = Arc::new(AtomicBool::new(false));
-        let flag = Arc::clone(&asked);
+        let requested = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&requested);
         thread::spawn(move || {
             runtime.block_on(async move {
                 loop {
@@ -60,30 +60,28 @@ impl Interrupt {
                 }
             });
         });
-        Ok(Self { asked })
+        Ok(Self { requested })
     }
 
-    /// Returns whether a person asked us to end.
-    fn asked(&self) -> bool {
-        self.asked.load(Ordering::Relaxed)
+    fn requested(&self) -> bool {
+        self.requested.load(Ordering::Relaxed)
     }
 
-    /// Returns whether a failure is a consequence of that: the terminal tells our children, too, and they
-    /// may have ended a moment before we heard of it.
+    /// Returns whether an interrupt caused a failure. Children get the signal too, and may exit before we see it.
     pub(super) fn explains_failure(&self) -> bool {
         thread::sleep(2 * PAUSE);
-        self.asked()
+        self.requested()
     }
 
-    /// Fails when a person asked us to end.
+    /// Fails if interrupted.
     pub(super) fn check(&self) -> Result<()> {
-        if self.asked() {
+        if self.requested() {
             return Err(Interrupted.into());
         }
         Ok(())
     }
 
-    /// Waits for a moment, or fails when a person asks us to end.
+    /// Sleeps briefly, or fails if interrupted.
     pub(super) fn pause(&self) -> Result<()> {
         self.check()?;
         thread::sleep(PAUSE);

@@ -1,8 +1,7 @@
-//! `cargo xtask demo`: the whole product on a real cluster, edits by two people, and what became of them.
+//! `cargo xtask demo`: runs the operator on a real cluster, and shows two users' edits becoming commits.
 //!
-//! Nothing of the product is faked: `e2e::stage` starts what an installation has. Reading order:
-//! `preflight` before anything runs, `story` for what happens, `checks` for what has to be
-//! true then, `playground` for the time after, `existing` for somebody else's cluster.
+//! `preflight` checks prerequisites, `scenario` makes the edits, `checks` verifies the result, `playground` keeps
+//! everything running afterwards, and `existing` supports `--kubeconfig`.
 #![allow(
     clippy::disallowed_methods,
     clippy::print_stdout,
@@ -15,7 +14,7 @@ mod interrupt;
 mod playground;
 mod preflight;
 mod save;
-mod story;
+mod scenario;
 mod terminal;
 mod views;
 
@@ -28,23 +27,23 @@ use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use e2e::attribution::AuditSetup;
 use e2e::cluster::Cluster;
-use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage};
+use e2e::env::{EnvOptions, FOLDER, OPERATOR_NAMESPACE, REPOSITORY, TestEnv};
 use testkit::{ControlPlane, Tool, Tools};
 
 use self::existing::Existing;
 use self::interrupt::Interrupt;
-use self::story::{Editor, WRITTEN, WRITTEN_FILE};
+use self::scenario::{Editor, SEED_FILE, SEED_MANIFEST};
 use self::terminal::{entry, heading, say, seconds};
 
 const API_SERVICE: &str = "v1alpha1.views.configbutler.ai";
-/// What a process gives back that Ctrl-C ended before it was through.
+/// The conventional exit code after SIGINT.
 const INTERRUPTED: u8 = 130;
 
 /// Show the product at work: a cluster, a Git server, the operator, and edits by two people.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask demo")]
 struct Arguments {
-    /// End after the edits, and fail when something is not as it should be.
+    /// Verify the commits and exit after the edits.
     #[arg(long)]
     once: bool,
     /// Use the cluster of this kubeconfig, and leave nothing behind in it.
@@ -55,10 +54,9 @@ struct Arguments {
     first_port: Option<u16>,
 }
 
-/// How far a run came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Ending {
-    Through,
+enum Outcome {
+    Completed,
     Interrupted,
 }
 
@@ -75,22 +73,22 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
         Some(path) => in_existing_cluster(arguments, path, &interrupt),
     };
     Ok(match ending? {
-        Ending::Through => ExitCode::SUCCESS,
-        Ending::Interrupted => {
+        Outcome::Completed => ExitCode::SUCCESS,
+        Outcome::Interrupted => {
             println!("\nInterrupted; nothing is left behind.");
             ExitCode::from(INTERRUPTED)
         }
     })
 }
 
-fn in_own_cluster(arguments: &Arguments, interrupt: &Interrupt) -> Result<Ending> {
+fn in_own_cluster(arguments: &Arguments, interrupt: &Interrupt) -> Result<Outcome> {
     const WANTED: &[Tool] = &[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl, Tool::Helm];
     let prepared = Tools::ensure(WANTED).and_then(|_| {
         heading("Starting");
         let started = Instant::now();
         let audit = AuditSetup::new()?;
-        let stage = audit.prepare(&mut setting(arguments)?)?;
-        let url = stage.control_plane.url();
+        let env = audit.prepare(&mut options(arguments)?)?;
+        let url = env.control_plane.url();
         entry(
             "Kubernetes",
             &format!("{url}, {}", seconds(started.elapsed())),
@@ -100,29 +98,29 @@ fn in_own_cluster(arguments: &Arguments, interrupt: &Interrupt) -> Result<Ending
             &format!("webhook to 127.0.0.1:{}, with mutual TLS", audit.port),
         );
         interrupt.check()?;
-        Ok((audit, stage))
+        Ok((audit, env))
     });
-    let (_audit, mut stage) = match prepared {
+    let (_audit, mut env) = match prepared {
         Ok(prepared) => prepared,
         Err(error) => return or_interrupted(Err(error), interrupt),
     };
-    let performed = perform(arguments, &mut stage, &[], interrupt);
-    let stopped = stop(&mut stage);
-    let ending = or_interrupted(performed, interrupt)?;
+    let result = run_with_diagnostics(arguments, &mut env, &[], interrupt);
+    let stopped = stop(&mut env);
+    let ending = or_interrupted(result, interrupt)?;
     stopped.map(|()| ending)
 }
 
-/// Ends the operator and looks whether it took its registration along.
-fn stop(stage: &mut Stage) -> Result<()> {
+/// Stops the operator and checks that it removed its APIService.
+fn stop(env: &mut TestEnv) -> Result<()> {
     heading("Stopping");
-    stage.stop_operator()?;
+    env.stop_operator()?;
     let left = ["get", "apiservice", API_SERVICE, "--ignore-not-found"];
-    let left = stage.admin.run(&left)?;
+    let left = env.admin.run(&left)?;
     ensure!(
         left.is_empty(),
         "the operator left its APIService behind: {left}"
     );
-    say("the operator took its API registration along and ended with 0");
+    say("the operator removed its APIService and ended with 0");
     Ok(())
 }
 
@@ -130,104 +128,104 @@ fn in_existing_cluster(
     arguments: &Arguments,
     kubeconfig: &Path,
     interrupt: &Interrupt,
-) -> Result<Ending> {
+) -> Result<Outcome> {
     const WANTED: &[Tool] = &[Tool::Kubectl, Tool::Helm];
     // The API server there cannot reach us, and would report an API that it cannot reach as broken.
     let more = ["--api-bind-address=0", "--api-registration=none"].map(str::to_owned);
     let kubeconfig = fs::canonicalize(kubeconfig)
         .with_context(|| format!("cannot find {}", kubeconfig.display()))?;
-    let entered = Tools::ensure(WANTED).and_then(|tools| Existing::enter(&kubeconfig, tools));
-    let existing = match entered {
+    let connected = Tools::ensure(WANTED).and_then(|tools| Existing::connect(&kubeconfig, tools));
+    let existing = match connected {
         Ok(existing) => existing,
         Err(error) => return or_interrupted(Err(error), interrupt),
     };
     heading("Starting");
     entry("Kubernetes", &format!("that of {}", kubeconfig.display()));
-    let prepared = setting(arguments).and_then(|setting| Stage::prepare(&setting, &existing));
+    let prepared = options(arguments).and_then(|options| TestEnv::prepare(&options, &existing));
     let mut stopped = Ok(());
-    let performed = match prepared {
+    let result = match prepared {
         Err(error) => Err(error),
-        Ok(mut stage) => {
-            let performed = perform(arguments, &mut stage, &more, interrupt);
+        Ok(mut env) => {
+            let result = run_with_diagnostics(arguments, &mut env, &more, interrupt);
             heading("Stopping");
-            let released = existing.release_branches(stage.check_operator().is_ok());
-            stopped = stage.stop_operator().and(released);
-            performed
+            let released = existing.release_branches(env.check_operator().is_ok());
+            stopped = env.stop_operator().and(released);
+            result
         }
     };
-    // Whatever happened before, and before it is reported.
+    // Always clean up, before reporting any error.
     existing
-        .leave()
+        .clean_up()
         .context("something of the demo may be left in the cluster")?;
     say("the operator ended, and the cluster is as it was");
-    let ending = or_interrupted(performed, interrupt)?;
+    let ending = or_interrupted(result, interrupt)?;
     stopped.map(|()| ending)
 }
 
-/// Takes a failure for a consequence of Ctrl-C when there was one: it also reached what we had started.
-fn or_interrupted(outcome: Result<()>, interrupt: &Interrupt) -> Result<Ending> {
+/// Treats a failure after Ctrl-C as an interruption, because the signal also reaches child processes.
+fn or_interrupted(outcome: Result<()>, interrupt: &Interrupt) -> Result<Outcome> {
     match outcome {
-        Ok(()) => Ok(Ending::Through),
-        Err(_) if interrupt.explains_failure() => Ok(Ending::Interrupted),
+        Ok(()) => Ok(Outcome::Completed),
+        Err(_) if interrupt.explains_failure() => Ok(Outcome::Interrupted),
         Err(error) => Err(error),
     }
 }
 
-fn setting(arguments: &Arguments) -> Result<Setting> {
-    let mut setting = Setting {
+fn options(arguments: &Arguments) -> Result<EnvOptions> {
+    let mut options = EnvOptions {
         ports: preflight::ports(arguments)?,
         control_plane: ControlPlane::builder(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let path = format!("{FOLDER}/{WRITTEN_FILE}");
-    setting.seed.push((path, WRITTEN.to_owned()));
-    Ok(setting)
+    let path = format!("{FOLDER}/{SEED_FILE}");
+    options.seed.push((path, SEED_MANIFEST.to_owned()));
+    Ok(options)
 }
 
-/// Plays everything on a stage that was prepared; `more` are further arguments of the operator.
-fn perform<C: Cluster>(
+/// Runs the demo and prints diagnostics on failure; `more` are extra operator arguments.
+fn run_with_diagnostics<C: Cluster>(
     arguments: &Arguments,
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     more: &[String],
     interrupt: &Interrupt,
 ) -> Result<()> {
-    let played = play(arguments, stage, more, interrupt);
-    if played.is_err() && !interrupt.explains_failure() {
-        eprintln!("\n{}\n", stage.explain("demo"));
+    let result = run_demo(arguments, env, more, interrupt);
+    if result.is_err() && !interrupt.explains_failure() {
+        eprintln!("\n{}\n", env.explain("demo"));
     }
-    played
+    result
 }
 
-fn play<C: Cluster>(
+fn run_demo<C: Cluster>(
     arguments: &Arguments,
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     more: &[String],
     interrupt: &Interrupt,
 ) -> Result<()> {
     let views = more.is_empty();
-    entry("Git", &stage.git.url(REPOSITORY));
+    entry("Git", &env.git.url(REPOSITORY));
     interrupt.check()?;
-    stage.apply_mirror(&setting(arguments)?)?;
-    let editors = [Editor::new(stage, "alice")?, Editor::new(stage, "bob")?];
-    editors[0].kubectl.apply(WRITTEN)?;
+    env.apply_mirror(&options(arguments)?)?;
+    let editors = [Editor::new(env, "alice")?, Editor::new(env, "bob")?];
+    editors[0].kubectl.apply(SEED_MANIFEST)?;
     interrupt.check()?;
     let started = Instant::now();
-    stage.start_operator_with(more)?;
-    let account = format!("{OPERATOR_NAMESPACE}:{}", stage.chart.service_account);
+    env.start_operator_with(more)?;
+    let account = format!("{OPERATOR_NAMESPACE}:{}", env.chart.service_account);
     let identity = format!("as system:serviceaccount:{account}, without git on its PATH");
     entry("operator", &identity);
-    story::wait_ready(stage, "", interrupt)?;
+    scenario::wait_ready(env, "", interrupt)?;
     entry(
         "ready",
         &format!("{} after its start", seconds(started.elapsed())),
     );
 
     if views {
-        views::show(stage, interrupt)?;
+        views::show(env, interrupt)?;
     }
-    let told = story::tell(stage, &editors, interrupt)?;
-    story::show_status(stage, views, interrupt)?;
-    if !checks::is_attributed(stage) {
+    let edits = scenario::run(env, &editors, interrupt)?;
+    scenario::show_status(env, views, interrupt)?;
+    if !checks::is_attributed(env) {
         heading("Why the commits name neither alice nor bob");
         say(
             "Authors come from the API server's audit webhook, which the demo does not set up in your",
@@ -238,8 +236,8 @@ fn play<C: Cluster>(
         ));
     }
     if arguments.once {
-        checks::check(stage, &told)
+        checks::check(env, &edits)
     } else {
-        playground::stay_up(stage, &editors, views, interrupt)
+        playground::stay_up(env, &editors, views, interrupt)
     }
 }

@@ -1,70 +1,69 @@
-//! After the story: everything stays up, and each commit is shown as it comes.
+//! Interactive mode after the scenario: everything keeps running, and new commits are printed.
 
 use anyhow::Result;
 use e2e::cluster::Cluster;
-use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Stage, TEAM};
+use e2e::env::{GIT_PASSWORD, GIT_USER, REPOSITORY, TEAM, TestEnv};
 
 use super::interrupt::Interrupt;
-use super::story::{Editor, show_commits, tip};
+use super::scenario::{Editor, show_commits, tip};
 use super::terminal::{entry, heading, say};
 
-/// Between two looks at the branch, in pauses of the interrupt.
-const LOOK_EVERY: usize = 10;
+/// Calls of [`Interrupt::pause`] between two polls of the branch.
+const PAUSES_PER_POLL: usize = 10;
 
-/// Tells a person how to play, and stays until they interrupt.
+/// Prints instructions, and runs until interrupted.
 pub(super) fn stay_up<C: Cluster>(
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     editors: &[Editor; 2],
     views: bool,
     interrupt: &Interrupt,
 ) -> Result<()> {
-    show_exports(stage, editors);
-    show_suggestions(stage, views);
+    show_exports(env, editors);
+    show_suggestions(env, views);
     heading("Up until Ctrl-C; each commit is shown here");
-    let mut known = tip(stage)?;
+    let mut known = tip(env)?;
     for pause in 1_usize.. {
         if interrupt.pause().is_err() {
             break;
         }
-        if !pause.is_multiple_of(LOOK_EVERY) {
+        if !pause.is_multiple_of(PAUSES_PER_POLL) {
             continue;
         }
-        stage.check_operator()?;
-        let new = tip(stage)?;
+        env.check_operator()?;
+        let new = tip(env)?;
         if new != known {
-            show_commits(stage, &known, &new)?;
+            show_commits(env, &known, &new)?;
             known = new;
         }
     }
     Ok(())
 }
 
-fn show_exports<C: Cluster>(stage: &Stage<C>, editors: &[Editor; 2]) {
+fn show_exports<C: Cluster>(env: &TestEnv<C>, editors: &[Editor; 2]) {
     heading("Play with it");
-    if let Some(folder) = stage.admin.program().parent() {
+    if let Some(folder) = env.admin.program().parent() {
         say(&format!("export PATH={}:$PATH", folder.display()));
     }
     let export = |path: &std::path::Path, who: &str| {
         say(&format!("export KUBECONFIG={}   # {who}", path.display()));
     };
     export(
-        stage.control_plane.administrator().path(),
+        env.control_plane.administrator().path(),
         "the administrator",
     );
     for editor in editors {
         let who = format!("{}, who may edit ConfigMaps of {TEAM}", editor.name);
         export(editor.kubeconfig.path(), &who);
     }
-    let url =
-        stage
-            .git
-            .url(REPOSITORY)
-            .replacen("://", &format!("://{GIT_USER}:{GIT_PASSWORD}@"), 1);
+    let url = env
+        .git
+        .url(REPOSITORY)
+        .replacen("://", &format!("://{GIT_USER}:{GIT_PASSWORD}@"), 1);
     say("");
     say(&format!("git clone {url}"));
 }
 
-fn show_suggestions<C: Cluster>(stage: &Stage<C>, views: bool) {
+fn show_suggestions<C: Cluster>(env: &TestEnv<C>, views: bool) {
     heading("Things to try");
     let suggestions = [
         (
@@ -92,8 +91,8 @@ fn show_suggestions<C: Cluster>(stage: &Stage<C>, views: bool) {
     if views {
         entry("", "kubectl get branchstatuses -A -o wide");
     }
-    let metrics = format!("curl http://127.0.0.1:{}/metrics", stage.metrics_port);
+    let metrics = format!("curl http://127.0.0.1:{}/metrics", env.metrics_port);
     entry("anybody", &metrics);
-    let log = stage.logs().join("operator-1.log");
+    let log = env.logs().join("operator-1.log");
     entry("", &format!("tail -f {}", log.display()));
 }

@@ -1,4 +1,4 @@
-//! What has to be there before anything is started, each told in one line when it is not.
+//! Checks prerequisites before anything starts.
 
 use std::net::{Ipv4Addr, TcpListener};
 
@@ -28,7 +28,7 @@ pub(super) fn check(arguments: &Arguments) -> Result<()> {
     Ok(())
 }
 
-/// Returns the ports that the operator was told to take.
+/// Returns the ports chosen by `--first-port`.
 pub(super) fn ports(arguments: &Arguments) -> Result<Option<Ports>> {
     let Some(first) = arguments.first_port else {
         return Ok(None);

@@ -1,9 +1,9 @@
 //! An edit that is saved with its own commit message.
 
 use anyhow::{Context, Result};
-use e2e::stage::TEAM;
+use e2e::env::TEAM;
 
-use super::story::Editor;
+use super::scenario::Editor;
 use super::terminal::{command, quote};
 
 /// The message of the save.

@@ -1,4 +1,4 @@
-//! How the demo talks: short headings, indented lines, and the commands as a person would type them.
+//! Terminal output of the demo.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub(super) fn command(who: &str, text: &str) {
     println!("\n   {who} $ {text}");
 }
 
-/// Prints what a program printed.
+/// Prints a command's output, indented.
 pub(super) fn quote(text: &str) {
     for line in text.trim_end().lines() {
         println!("{}", format!("   {line}").trim_end());

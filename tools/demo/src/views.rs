@@ -1,28 +1,25 @@
-//! The scenes of the extension API: a preview before a target's first write, and a refusal with its explanation.
+//! Demonstrates the extension API: a preview before a target's first write, and a refusal with its explanation.
 
 use anyhow::{Result, ensure};
 use e2e::cluster::Cluster;
-use e2e::stage::{OPERATOR_NAMESPACE, Stage, TEAM};
+use e2e::env::{OPERATOR_NAMESPACE, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::wait;
 
 use super::interrupt::Interrupt;
-use super::story::tip;
+use super::scenario::tip;
 use super::terminal::{command, heading, quote, say};
 
-/// Plays both scenes. Neither makes a commit, and each removes what it created.
-pub(super) fn show<C: Cluster>(stage: &mut Stage<C>, interrupt: &Interrupt) -> Result<()> {
-    let before = tip(stage)?;
-    preview(stage, interrupt)?;
-    refusal(stage, interrupt)?;
-    ensure!(
-        tip(stage)? == before,
-        "a preview or a refusal made a commit"
-    );
+/// Shows both. Neither makes a commit, and each removes what it created.
+pub(super) fn show<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
+    let before = tip(env)?;
+    preview(env, interrupt)?;
+    refusal(env, interrupt)?;
+    ensure!(tip(env)? == before, "a preview or a refusal made a commit");
     Ok(())
 }
 
-fn preview<C: Cluster>(stage: &mut Stage<C>, interrupt: &Interrupt) -> Result<()> {
+fn preview<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
     heading("A preview before the first write");
     say("A second GitTarget, `import`, is created with `suspend: true` for an empty folder.");
     let target = json!({
@@ -31,27 +28,27 @@ fn preview<C: Cluster>(stage: &mut Stage<C>, interrupt: &Interrupt) -> Result<()
         "path": "clusters/import",
         "suspend": true,
     });
-    apply(stage, "GitTarget", "import", &target)?;
-    apply(stage, "WatchRule", "import", &rule("import", "configmaps"))?;
+    apply(env, "GitTarget", "import", &target)?;
+    apply(env, "WatchRule", "import", &rule("import", "configmaps"))?;
     let list = "get placementpreviews --field-selector=spec.gitTarget=import";
-    show_when(stage, interrupt, list, "Create")?;
+    show_when(env, interrupt, list, "Create")?;
     let get = "get placementpreview import.configmaps.team-a.web -o jsonpath={.status.diff}";
-    show_when(stage, interrupt, get, "+kind: ConfigMap")?;
-    kubectl(stage, "delete watchrule/import gittarget/import").map(drop)
+    show_when(env, interrupt, get, "+kind: ConfigMap")?;
+    kubectl(env, "delete watchrule/import gittarget/import").map(drop)
 }
 
-fn refusal<C: Cluster>(stage: &mut Stage<C>, interrupt: &Interrupt) -> Result<()> {
+fn refusal<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
     heading("A refusal, and its explanation");
     say(
         "A rule now selects Secrets, but the GitTarget has no encryption. Nothing is written in plaintext.",
     );
-    apply(stage, "WatchRule", "secrets", &rule("demo", "secrets"))?;
-    show_when(stage, interrupt, "get refusal", "git-credential")?;
+    apply(env, "WatchRule", "secrets", &rule("demo", "secrets"))?;
+    show_when(env, interrupt, "get refusal", "git-credential")?;
     let remedy = "get refusal -o jsonpath={.items[0].status.remedy}";
-    show_when(stage, interrupt, remedy, "encryption")?;
-    kubectl(stage, "delete watchrule/secrets")?;
+    show_when(env, interrupt, remedy, "encryption")?;
+    kubectl(env, "delete watchrule/secrets")?;
     interrupt.until("the refusal to disappear", wait::GENEROUS, || {
-        let listed = kubectl(stage, "get refusal -o name").ok();
+        let listed = kubectl(env, "get refusal -o name").ok();
         Ok(listed.filter(|names| names.trim().is_empty()))
     })?;
     say("");
@@ -63,30 +60,30 @@ fn rule(target: &str, resource: &str) -> Value {
     json!({"gitTargetRef": {"name": target}, "rules": [{"apiGroups": [""], "resources": [resource]}]})
 }
 
-fn apply<C: Cluster>(stage: &Stage<C>, kind: &str, name: &str, spec: &Value) -> Result<()> {
+fn apply<C: Cluster>(env: &TestEnv<C>, kind: &str, name: &str, spec: &Value) -> Result<()> {
     let object = json!({
         "apiVersion": "configbutler.ai/v1alpha3", "kind": kind,
         "metadata": {"name": name, "namespace": TEAM}, "spec": spec,
     });
-    stage.admin.apply(&object.to_string()).map(drop)
+    env.admin.apply(&object.to_string()).map(drop)
 }
 
-fn kubectl<C: Cluster>(stage: &Stage<C>, words: &str) -> Result<String> {
+fn kubectl<C: Cluster>(env: &TestEnv<C>, words: &str) -> Result<String> {
     let words: Vec<_> = words.split(' ').chain(["-n", TEAM]).collect();
-    stage.admin.run(&words)
+    env.admin.run(&words)
 }
 
 /// Repeats a command until its output contains `wanted`, then prints both.
 fn show_when<C: Cluster>(
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     interrupt: &Interrupt,
     words: &str,
     wanted: &str,
 ) -> Result<()> {
     let what = format!("`kubectl {words}` to show {wanted}");
     let output = interrupt.until(&what, wait::GENEROUS, || {
-        stage.check_operator()?;
-        let output = kubectl(stage, words).ok();
+        env.check_operator()?;
+        let output = kubectl(env, words).ok();
         Ok(output.filter(|output| output.contains(wanted)))
     })?;
     command("admin", &format!("kubectl {words} -n {TEAM}"));

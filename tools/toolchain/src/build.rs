@@ -1,4 +1,4 @@
-//! Building: one lock per module, a temporary name, a rename, and the seconds on the terminal.
+//! Builds a tool under a per-module lock, and moves it into the cache atomically.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
@@ -40,7 +40,7 @@ fn lock(tool: Tool, path: &Path) -> Result<File> {
     match file.try_lock() {
         Ok(()) => return Ok(file),
         Err(TryLockError::WouldBlock) => {
-            tell(&format!(
+            log_progress(&format!(
                 "{tool} waits for another process that builds the same module"
             ));
         }
@@ -56,7 +56,7 @@ fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
     let log_path = program.with_extension("log");
     let log =
         File::create(&log_path).with_context(|| format!("cannot create {}", log_path.display()))?;
-    tell(&format!("{tool} is being built"));
+    log_progress(&format!("{tool} is being built"));
 
     let (verb, rest) = recipe
         .arguments
@@ -67,7 +67,7 @@ fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
         .arg("-o")
         .arg(&unfinished)
         .args(rest)
-        .env("CGO_ENABLED", if recipe.with_c { "1" } else { "0" })
+        .env("CGO_ENABLED", if recipe.cgo { "1" } else { "0" })
         .env("GOWORK", "off")
         .current_dir(&recipe.folder)
         .stdout(log.try_clone().context("cannot share a log file")?)
@@ -84,7 +84,7 @@ fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
     }
     fs::rename(&unfinished, program)
         .with_context(|| format!("cannot rename {}", unfinished.display()))?;
-    tell(&format!(
+    log_progress(&format!(
         "{tool} was built in {} s",
         started.elapsed().as_secs()
     ));
@@ -92,7 +92,7 @@ fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
 }
 
 /// Prints a line at once, so that it stays whole when two processes write to one terminal.
-fn tell(text: &str) {
+fn log_progress(text: &str) {
     let line = format!("controlplane: {text}\n");
     io::stderr().write_all(line.as_bytes()).ok();
 }
@@ -104,7 +104,7 @@ fn wait_with_heartbeat(tool: Tool, mut child: Child, started: Instant) -> Result
             return Ok(status);
         }
         if started.elapsed() >= next_heartbeat {
-            tell(&format!(
+            log_progress(&format!(
                 "{tool} is being built, {} s",
                 started.elapsed().as_secs()
             ));

@@ -1,4 +1,4 @@
-//! The Go installation: which version, for which platform, and one clear line when it will not do.
+//! Detects the Go version and platform, and rejects a version that is too old.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, bail};
 
-/// What the `go` command says about itself.
+/// The installed Go toolchain.
 #[derive(Clone, Debug)]
 pub(super) struct Go {
     /// Such as `go1.26.8`.
@@ -16,9 +16,9 @@ pub(super) struct Go {
 }
 
 impl Go {
-    /// Asks the `go` that builds the module in `folder`, which wants at least version `wanted`.
+    /// Queries `go env` in the module's directory, and requires at least version `wanted`.
     pub(super) fn find(folder: &Path, wanted: &str) -> Result<Self> {
-        // The folder matters: a Go that may fetch a newer toolchain decides by the go.mod there.
+        // The directory matters: its go.mod may select a newer toolchain.
         let answer = Command::new("go")
             .args(["env", "GOVERSION", "GOOS", "GOARCH"])
             .env("GOWORK", "off")
@@ -36,10 +36,10 @@ impl Go {
         let (Some(version), Some(system), Some(architecture)) =
             (lines.next(), lines.next(), lines.next())
         else {
-            let complaint = String::from_utf8_lossy(&answer.stderr);
+            let stderr = String::from_utf8_lossy(&answer.stderr);
             bail!(
                 "the control plane needs Go {wanted} or newer, and the one installed says: {}",
-                complaint.trim()
+                stderr.trim()
             );
         };
         check_version(&version, wanted)?;
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_go_is_told_in_one_line() {
+    fn an_old_go_version_gives_a_one_line_error() {
         let error = check_version("go1.19.2", "1.26.0").unwrap_err().to_string();
         assert!(
             error.contains("go1.19.2") && error.contains("1.26.0"),

@@ -1,11 +1,8 @@
-//! The programs of the control plane, built from source once and kept in a cache.
+//! The binaries that tests run, built from source once and cached.
 //!
-//! Each program comes out of a Go module under `tests/controlplane` that only pins versions, or is
-//! our own in `tests/oracle`. The cache is outside the clone and named after everything that
-//! decides what the program becomes: the module's files, the Go version and the build flags. Two
-//! processes that need the same program at the same time build it once.
-//!
-//! Read [`Tool`] for what there is, `module` for what is built and how, `build` for the doing.
+//! Each [`Tool`] comes from a Go module in `tests/controlplane` that only pins versions, or from `tests/oracle`. The
+//! cache is outside the clone, keyed by the module's files, the Go version and the build flags. Concurrent processes
+//! build a tool only once.
 #![allow(
     clippy::disallowed_methods,
     reason = "this crate runs Go, cargo and the package manager for the tests"
@@ -48,7 +45,7 @@ pub enum Tool {
     Kustomize,
     /// The reference for encrypted files.
     Sops,
-    /// A Git host as people run it.
+    /// A complete Git host.
     Gitea,
     /// Flux's controller for GitRepositories.
     SourceController,
@@ -56,13 +53,13 @@ pub enum Tool {
     KustomizeController,
     /// Argo CD. The name that it is started under selects the component.
     ArgoCd,
-    /// The judge of what YAML means to Kubernetes, a program with code of ours.
+    /// The oracle for how Kubernetes parses YAML.
     YamlOracle,
-    /// The judge of what kustomize folders build to, which asks the library of [`Tool::Kustomize`].
+    /// The oracle for kustomize builds, using the library of [`Tool::Kustomize`].
     KustomizeOracle,
     /// The same program with the library of kustomize 5.5.0.
     KustomizeOracle55,
-    /// The judge of what a template of a commit message prints, which asks Go's own library.
+    /// The oracle for commit message templates, using Go's `text/template`.
     TemplateOracle,
     /// A client-go informer that prints its cache.
     Informer,
@@ -140,7 +137,7 @@ impl FromStr for Tool {
     }
 }
 
-/// Programs that have been built and where they are.
+/// The paths of built tools.
 #[derive(Clone, Debug)]
 pub struct Tools {
     paths: BTreeMap<Tool, PathBuf>,
@@ -172,7 +169,7 @@ impl Tools {
         Ok(missing)
     }
 
-    /// Adds a tool that is somewhere already.
+    /// Registers an existing binary.
     pub fn insert(&mut self, tool: Tool, path: PathBuf) {
         self.paths.insert(tool, path);
     }
@@ -221,7 +218,7 @@ pub fn exit_code(outcome: Result<ExitCode>) -> ExitCode {
     })
 }
 
-/// Returns the folder that holds a subfolder for each state of each module.
+/// Returns the cache directory, which has a subdirectory for each cache key.
 fn cache_folder() -> Result<PathBuf> {
     let base = match env::var_os("XDG_CACHE_HOME").filter(|value| !value.is_empty()) {
         Some(folder) => PathBuf::from(folder),

@@ -1,4 +1,4 @@
-//! What is built: the Go module of a tool, its package, its flags, and the key of all that.
+//! The build recipe of each tool: Go module, package, flags and cache key.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,16 +14,16 @@ const FLAGS: [&str; 1] = ["-trimpath"];
 /// Leaves out symbols and debug information, which halves the programs.
 const STRIP: &str = "-s -w";
 
-/// The part of a [`Tool`] that says where its source comes from.
+/// The source of a [`Tool`].
 struct Source {
-    /// The folder of the module below `tests`.
+    /// The directory of the module below `tests`.
     module: &'static str,
     package: &'static str,
     /// The file that pins the versions, `go.mod` unless two sets of versions build one code.
     versions: &'static str,
     /// The files of the module that hold code.
     code: &'static [&'static str],
-    /// The parts of the program that are chosen when it is built, in which case C code is built as well.
+    /// Go build tags. Setting any also enables cgo.
     tags: Option<&'static str>,
 }
 
@@ -84,18 +84,18 @@ const KUBERNETES: &str = "controlplane/kubernetes";
 const KUSTOMIZE_ORACLE: &str = "oracle/kustomize";
 const KUSTOMIZE_ORACLE_CODE: &[&str] = &["main.go", "schema.go"];
 
-/// Everything that decides what a program becomes.
+/// All inputs of a build.
 #[derive(Debug)]
 pub(super) struct Recipe {
-    /// The folder of the Go module.
+    /// The directory of the Go module.
     pub(super) folder: PathBuf,
     /// The arguments of `go` without the output file.
     pub(super) arguments: Vec<String>,
-    /// Whether C code is built as well.
-    pub(super) with_c: bool,
+    /// Whether cgo is enabled.
+    pub(super) cgo: bool,
     /// The package, which is also the name of its module where a test asks for that.
     pub(super) package: &'static str,
-    /// The name of the folder in the cache.
+    /// The name of the directory in the cache.
     pub(super) cache_name: String,
 }
 
@@ -144,7 +144,7 @@ impl Recipe {
         Ok(Self {
             folder,
             arguments,
-            with_c: source.tags.is_some(),
+            cgo: source.tags.is_some(),
             package: source.package,
             cache_name: format!("{module}-{key}"),
         })
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_module_holds_tools_and_pinned_versions_only() {
+    fn go_modules_use_only_pinned_versions() {
         for tool in Tool::ALL {
             let source = source(tool);
             let versions = tests_folder().join(source.module).join(source.versions);
@@ -235,7 +235,7 @@ mod tests {
         }
     }
 
-    /// Says whether this is a module with a version, and not a folder of the machine.
+    /// Returns whether this is a module with a version, and not a directory of the machine.
     fn is_pinned_module(text: &str) -> bool {
         text.split_once(' ').is_some_and(|(module, version)| {
             !module.starts_with(['.', '/']) && version.starts_with('v')

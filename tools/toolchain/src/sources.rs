@@ -1,4 +1,4 @@
-//! Where the sources of the pinned modules are.
+//! Downloads and locates the sources of the pinned Go modules.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use serde_json::{Deserializer, Value};
 use super::Tool;
 use super::module::Recipe;
 
-/// Returns the folder of every Go module that the tools of Kubernetes are pinned to, after fetching what is missing.
+/// Returns the directory of every Go module that the tools of Kubernetes are pinned to, after fetching what is missing.
 pub fn module_folders() -> Result<BTreeSet<PathBuf>> {
     let recipes: Vec<Recipe> = Tool::ALL
         .into_iter()
@@ -29,7 +29,7 @@ pub fn module_folders() -> Result<BTreeSet<PathBuf>> {
     Ok(folders)
 }
 
-/// Returns the folder of the sources of a tool whose package is a module or its `cmd`, after fetching them where
+/// Returns the directory of the sources of a tool whose package is a module or its `cmd`, after fetching them where
 /// they are missing.
 pub fn module_folder(tool: Tool) -> Result<PathBuf> {
     let recipe = Recipe::of(tool)?;
@@ -38,7 +38,7 @@ pub fn module_folder(tool: Tool) -> Result<PathBuf> {
     let mut folders = folders.into_iter();
     folders
         .next()
-        .with_context(|| format!("go does not say where {tool} is"))
+        .with_context(|| format!("go reports no directory for {tool}"))
 }
 
 /// Fetches these modules, or everything that a module requires, and returns where it is.
@@ -60,10 +60,10 @@ fn download(module: &Path, wanted: &[&str]) -> Result<Vec<PathBuf>> {
     Deserializer::from_slice(&output.stdout)
         .into_iter::<Value>()
         .map(|answer| {
-            let answer = answer.context("go answers with something else than JSON")?;
+            let answer = answer.context("go printed invalid JSON")?;
             let folder = answer["Dir"].as_str().with_context(|| {
                 format!(
-                    "go does not say where {} {} is",
+                    "go reports no directory for {} {}",
                     answer["Path"], answer["Version"]
                 )
             })?;

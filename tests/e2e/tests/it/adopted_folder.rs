@@ -1,6 +1,6 @@
-//! A folder that people wrote: no object gets a twin, Secrets enter its kustomization, and old recipients are reported.
+//! Adopting a hand-written folder: no duplicate documents, Secrets join its kustomization, stale recipients are reported.
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::wait;
 
@@ -10,13 +10,13 @@ const BARE: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: bare\ndata:\n  level: info\n---\n";
 const JSON: &str = r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "json", "namespace": "team-a"}, "data": {"level": "info"}}"#;
 
-fn apply(stage: &Stage, kind: &str, name: &str, data: Value) {
+fn apply(env: &TestEnv, kind: &str, name: &str, data: Value) {
     let metadata = json!({"name": name, "namespace": TEAM, "labels": {"mirrored": "true"}});
     let object = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "data": data});
-    stage.admin.apply(&object.to_string()).unwrap();
+    env.admin.apply(&object.to_string()).unwrap();
 }
 
-fn configure(stage: &Stage, spec: Value) {
+fn configure(env: &TestEnv, spec: Value) {
     let patch = json!({"spec": spec}).to_string();
     let words = [
         "patch",
@@ -28,15 +28,15 @@ fn configure(stage: &Stage, spec: Value) {
         "-p",
         &patch,
     ];
-    stage.admin.run(&words).unwrap();
+    env.admin.run(&words).unwrap();
 }
 
-fn encrypt_for(stage: &Stage, recipient: &str) {
+fn encrypt_for(env: &TestEnv, recipient: &str) {
     let age = json!({"enabled": true, "recipients": {"publicKeys": [recipient]}});
-    configure(stage, json!({"encryption": {"age": age}}));
+    configure(env, json!({"encryption": {"age": age}}));
 }
 
-fn wait_stale(stage: &Stage, count: &str) {
+fn wait_stale(env: &TestEnv, count: &str) {
     let get = [
         "get",
         "gittarget",
@@ -47,13 +47,13 @@ fn wait_stale(stage: &Stage, count: &str) {
         "jsonpath={.status.staleRecipientFiles}",
     ];
     wait::until("the count of stale recipients", wait::GENEROUS, || {
-        (stage.admin.run(&get).ok()?.trim() == count).then_some(())
+        (env.admin.run(&get).ok()?.trim() == count).then_some(())
     })
     .unwrap();
 }
 
 #[test]
-fn an_adopted_folder_gets_no_twins_takes_secrets_and_reports_old_recipients() {
+fn adoption_adds_no_duplicates_registers_secrets_and_reports_stale_recipients() {
     let seed = [
         (
             "kustomization.yaml",
@@ -63,59 +63,56 @@ fn an_adopted_folder_gets_no_twins_takes_secrets_and_reports_old_recipients() {
         ("map.json", JSON),
     ];
     let seed = seed.map(|(name, text)| (format!("{FOLDER}/{name}"), text.to_owned()));
-    let stage = Stage::start(Setting {
+    let env = TestEnv::start(EnvOptions {
         seed: seed.into(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    stage.wait_current("demo").unwrap();
-    let target = stage.conditions(TEAM, "gittarget/demo");
+    env.wait_synced("demo").unwrap();
+    let target = env.conditions(TEAM, "gittarget/demo");
 
-    apply(&stage, "ConfigMap", "json", json!({"level": "debug"}));
-    let edited = stage
+    apply(&env, "ConfigMap", "json", json!({"level": "debug"}));
+    let edited = env
         .wait_file("map.json", |text| text.contains("debug"))
         .unwrap();
     serde_json::from_str::<Value>(&edited).unwrap();
 
-    apply(&stage, "ConfigMap", "bare", json!({"level": "debug"}));
+    apply(&env, "ConfigMap", "bare", json!({"level": "debug"}));
     target
         .wait_for(
             "Ready",
             ["False", "WriteBoundaryRefused", "serializeNamespace: false"],
         )
         .unwrap();
-    assert_eq!(stage.repository.files("main").unwrap().len(), 3);
-    configure(&stage, json!({"serializeNamespace": false}));
-    stage
-        .wait_file("bare.yaml", |text| text.contains("debug"))
+    assert_eq!(env.repository.files("main").unwrap().len(), 3);
+    configure(&env, json!({"serializeNamespace": false}));
+    env.wait_file("bare.yaml", |text| text.contains("debug"))
         .unwrap();
 
-    encrypt_for(&stage, OLD);
+    encrypt_for(&env, OLD);
     target
         .wait_for(
             "EncryptionConfigured",
             ["True", "Succeeded", "one recipient"],
         )
         .unwrap();
-    apply(&stage, "Secret", "login", json!({"password": "b25l"}));
+    apply(&env, "Secret", "login", json!({"password": "b25l"}));
     let selected = json!({"apiGroups": [""], "resources": ["secrets"], "objectSelector": {"matchLabels": {"mirrored": "true"}}});
     let rule = json!({
         "apiVersion": "configbutler.ai/v1alpha3", "kind": "WatchRule",
         "metadata": {"name": "secrets", "namespace": TEAM},
         "spec": {"gitTargetRef": {"name": "demo"}, "rules": [selected]},
     });
-    stage.admin.apply(&rule.to_string()).unwrap();
-    stage
-        .wait_file("login.sops.yaml", |text| text.contains(OLD))
+    env.admin.apply(&rule.to_string()).unwrap();
+    env.wait_file("login.sops.yaml", |text| text.contains(OLD))
         .unwrap();
-    stage
-        .wait_file("kustomization.yaml", |text| {
-            text.contains("- login.sops.yaml")
-        })
-        .unwrap();
+    env.wait_file("kustomization.yaml", |text| {
+        text.contains("- login.sops.yaml")
+    })
+    .unwrap();
 
-    encrypt_for(&stage, NEW);
-    wait_stale(&stage, "1");
+    encrypt_for(&env, NEW);
+    wait_stale(&env, "1");
     target
         .wait_for(
             "EncryptionConfigured",
@@ -123,14 +120,13 @@ fn an_adopted_folder_gets_no_twins_takes_secrets_and_reports_old_recipients() {
         )
         .unwrap();
     // The .sops.yaml that came with the Secret follows the target, so the next write drops the old recipient.
-    apply(&stage, "Secret", "login", json!({"password": "dHdv"}));
-    stage
-        .wait_file("login.sops.yaml", |text| {
-            text.contains(NEW) && !text.contains(OLD)
-        })
-        .unwrap();
-    wait_stale(&stage, "");
-    stage.wait_ready("demo").unwrap();
+    apply(&env, "Secret", "login", json!({"password": "dHdv"}));
+    env.wait_file("login.sops.yaml", |text| {
+        text.contains(NEW) && !text.contains(OLD)
+    })
+    .unwrap();
+    wait_stale(&env, "");
+    env.wait_ready("demo").unwrap();
 }
 
 #[test]
@@ -157,19 +153,19 @@ fn an_overlay_edits_its_patches_and_overrides_its_base_once_the_target_allows_it
             component.to_owned(),
         ),
     ];
-    let stage = Stage::start(Setting {
+    let env = TestEnv::start(EnvOptions {
         seed,
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    stage.wait_current("demo").unwrap();
+    env.wait_synced("demo").unwrap();
     apply(
-        &stage,
+        &env,
         "ConfigMap",
         "app",
         json!({"level": "debug", "interval": "5m"}),
     );
-    let target = stage.conditions(TEAM, "gittarget/demo");
+    let target = env.conditions(TEAM, "gittarget/demo");
     target
         .wait_for(
             "Ready",
@@ -177,35 +173,32 @@ fn an_overlay_edits_its_patches_and_overrides_its_base_once_the_target_allows_it
         )
         .unwrap();
 
-    configure(&stage, json!({"kustomize": {"patches": "Author"}}));
+    configure(&env, json!({"kustomize": {"patches": "Author"}}));
     let edited = component.replace("info", "debug");
-    stage
-        .wait_file("part/kustomization.yaml", |text| {
-            text.trim_end() == edited.trim_end()
-        })
-        .unwrap();
+    env.wait_file("part/kustomization.yaml", |text| {
+        text.trim_end() == edited.trim_end()
+    })
+    .unwrap();
     apply(
-        &stage,
+        &env,
         "ConfigMap",
         "app",
         json!({"level": "debug", "interval": "1m"}),
     );
-    stage
-        .wait_file("configmap-app-patch.yaml", |text| {
-            text.contains("interval: 1m")
-        })
-        .unwrap();
+    env.wait_file("configmap-app-patch.yaml", |text| {
+        text.contains("interval: 1m")
+    })
+    .unwrap();
     apply(
-        &stage,
+        &env,
         "ConfigMap",
         "app",
         json!({"level": "debug", "interval": "5m"}),
     );
-    stage
-        .wait_file("kustomization.yaml", |text| {
-            text.trim_end() == root.trim_end()
-        })
-        .unwrap();
-    assert_eq!(stage.repository.files("main").unwrap().len(), 4);
-    stage.wait_ready("demo").unwrap();
+    env.wait_file("kustomization.yaml", |text| {
+        text.trim_end() == root.trim_end()
+    })
+    .unwrap();
+    assert_eq!(env.repository.files("main").unwrap().len(), 4);
+    env.wait_ready("demo").unwrap();
 }

@@ -15,8 +15,8 @@ use std::thread;
 use anyhow::{Result, ensure};
 use e2e::api::{Api, config_map};
 use e2e::attribution::AuditSetup;
-use e2e::current::Scrape;
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::oidc::{AUDIENCE, Issuer};
 use testkit::redis::{self, Redis};
@@ -39,8 +39,8 @@ struct User {
 }
 
 impl User {
-    fn new(stage: &Stage, author: &'static str, kubeconfig: Result<Kubeconfig>) -> Self {
-        let kubectl = stage.control_plane.kubectl(&kubeconfig.unwrap()).unwrap();
+    fn new(env: &TestEnv, author: &'static str, kubeconfig: Result<Kubeconfig>) -> Self {
+        let kubectl = env.control_plane.kubectl(&kubeconfig.unwrap()).unwrap();
         let api = Api::start(&kubectl).unwrap();
         Self {
             author,
@@ -49,12 +49,8 @@ impl User {
         }
     }
 
-    fn named(stage: &Stage, name: &'static str) -> Self {
-        Self::new(
-            stage,
-            name,
-            stage.control_plane.person(&Person::named(name)),
-        )
+    fn named(env: &TestEnv, name: &'static str) -> Self {
+        Self::new(env, name, env.control_plane.person(&Person::named(name)))
     }
 
     /// Runs a kubectl command whose arguments contain no spaces.
@@ -82,26 +78,26 @@ impl User {
     }
 }
 
-fn setting(control_plane: testkit::control_plane::ControlPlaneBuilder) -> Setting {
-    Setting {
+fn options(control_plane: testkit::control_plane::ControlPlaneBuilder) -> EnvOptions {
+    EnvOptions {
         control_plane,
         idle_timeout: "0s".to_owned(),
         // Generous, so that a loaded machine does not lose authors.
         values: json!({"attribution": {"grace": "8s"}}),
-        ..Setting::default()
+        ..EnvOptions::default()
     }
 }
 
-fn start_mirror(stage: &mut Stage, setting: &Setting, more: &[Value]) {
-    stage.apply_mirror(setting).unwrap();
+fn start_mirror(env: &mut TestEnv, options: &EnvOptions, more: &[Value]) {
+    env.apply_mirror(options).unwrap();
     let everybody = "create rolebinding editors -n team-a --clusterrole=cluster-admin --group=system:authenticated";
     let everybody: Vec<&str> = everybody.split(' ').collect();
-    stage.admin.run(&everybody).unwrap();
+    env.admin.run(&everybody).unwrap();
     for object in more {
-        stage.admin.apply(&object.to_string()).unwrap();
+        env.admin.apply(&object.to_string()).unwrap();
     }
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
 }
 
 /// One change of one file: a new mark, a new replica count, or `deleted`.
@@ -113,9 +109,9 @@ struct Change {
 }
 
 /// Returns the changes of the branch, oldest first.
-fn history(stage: &Stage) -> Vec<Change> {
+fn history(env: &TestEnv) -> Vec<Change> {
     let log = "log --reverse --no-renames -p -U0 --format=author=%an main";
-    let log = (stage.repository.git(&log.split(' ').collect::<Vec<_>>())).unwrap();
+    let log = (env.repository.git(&log.split(' ').collect::<Vec<_>>())).unwrap();
     let (mut author, mut file) = ("", "");
     let mut changes = Vec::new();
     for line in log.lines() {
@@ -143,9 +139,9 @@ fn history(stage: &Stage) -> Vec<Change> {
     changes
 }
 
-fn wait_history(stage: &Stage, what: &str, done: impl Fn(&[Change]) -> bool) -> Vec<Change> {
+fn wait_history(env: &TestEnv, what: &str, done: impl Fn(&[Change]) -> bool) -> Vec<Change> {
     let found = wait::until_ok(what, wait::GENEROUS * 2, || {
-        let changes = history(stage);
+        let changes = history(env);
         ensure!(
             done(&changes),
             "{} changes, last {:?}",
@@ -154,7 +150,7 @@ fn wait_history(stage: &Stage, what: &str, done: impl Fn(&[Change]) -> bool) -> 
         );
         Ok(changes)
     });
-    found.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("demo")))
+    found.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("demo")))
 }
 
 fn marked_by(change: &Change) -> Option<&str> {
@@ -193,12 +189,12 @@ fn concurrent_users(edits: usize) {
     let files = Workbench::new("oidc").unwrap();
     let config = files.write("config.json", authentication_config(&issuer));
     let flag = format!("--authentication-config={}", config.unwrap().display());
-    let mut setting = setting(ControlPlane::builder().api_server_flag(&flag));
+    let mut options = options(ControlPlane::builder().api_server_flag(&flag));
     let audit = AuditSetup::new().unwrap();
-    let mut stage = audit.prepare(&mut setting).unwrap();
-    start_mirror(&mut stage, &setting, &more_to_mirror());
+    let mut env = audit.prepare(&mut options).unwrap();
+    start_mirror(&mut env, &options, &more_to_mirror());
 
-    let cluster = &stage.control_plane;
+    let cluster = &env.control_plane;
     let oidc = |claims: Value| {
         let kubeconfig = cluster.bearer(&issuer.token(claims)?)?;
         let kubectl = cluster.kubectl(&kubeconfig)?;
@@ -216,16 +212,16 @@ fn concurrent_users(edits: usize) {
     }
     let robot = cluster.service_account(TEAM, "robot", None);
     let users = [
-        User::named(&stage, "ann"),
-        User::named(&stage, "ben"),
-        User::new(&stage, "ida", cluster.impersonating(&Person::named("ida"))),
-        User::new(&stage, "system:serviceaccount:team-a:robot", robot),
-        User::new(&stage, "Olga Novak", olga),
+        User::named(&env, "ann"),
+        User::named(&env, "ben"),
+        User::new(&env, "ida", cluster.impersonating(&Person::named("ida"))),
+        User::new(&env, "system:serviceaccount:team-a:robot", robot),
+        User::new(&env, "Olga Novak", olga),
     ];
     let [ann, ben, ida, robot, olga] = &users;
     let forged = "Ann <root@corp.test>\nSigned-off-by: Boss";
     let forger = oidc(json!({"sub": "x<y>\nz", "name": forged, "email": forged}));
-    User::new(&stage, "oidc:xyz", forger).create(json!({"name": "forged"}), 0);
+    User::new(&env, "oidc:xyz", forger).create(json!({"name": "forged"}), 0);
     ann.create(json!({"name": "shared"}), 0);
     ben.create(
         json!({"name": "held", "finalizers": ["example.com/hold"]}),
@@ -269,7 +265,7 @@ fn concurrent_users(edits: usize) {
     let generated = (edits / 5 - 1) / 10 * 5;
     // The marks, two replica counts, and the removals.
     let expected = (edits + 4) + 2 + (generated + 9);
-    let changes = wait_history(&stage, "every change", |all| all.len() >= expected);
+    let changes = wait_history(&env, "every change", |all| all.len() >= expected);
     let mut tally: BTreeMap<&str, Vec<&Change>> = BTreeMap::new();
     for change in &changes {
         let by = marked_by(change).unwrap_or(match (&*change.file, &*change.what) {
@@ -286,7 +282,7 @@ fn concurrent_users(edits: usize) {
         };
         tally.entry(verdict).or_default().push(change);
     }
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     let waits = |part: &str, labels: &[&str]| {
         scrape.sum(
             &format!("attribution_resolution_wait_seconds_{part}"),
@@ -307,7 +303,7 @@ fn concurrent_users(edits: usize) {
     assert!(tally.is_empty(), "{tally:#?}");
     assert_eq!(changes.len(), expected);
 
-    let git = |arguments: &[&str]| stage.repository.git(arguments).unwrap();
+    let git = |arguments: &[&str]| env.repository.git(arguments).unwrap();
     git(&["fsck", "--strict"]);
     let format = "--format=%an|%ae|%(trailers:separator=%x2C)";
     let headers = git(&["log", format, "main"]);
@@ -320,7 +316,7 @@ fn concurrent_users(edits: usize) {
         assert!(headers.lines().any(|found| found == line), "{line}");
     }
     assert!(!headers.contains("Boss"));
-    let provider = stage.conditions(OPERATOR_NAMESPACE, "kubeprovider/local");
+    let provider = env.conditions(OPERATOR_NAMESPACE, "kubeprovider/local");
     (provider.wait_for("AuditFactsReceived", ["True", "Received", ""])).unwrap();
 }
 
@@ -341,16 +337,16 @@ fn contains_secret(path: &Path) -> bool {
 #[test]
 fn authors_survive_a_redis_outage_and_a_kill_and_no_secret_is_stored() {
     let mut redis = Redis::start().unwrap();
-    let mut setting = setting(ControlPlane::builder());
-    setting.values["attribution"]["transport"] = json!("redis");
-    setting.values["queue"] = json!({"redis": {"addr": redis.address()}});
-    setting.values["logging"] = json!({"level": "debug"});
+    let mut options = options(ControlPlane::builder());
+    options.values["attribution"]["transport"] = json!("redis");
+    options.values["queue"] = json!({"redis": {"addr": redis.address()}});
+    options.values["logging"] = json!({"level": "debug"});
     let audit = AuditSetup::new().unwrap();
-    let mut stage = audit.prepare(&mut setting).unwrap();
-    let environment = &mut stage.chart.env;
+    let mut env = audit.prepare(&mut options).unwrap();
+    let environment = &mut env.chart.env;
     environment.insert("REDIS_PASSWORD".to_owned(), redis::PASSWORD.to_owned());
-    start_mirror(&mut stage, &setting, &[]);
-    let users = ["ann", "ben"].map(|name| User::named(&stage, name));
+    start_mirror(&mut env, &options, &[]);
+    let users = ["ann", "ben"].map(|name| User::named(&env, name));
     let create = |numbers: std::ops::Range<usize>| {
         for number in numbers {
             users[number % 2].create(json!({"name": format!("c{number}")}), number);
@@ -360,12 +356,12 @@ fn authors_survive_a_redis_outage_and_a_kill_and_no_secret_is_stored() {
     create(0..10);
     redis.stop();
     create(10..20);
-    wait_history(&stage, "commits without Redis", |all| all.len() == 20);
+    wait_history(&env, "commits without Redis", |all| all.len() == 20);
     redis.restart().unwrap();
 
     // From here on pushes hang, so that accepted changes are in the journal only.
     let hook = "#!/bin/sh\nwhile [ -e hooks/pre-receive ]; do sleep 0.1; done\nexit 1\n";
-    stage.repository.install_hook("pre-receive", hook).unwrap();
+    env.repository.install_hook("pre-receive", hook).unwrap();
     let secret = json!({"metadata": {"name": "needle"}, "data": {"key": SECRET_VALUE}}).to_string();
     let secrets = "/api/v1/namespaces/team-a/secrets";
     users[0]
@@ -374,7 +370,7 @@ fn authors_survive_a_redis_outage_and_a_kill_and_no_secret_is_stored() {
         .unwrap();
     create(20..40);
     let stored = wait::until_ok("changes to be accepted", wait::GENEROUS, || {
-        let accepted = Scrape::of(stage.metrics_port)?.sum("watch_events_total", &["routed"]);
+        let accepted = Scrape::of(env.metrics_port)?.sum("watch_events_total", &["routed"]);
         let stored = redis.run(&["XRANGE", "gitops-reverser:author:v3:facts", "-", "+"])?;
         ensure!(accepted >= 40.0 && stored.contains("needle"), "{accepted}");
         Ok(stored)
@@ -382,16 +378,16 @@ fn authors_survive_a_redis_outage_and_a_kill_and_no_secret_is_stored() {
     thread::scope(|scope| {
         create(40..50);
         scope.spawn(|| create(50..60));
-        stage.kill_operator();
+        env.kill_operator();
     });
-    stage.repository.remove_hook("pre-receive").unwrap();
-    stage.start_operator().unwrap();
+    env.repository.remove_hook("pre-receive").unwrap();
+    env.start_operator().unwrap();
 
-    let changes = wait_history(&stage, "every object", |all| all.len() >= 60);
+    let changes = wait_history(&env, "every object", |all| all.len() >= 60);
     assert_eq!(changes.len(), 60);
     for change in &changes {
         let accepted = change.file[1..].parse::<usize>().unwrap() < 40;
-        // What was not accepted before the kill arrives with the snapshot, which names nobody.
+        // Changes not accepted before the kill arrive with the snapshot, without an author.
         let right = marked_by(change) == Some(&change.author);
         assert!(
             right || (!accepted && change.author == OPERATOR),
@@ -400,7 +396,7 @@ fn authors_survive_a_redis_outage_and_a_kill_and_no_secret_is_stored() {
     }
     assert!(!stored.unwrap().contains(SECRET_VALUE));
     assert!(
-        !contains_secret(stage.logs()),
+        !contains_secret(env.logs()),
         "in a log or the data directory"
     );
 }
@@ -417,12 +413,12 @@ mod suite_attribution {
     #[test]
     #[ignore = "suite attribution"]
     fn truncated_events_name_the_right_user_or_nobody() {
-        let mut setting = setting(ControlPlane::builder());
+        let mut options = options(ControlPlane::builder());
         let mut audit = AuditSetup::new().unwrap();
         audit.max_event_bytes = 32_768;
-        let mut stage = audit.prepare(&mut setting).unwrap();
-        start_mirror(&mut stage, &setting, &[]);
-        let [ann, ben, cem] = ["ann", "ben", "cem"].map(|name| User::named(&stage, name));
+        let mut env = audit.prepare(&mut options).unwrap();
+        start_mirror(&mut env, &options, &[]);
+        let [ann, ben, cem] = ["ann", "ben", "cem"].map(|name| User::named(&env, name));
         let large = |name: &str| json!({"name": name, "annotations": {"example.com/filler": "x".repeat(100_000)}});
         ann.create(large("alone"), 0);
         ben.create(large("contested"), 0);
@@ -439,36 +435,36 @@ mod suite_attribution {
         let batch = format!("{CONFIG_MAPS}?labelSelector=batch");
         cem.api.request("DELETE", &batch, JSON, "").unwrap();
 
-        let changes = wait_history(&stage, "every change", |all| all.len() >= 612);
+        let changes = wait_history(&env, "every change", |all| all.len() >= 612);
         for change in &changes {
             let right = change.author == marked_by(change).unwrap_or(cem.author);
             let contested = change.file == "contested" && change.author == UNRESOLVED;
             assert!(right || contested, "{change:?}");
         }
-        let scrape = Scrape::of(stage.metrics_port).unwrap();
+        let scrape = Scrape::of(env.metrics_port).unwrap();
         let by = |tier| scrape.sum("attribution_resolutions_total", &[tier]);
         assert!(by("tier=\"name\"") > 0.0 && by("deletecollection_scope") > 0.0);
 
         // A truncated event waits for the whole grace, and the small one overtakes it. A shutdown lets it finish.
         ann.create(large("last"), 0);
         ben.create(json!({"name": "small"}), 0);
-        wait_history(&stage, "the small object", |all| all.len() > 612);
-        stage.stop_operator().unwrap();
-        let changes = history(&stage);
+        wait_history(&env, "the small object", |all| all.len() > 612);
+        env.stop_operator().unwrap();
+        let changes = history(&env);
         let last = changes.iter().find(|change| change.file == "last");
         assert_eq!(last.unwrap().author, ann.author);
     }
 
     #[test]
     #[ignore = "suite attribution"]
-    fn ten_times_the_capacity_of_the_endpoint_takes_bounded_memory() {
+    fn an_overloaded_audit_endpoint_uses_bounded_memory() {
         const SENDERS: usize = 80;
-        let mut setting = setting(ControlPlane::builder());
+        let mut options = options(ControlPlane::builder());
         let audit = AuditSetup::new().unwrap();
-        let mut stage = audit.prepare(&mut setting).unwrap();
+        let mut env = audit.prepare(&mut options).unwrap();
         // The senders below have no TLS client; the API server's own posts fail, which does not matter here.
-        stage.chart.args.push("--audit-insecure".to_owned());
-        start_mirror(&mut stage, &setting, &[]);
+        env.chart.args.push("--audit-insecure".to_owned());
+        start_mirror(&mut env, &options, &[]);
         let event = json!({"verb": "get", "responseObject": {"data": SECRET_VALUE.repeat(4096)}});
         // Just under 4 MiB, of which the endpoint holds eight at a time.
         let body =
@@ -484,7 +480,7 @@ mod suite_attribution {
             let sent = wire.write_all(request.as_bytes());
             sent.and_then(|()| wire.read_exact(&mut status)).is_ok() && status.ends_with(b"200")
         };
-        let peak = || stage.operator().unwrap().usage().unwrap().peak >> 10;
+        let peak = || env.operator().unwrap().usage().unwrap().peak >> 10;
         let before = peak();
         let accepted: usize = thread::scope(|scope| {
             let sender = |_| scope.spawn(|| (0..5).filter(|_| post()).count());
@@ -497,11 +493,11 @@ mod suite_attribution {
         assert!(accepted > 0 && grown < 128);
         wait::until_ok("every rejection to be counted", wait::GENEROUS, || {
             let family = "audit_eventlist_duration_seconds_count";
-            let counted = Scrape::of(stage.metrics_port)?.sum(family, &["overloaded"]);
+            let counted = Scrape::of(env.metrics_port)?.sum(family, &["overloaded"]);
             ensure!(counted == rejected as f64, "{counted} of {rejected}");
             Ok(())
         })
         .unwrap();
-        assert!(!contains_secret(stage.logs()));
+        assert!(!contains_secret(env.logs()));
     }
 }

@@ -1,13 +1,9 @@
-//! Many edits at once with a window of zero: each has a commit of its own.
-//!
-//! The API server tells a watch every change of an object, one after the other, so the edits of one object are not
-//! merged on the way either. Beside the other test of bursts, which hands them to a branch writer directly and by
-//! several people, this is about the whole way.
+//! With a commit window of zero, each edit of a burst gets its own commit, from the API server to the Git host.
 
 use std::collections::BTreeMap;
 
 use e2e::api::{Api, config_map};
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::json;
 use testkit::wait;
 
@@ -17,15 +13,15 @@ const EDITS_OF_EACH: usize = 10;
 
 #[test]
 fn with_a_window_of_zero_every_edit_of_a_burst_has_its_commit() {
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    stage.wait_current("demo").unwrap();
-    let api = Api::start(&stage.admin).unwrap();
+    env.wait_synced("demo").unwrap();
+    let api = Api::start(&env.admin).unwrap();
 
-    api.at_once(OBJECTS, |number| {
+    api.in_parallel(OBJECTS, |number| {
         api.create(&json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": name(number), "namespace": TEAM},
@@ -35,10 +31,10 @@ fn with_a_window_of_zero_every_edit_of_a_burst_has_its_commit() {
     .unwrap();
     let wanted = (0..OBJECTS).map(|number| (name(number), vec![value(number, 0)]));
     let mut wanted: BTreeMap<_, _> = wanted.collect();
-    wait_commits(&stage, OBJECTS);
-    assert_eq!(edits(&stage), wanted);
+    wait_commits(&env, OBJECTS);
+    assert_eq!(edits(&env), wanted);
 
-    api.at_once(EDITED, |number| {
+    api.in_parallel(EDITED, |number| {
         (1..=EDITS_OF_EACH).try_for_each(|edit| {
             let patch = json!({"data": {"edit": value(number, edit)}});
             api.merge(&config_map(TEAM, &name(number)), &patch)
@@ -49,11 +45,11 @@ fn with_a_window_of_zero_every_edit_of_a_burst_has_its_commit() {
         let edits = (1..=EDITS_OF_EACH).map(|edit| value(number, edit));
         wanted.entry(name(number)).or_default().extend(edits);
     }
-    wait_commits(&stage, OBJECTS + EDITED * EDITS_OF_EACH);
-    assert_eq!(edits(&stage), wanted);
+    wait_commits(&env, OBJECTS + EDITED * EDITS_OF_EACH);
+    assert_eq!(edits(&env), wanted);
 
-    stage.git.clone("platform").unwrap().fsck().unwrap();
-    stage.stop_operator().unwrap();
+    env.git.clone("platform").unwrap().fsck().unwrap();
+    env.stop_operator().unwrap();
 }
 
 fn name(number: usize) -> String {
@@ -65,19 +61,19 @@ fn value(number: usize, edit: usize) -> String {
 }
 
 /// Waits until so many commits about objects are at the server.
-fn wait_commits(stage: &Stage, wanted: usize) {
+fn wait_commits(env: &TestEnv, wanted: usize) {
     let mut last = String::new();
     wait::until(format!("{wanted} commits"), 2 * wait::GENEROUS, || {
         let folder = format!("{FOLDER}/{TEAM}");
         let count = ["rev-list", "--count", "main", "--", &folder];
-        last = stage.repository.git(&count).unwrap();
+        last = env.repository.git(&count).unwrap();
         (last.parse() == Ok(wanted)).then_some(())
     })
-    .unwrap_or_else(|error| panic!("{error}: {last}\n{}", stage.explain("demo")));
+    .unwrap_or_else(|error| panic!("{error}: {last}\n{}", env.explain("demo")));
 }
 
 /// Returns the values that each object had in history, oldest first. Fails at a commit that changes more than one.
-fn edits(stage: &Stage) -> BTreeMap<String, Vec<String>> {
+fn edits(env: &TestEnv) -> BTreeMap<String, Vec<String>> {
     let folder = format!("{FOLDER}/{TEAM}");
     let log = [
         "log",
@@ -89,7 +85,7 @@ fn edits(stage: &Stage) -> BTreeMap<String, Vec<String>> {
         "--",
         &folder,
     ];
-    let log = stage.repository.git(&log).unwrap();
+    let log = env.repository.git(&log).unwrap();
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for commit in log.split('\0').skip(1) {
         let lines = |prefix| {

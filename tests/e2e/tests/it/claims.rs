@@ -2,7 +2,7 @@
 //! hand, or leave them unanswered. The suites `flux` and `argocd` run the real controllers.
 
 use anyhow::{Result, ensure};
-use e2e::stage::{OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, REPOSITORY, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::wait;
 
@@ -15,7 +15,7 @@ const GIT_REPOSITORY: &str = "gitrepository/platform";
 const APPLICATION: &str = "application/apps";
 
 /// A mirror, with the claims and their appliers in its namespace.
-struct Cluster(Stage);
+struct Cluster(TestEnv);
 
 impl Cluster {
     fn start(crds: &[Value]) -> Self {
@@ -24,11 +24,11 @@ impl Cluster {
             "applierAccess": {"flux": true, "argocd": true},
             "kubeProvider": {"allowedApplierClaims": [grant]},
         });
-        let setting = Setting {
+        let options = EnvOptions {
             values,
-            ..Setting::default()
+            ..EnvOptions::default()
         };
-        let cluster = Self(Stage::start(setting).unwrap());
+        let cluster = Self(TestEnv::start(options).unwrap());
         cluster.apply(crds);
         for crd in crds {
             let name = crd["metadata"]["name"].as_str().unwrap();
@@ -85,7 +85,7 @@ impl Cluster {
         found.unwrap_or_else(|error| panic!("{error:#}: {}", self.0.explain("demo")));
     }
 
-    /// Waits until the object is as wanted. `applier` runs before each look.
+    /// Waits until the object is as wanted. `applier` runs before each poll.
     fn wait(&self, object: &str, applier: fn(&Self), wanted: impl Fn(&Value) -> bool) -> Value {
         let found = wait::until_ok(object, wait::GENEROUS, || {
             applier(self);
@@ -128,7 +128,7 @@ impl Cluster {
     }
 }
 
-fn nobody(_: &Cluster) {}
+fn no_controller(_: &Cluster) {}
 
 fn source_controller(cluster: &Cluster) {
     let revision = || format!("main@sha1:{}", cluster.tip());
@@ -310,7 +310,7 @@ fn a_kustomization_is_held_applied_passed_on_and_handed_back() {
     let provider = ["kubeprovider/local", "-n", OPERATOR_NAMESPACE];
     cluster.patch_with(&provider, &json!({"spec": {"allowedApplierClaims": []}}));
     cluster.expect(second, "InControl", "False", "Revoking");
-    cluster.wait(GIT_REPOSITORY, nobody, |found| {
+    cluster.wait(GIT_REPOSITORY, no_controller, |found| {
         found["metadata"]["annotations"][REQUESTED_AT] != found["status"]["lastHandledReconcileAt"]
     });
     assert_eq!(cluster.get(KUSTOMIZATION).unwrap()["spec"]["suspend"], true);

@@ -1,11 +1,11 @@
-//! What the newest commit changed, to the line.
+//! Helpers for asserting the changed lines of a commit.
 
-use e2e::stage::Stage;
+use e2e::env::TestEnv;
 use testkit::wait;
 
 /// Returns what the newest commit changed, without context.
-pub(crate) fn last_change(stage: &Stage) -> Vec<String> {
-    let shown = stage
+pub(crate) fn last_change(env: &TestEnv) -> Vec<String> {
+    let shown = env
         .repository
         .git(&["show", "--unified=0", "--format=", "main"])
         .unwrap();
@@ -19,13 +19,13 @@ pub(crate) fn last_change(stage: &Stage) -> Vec<String> {
 }
 
 /// Waits for a further commit, proves that it is the only one, and returns what it changed.
-pub(crate) fn next_change(stage: &Stage, commits: usize) -> Vec<String> {
+pub(crate) fn next_change(env: &TestEnv, commits: usize) -> Vec<String> {
     wait::until("a commit", wait::GENEROUS, || {
-        (stage.repository.commits("main").ok()?.len() > commits).then_some(())
+        (env.repository.commits("main").ok()?.len() > commits).then_some(())
     })
-    .unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")));
-    let changed = last_change(stage);
-    let now = stage.repository.commits("main").unwrap().len();
+    .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
+    let changed = last_change(env);
+    let now = env.repository.commits("main").unwrap().len();
     assert_eq!(now, commits + 1, "the last one: {changed:#?}");
     changed
 }

@@ -1,12 +1,12 @@
-//! Two people push to the branch every second while objects change: nothing is lost, nothing is forced, and what the
-//! races cost is printed. `CONTENTION_SECONDS` is how long they push.
+//! Two peers push every second while objects change: no commit is lost and no push is forced. Prints latency and CPU
+//! time. `CONTENTION_SECONDS` sets the duration.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{GitClone, wait};
 
@@ -15,30 +15,29 @@ use crate::rng::from_environment;
 
 const SECONDS: u64 = 20;
 const OBJECTS: usize = 300;
-/// So many objects are applied with one command.
-const TOGETHER: usize = 10;
+/// Objects per `kubectl apply`.
+const BATCH_SIZE: usize = 10;
 const PEERS: usize = 2;
 const PAUSE: Duration = Duration::from_secs(1);
-/// Writes down when each commit arrived at the server.
-const CLOCK: &str = "#!/bin/sh
+/// Records when each push arrived at the server.
+const TIMESTAMP_HOOK: &str = "#!/bin/sh
 while read -r old new reference; do
     echo \"$(date +%s%N) $new\" >> \"$GIT_DIR/arrivals\"
 done
 ";
 
 #[test]
-fn two_peers_push_every_second_and_every_commit_of_all_three_is_there() {
+fn no_commit_is_lost_while_two_peers_push_every_second() {
     let pushing = Duration::from_secs(from_environment("CONTENTION_SECONDS", SECONDS));
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    stage
-        .repository
-        .install_hook("post-receive", CLOCK)
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    env.repository
+        .install_hook("post-receive", TIMESTAMP_HOOK)
         .unwrap();
 
-    let alone = change_all(&stage, "alone", Duration::ZERO);
+    let alone = change_all(&env, "alone", Duration::ZERO);
     let peers: Vec<GitClone> = (0..PEERS)
-        .map(|_| stage.git.clone("platform").unwrap())
+        .map(|_| env.git.clone("platform").unwrap())
         .collect();
     let is_over = AtomicBool::new(false);
     let (contended, pushes) = thread::scope(|scope| {
@@ -51,60 +50,60 @@ fn two_peers_push_every_second_and_every_commit_of_all_three_is_there() {
             })
             .collect();
         let stop_peers = wait::SetOnDrop(&is_over);
-        let contended = change_all(&stage, "contended", pushing);
+        let contended = change_all(&env, "contended", pushing);
         drop(stop_peers);
         let pushes: Vec<u32> = pushes.into_iter().map(|it| it.join().unwrap()).collect();
         (contended, pushes)
     });
-    stage.wait_current("demo").unwrap();
+    env.wait_synced("demo").unwrap();
     println!(
         "{OBJECTS} changes without peers: longest wait {} ms, {} ms of CPU; while {PEERS} peers pushed {pushes:?} times: longest wait {} ms, {} ms of CPU",
         alone.slowest, alone.cpu, contended.slowest, contended.cpu
     );
 
-    let unexpected = documents::compare(&stage);
+    let unexpected = documents::compare(&env);
     assert!(unexpected.is_empty(), "{unexpected:?}");
-    check_history(&stage, &pushes);
-    stage.stop_operator().unwrap();
+    check_history(&env, &pushes);
+    env.stop_operator().unwrap();
 }
 
-/// What a round of changes cost.
+/// Measurements of one round of changes.
 struct Cost {
-    /// The longest from a change to its arrival at the server, in milliseconds.
+    /// The longest delay from a change to its arrival at the server, in milliseconds.
     slowest: u128,
-    /// Of the operator, in milliseconds.
+    /// The operator's CPU time, in milliseconds.
     cpu: u128,
 }
 
-/// Gives every object this value, over at least that long, and waits until all of it is at the server.
-fn change_all(stage: &Stage, value: &str, over: Duration) -> Cost {
-    let before = stage.operator().unwrap().usage().unwrap().processor;
-    let batches = OBJECTS / TOGETHER;
+/// Sets this value on every object, spread over `over`, and waits until all are pushed.
+fn change_all(env: &TestEnv, value: &str, over: Duration) -> Cost {
+    let before = env.operator().unwrap().usage().unwrap().cpu_time;
+    let batches = OBJECTS / BATCH_SIZE;
     let start = Instant::now();
     let mut made = BTreeMap::new();
     for batch in 0..batches {
         let at = now();
         let mut list = Vec::new();
-        for number in batch * TOGETHER..(batch + 1) * TOGETHER {
+        for number in batch * BATCH_SIZE..(batch + 1) * BATCH_SIZE {
             list.push(object(number, value));
             made.insert(path(number), at);
         }
         let list = json!({"apiVersion": "v1", "kind": "List", "items": list});
-        stage.admin.apply(&list.to_string()).unwrap();
+        env.admin.apply(&list.to_string()).unwrap();
         let due = over / u32::try_from(batches).unwrap() * u32::try_from(batch + 1).unwrap();
         thread::sleep(due.saturating_sub(start.elapsed()));
     }
     let is_there = |path: &String| {
-        let text = stage.repository.file("main", path).unwrap_or_default();
+        let text = env.repository.file("main", path).unwrap_or_default();
         text.contains(&format!("is: {value}\n"))
     };
     wait::until("every change at the server", wait::GENEROUS, || {
         made.keys().all(is_there).then_some(())
     })
     .unwrap();
-    let after = stage.operator().unwrap().usage().unwrap().processor;
+    let after = env.operator().unwrap().usage().unwrap().cpu_time;
     Cost {
-        slowest: slowest(stage, &made),
+        slowest: slowest(env, &made),
         cpu: (after - before).as_millis(),
     }
 }
@@ -131,7 +130,7 @@ fn now() -> u128 {
 }
 
 /// Returns the longest from a change to the arrival of the last commit of its file, in milliseconds.
-fn slowest(stage: &Stage, made: &BTreeMap<String, u128>) -> u128 {
+fn slowest(env: &TestEnv, made: &BTreeMap<String, u128>) -> u128 {
     let log = [
         "log",
         "--first-parent",
@@ -139,8 +138,8 @@ fn slowest(stage: &Stage, made: &BTreeMap<String, u128>) -> u128 {
         "--name-only",
         "main",
     ];
-    let log = stage.repository.git(&log).unwrap();
-    let text = std::fs::read_to_string(stage.repository.path().join("arrivals")).unwrap();
+    let log = env.repository.git(&log).unwrap();
+    let text = std::fs::read_to_string(env.repository.path().join("arrivals")).unwrap();
     let arrivals: BTreeMap<&str, u128> = text
         .lines()
         .filter_map(|line| line.split_once(' '))
@@ -148,7 +147,7 @@ fn slowest(stage: &Stage, made: &BTreeMap<String, u128>) -> u128 {
         .collect();
     let mut arrived = u128::MAX;
     let mut waits: BTreeMap<&str, u128> = BTreeMap::new();
-    // The newest first: a commit arrived with the next one above it that a push ended with.
+    // Newest first: a commit arrived with its nearest descendant that was the tip of a push.
     for commit in log.split('\0').skip(1) {
         let mut lines = commit.lines();
         let id = lines.next().unwrap();
@@ -163,7 +162,7 @@ fn slowest(stage: &Stage, made: &BTreeMap<String, u128>) -> u128 {
     waits.values().max().unwrap() / 1_000_000
 }
 
-/// Pushes a commit every second, each on top of what is there, until that is over.
+/// Pushes a commit on top of the tip every second, until `is_over` is set.
 fn push_until(is_over: &AtomicBool, number: usize, peer: &GitClone) -> u32 {
     let mut pushed = 0;
     while !is_over.load(Ordering::SeqCst) {
@@ -183,9 +182,9 @@ fn push_until(is_over: &AtomicBool, number: usize, peer: &GitClone) -> u32 {
     pushed
 }
 
-/// The history is one line, every push was a fast-forward, and each commit of a peer is in it once.
-fn check_history(stage: &Stage, pushes: &[u32]) {
-    let clone = stage.git.clone("platform").unwrap();
+/// Checks that the history is linear, every push was a fast-forward, and each peer commit appears once.
+fn check_history(env: &TestEnv, pushes: &[u32]) {
+    let clone = env.git.clone("platform").unwrap();
     clone.fsck().unwrap();
     let merges = ["rev-list", "--merges", "--count", "HEAD"];
     assert_eq!(clone.git(&merges).unwrap().trim(), "0");
@@ -198,7 +197,7 @@ fn check_history(stage: &Stage, pushes: &[u32]) {
             assert_eq!(count(&title), 1, "{title}");
         }
     }
-    let updates = stage.repository.updates().unwrap();
+    let updates = env.repository.updates().unwrap();
     let refused: Vec<_> = updates.iter().filter(|update| !update.accepted).collect();
     assert!(refused.is_empty(), "{refused:?}");
 }

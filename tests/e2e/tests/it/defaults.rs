@@ -1,16 +1,15 @@
-//! What people write by hand is mirrored without noise: what the API server and controllers add is no change.
+//! Fields that the API server and controllers add to hand-written manifests cause no commit.
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use testkit::{ControlPlane, Controllers, wait};
 
 use crate::commits::next_change;
 
-/// Documents of many kinds as people write them, shared with the tests of `manifests`.
+/// Typical manifests of many kinds, shared with the tests of `manifests`.
 const DOCUMENTS: &str =
     include_str!("../../../../controllers/files/manifests/tests/data/defaults/documents.yaml");
 
-/// Follows what the documents hold, except kinds of which the cluster makes objects of its own: ServiceAccounts
-/// and PersistentVolumeClaims.
+/// Selects the kinds in the documents, except ServiceAccounts and PersistentVolumeClaims, which controllers also create.
 const RULE: &str = r#"
 apiVersion: configbutler.ai/v1alpha3
 kind: WatchRule
@@ -29,20 +28,20 @@ spec:
     - {apiGroups: [example.com], resources: [widgets]}
 "#;
 
-/// Applies the documents and waits until the controllers have done what they do.
-fn apply(stage: &Stage) {
+/// Applies the documents and waits until the controllers have observed them.
+fn apply(env: &TestEnv) {
     let is_custom = |document: &&str| document.contains("apiVersion: example.com/");
     let (custom, builtin): (Vec<&str>, Vec<&str>) = DOCUMENTS.split("---\n").partition(is_custom);
-    stage.admin.apply(&builtin.join("---\n")).unwrap();
+    env.admin.apply(&builtin.join("---\n")).unwrap();
     let established = [
         "wait",
         "crd/widgets.example.com",
         "--for=condition=Established",
     ];
-    stage.admin.run(&established).unwrap();
-    stage.admin.apply(&custom.join("---\n")).unwrap();
+    env.admin.run(&established).unwrap();
+    env.admin.apply(&custom.join("---\n")).unwrap();
     wait::until("the controllers to have seen them", wait::GENEROUS, || {
-        let observed = stage.admin.run(&[
+        let observed = env.admin.run(&[
             "get",
             "deployments,statefulsets,daemonsets",
             "-n",
@@ -56,30 +55,30 @@ fn apply(stage: &Stage) {
 }
 
 #[test]
-fn what_the_cluster_adds_to_documents_of_people_makes_no_commit() {
-    let setting = Setting {
+fn server_defaults_and_controller_writes_cause_no_commit() {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
         seed: vec![(format!("{FOLDER}/apps/all.yaml"), DOCUMENTS.to_owned())],
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
-    apply(&stage);
-    stage.admin.apply(RULE).unwrap();
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
+    apply(&env);
+    env.admin.apply(RULE).unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
     let image = "web=registry.example.com/web:1.26";
     let set = ["set", "image", "deployment/web", image, "-n", TEAM];
-    stage.admin.run(&set).unwrap();
+    env.admin.run(&set).unwrap();
     assert_eq!(
-        next_change(&stage, 1),
+        next_change(&env, 1),
         [
             "-          image: registry.example.com/web:1.25   # bumped by hand",
             "+          image: registry.example.com/web:1.26   # bumped by hand",
         ]
     );
-    // The autoscaler scales up, which is nobody's wish for a number of replicas.
+    // The autoscaler's change of `replicas` must not be mirrored.
     let least = r#"{"spec":{"minReplicas":2}}"#;
     let patch = [
         "patch",
@@ -91,8 +90,8 @@ fn what_the_cluster_adds_to_documents_of_people_makes_no_commit() {
         "-p",
         least,
     ];
-    stage.admin.run(&patch).unwrap();
-    assert_eq!(next_change(&stage, 2), ["+  minReplicas: 2"]);
+    env.admin.run(&patch).unwrap();
+    assert_eq!(next_change(&env, 2), ["+  minReplicas: 2"]);
     let replicas = [
         "get",
         "deployment",
@@ -103,14 +102,14 @@ fn what_the_cluster_adds_to_documents_of_people_makes_no_commit() {
         "jsonpath={.spec.replicas}",
     ];
     wait::until("the autoscaler", wait::GENEROUS, || {
-        (stage.admin.run(&replicas).ok()? == "2").then_some(())
+        (env.admin.run(&replicas).ok()? == "2").then_some(())
     })
     .unwrap();
     let scale = ["scale", "statefulset/db", "--replicas=3", "-n", TEAM];
-    stage.admin.run(&scale).unwrap();
-    assert_eq!(next_change(&stage, 3), ["+  replicas: 3"]);
-    scale_without_a_field_manager(&stage, 4);
-    stage.stop_operator().unwrap();
+    env.admin.run(&scale).unwrap();
+    assert_eq!(next_change(&env, 3), ["+  replicas: 3"]);
+    scale_without_a_field_manager(&env, 4);
+    env.stop_operator().unwrap();
 }
 
 const WITHOUT_REPLICAS: &str = "
@@ -125,21 +124,20 @@ spec:
 ";
 
 /// The API server records no manager for the scale of a workload that was applied server-side without `replicas`.
-fn scale_without_a_field_manager(stage: &Stage, commits: usize) {
+fn scale_without_a_field_manager(env: &TestEnv, commits: usize) {
     let run = |command: &str| {
         let words: Vec<&str> = command.split(' ').chain(["-n", TEAM]).collect();
-        stage.admin.run(&words).unwrap()
+        env.admin.run(&words).unwrap()
     };
     let apply = ["apply", "--server-side", "-f", "-"];
     assert!(
-        stage
-            .admin
+        env.admin
             .output_with_input(&apply, WITHOUT_REPLICAS)
             .unwrap()
             .status
             .success()
     );
-    next_change(stage, commits);
+    next_change(env, commits);
     // A controller owns the autoscaler, as KEDA does, so it is not mirrored.
     let uid = run("get deployment/queue -o jsonpath={.metadata.uid}");
     let autoscaler = format!(
@@ -152,10 +150,10 @@ metadata:
 spec: {{scaleTargetRef: {{apiVersion: apps/v1, kind: Deployment, name: queue}}, minReplicas: 2, maxReplicas: 3}}
 "
     );
-    stage.admin.apply(&autoscaler).unwrap();
+    env.admin.apply(&autoscaler).unwrap();
     run("wait deployment/queue --for=jsonpath={.spec.replicas}=2 --timeout=180s");
     run("set image deployment/queue queue=queue:2");
-    let changed = next_change(stage, commits + 1).concat();
+    let changed = next_change(env, commits + 1).concat();
     assert!(
         changed.contains("queue:2") && !changed.contains("replicas"),
         "{changed}"
@@ -163,12 +161,12 @@ spec: {{scaleTargetRef: {{apiVersion: apps/v1, kind: Deployment, name: queue}}, 
     run("delete hpa/queue");
     run("scale deployment/queue --replicas=5");
     assert_eq!(
-        next_change(stage, commits + 2),
+        next_change(env, commits + 2),
         ["-  replicas: 1", "+  replicas: 5"]
     );
 }
 
-/// Of a version that the API server does not prefer, with a field that the preferred one spells otherwise.
+/// Uses a non-preferred API version, with a field that differs in the preferred one.
 const OLD_AUTOSCALER: &str = "\
 apiVersion: autoscaling/v1
 kind: HorizontalPodAutoscaler
@@ -180,53 +178,49 @@ spec:
 ";
 
 #[test]
-fn a_document_of_another_version_keeps_it_and_each_edit_has_its_own_state() {
-    let setting = Setting {
+fn a_document_keeps_its_older_api_version_through_queued_edits() {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
         seed: vec![(format!("{FOLDER}/web.yaml"), OLD_AUTOSCALER.to_owned())],
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
-    stage.admin.apply(OLD_AUTOSCALER).unwrap();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
+    env.admin.apply(OLD_AUTOSCALER).unwrap();
     // The old version shows parts of the status as annotations.
-    let judged = "--for=condition=AbleToScale=False";
-    stage
-        .admin
-        .run(&["wait", "hpa/web", "-n", TEAM, judged, "--timeout=180s"])
+    let observed = "--for=condition=AbleToScale=False";
+    env.admin
+        .run(&["wait", "hpa/web", "-n", TEAM, observed, "--timeout=180s"])
         .unwrap();
     let (built_in, _) = RULE.split_once("    - {apiGroups: [example.com]").unwrap();
-    stage.admin.apply(built_in).unwrap();
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    env.admin.apply(built_in).unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
 
-    // Edits that wait for the host are planned when later ones were made already.
-    stage.git.stop();
+    // With the host down, each edit is planned after later ones were made.
+    env.git.stop();
     let states = ["70", "60", "50", "40"].map(|share| OLD_AUTOSCALER.replace("70", share));
     for state in &states[1..] {
-        stage.admin.apply(state).unwrap();
+        env.admin.apply(state).unwrap();
     }
-    stage.git.resume().unwrap();
-    stage
-        .wait_file("web.yaml", |text| text.contains("40 #"))
+    env.git.resume().unwrap();
+    env.wait_file("web.yaml", |text| text.contains("40 #"))
         .unwrap();
-    let commits = stage.repository.commits("main").unwrap();
+    let commits = env.repository.commits("main").unwrap();
     let shown = commits.iter().rev().map(|commit| {
         let file = format!("{commit}:{FOLDER}/web.yaml");
-        stage.repository.git(&["show", &file]).unwrap() + "\n"
+        env.repository.git(&["show", &file]).unwrap() + "\n"
     });
     assert_eq!(shown.collect::<Vec<_>>(), states);
 
-    // What the old version has no field for is an annotation there.
+    // The old version stores fields that it lacks in annotations.
     let slower = r#"{"spec":{"behavior":{"scaleDown":{"stabilizationWindowSeconds":777}}}}"#;
-    stage
-        .admin
+    env.admin
         .run(&["patch", "hpa/web", "-n", TEAM, "-p", slower])
         .unwrap();
-    stage
-        .wait_file("web.yaml", |text| text.contains("777"))
+    env.wait_file("web.yaml", |text| text.contains("777"))
         .unwrap();
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

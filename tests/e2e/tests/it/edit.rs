@@ -1,6 +1,6 @@
-//! One change, all the way: from `kubectl` to the remote.
+//! Single changes, from `kubectl` to the Git host.
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use testkit::wait;
 
 const COMMENTED: &str = "apiVersion: v1
@@ -17,19 +17,19 @@ data:
 #[test]
 fn an_edit_changes_exactly_its_line_and_keeps_the_comment() {
     let seed = vec![(format!("{FOLDER}/apps/config.yaml"), COMMENTED.to_owned())];
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         seed,
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    let alice = stage.editor("alice").unwrap();
+    let alice = env.editor("alice").unwrap();
     alice.apply(COMMENTED).unwrap();
-    stage.wait_ready("demo").unwrap();
-    let before = stage.repository.commits("main").unwrap();
+    env.wait_ready("demo").unwrap();
+    let before = env.repository.commits("main").unwrap();
     assert_eq!(
         before.len(),
         1,
-        "adopting a folder that agrees makes no commit: {before:?}"
+        "adopting a matching folder must not commit: {before:?}"
     );
     let editor = "sed -i 's/logLevel: info/logLevel: debug/'";
     let mut edit = alice.command();
@@ -38,11 +38,11 @@ fn an_edit_changes_exactly_its_line_and_keeps_the_comment() {
         .env("KUBE_EDITOR", editor)
         .output();
     assert!(edited.unwrap().status.success());
-    let text = stage
+    let text = env
         .wait_file("apps/config.yaml", |text| text.contains("logLevel: debug"))
         .unwrap();
     assert_eq!(text, COMMENTED.replace("logLevel: info", "logLevel: debug"));
-    let clone = stage.git.clone("platform").unwrap();
+    let clone = env.git.clone("platform").unwrap();
     let shown = clone
         .git(&["show", "--numstat", "--format=%an|%ae|%cn|%s", "HEAD"])
         .unwrap();
@@ -54,47 +54,47 @@ fn an_edit_changes_exactly_its_line_and_keeps_the_comment() {
     assert!(shown.contains(line), "{shown}");
     clone.fsck().unwrap();
     let events = wait::until("an Event that names the commit", wait::GENEROUS, || {
-        let text = stage
+        let text = env
             .admin
             .run(&["describe", "gittarget", "demo", "-n", TEAM])
             .ok()?;
-        text.contains(&before_short(&clone.head().unwrap()))
+        text.contains(&short_id(&clone.head().unwrap()))
             .then_some(text)
     });
     assert!(
         events.unwrap().contains("app-config"),
         "the Event names the object"
     );
-    only_a_users_finalizer_reaches_git(&stage);
-    stage.stop_operator().unwrap();
+    only_a_users_finalizer_reaches_git(&env);
+    env.stop_operator().unwrap();
 }
 
-fn only_a_users_finalizer_reaches_git(stage: &Stage) {
+fn only_a_users_finalizer_reaches_git(env: &TestEnv) {
     let manifest = "{apiVersion: v1, kind: ConfigMap, data: {a: first}, \
                     metadata: {name: kept, namespace: team-a, finalizers: [example.com/user]}}";
     let create = ["create", "-f", "-"];
-    let created = stage.admin.output_with_input(&create, manifest).unwrap();
+    let created = env.admin.output_with_input(&create, manifest).unwrap();
     assert!(created.status.success());
     let path = "team-a/configmaps/kept.yaml";
-    let first = stage.wait_file(path, |_| true).unwrap();
+    let first = env.wait_file(path, |_| true).unwrap();
     assert!(first.contains("- example.com/user"), "{first}");
     let patch = r#"{"metadata":{"finalizers":["example.com/controller"]},"data":{"a":"second"}}"#;
     let manager = "--field-manager=some-controller";
     let words = ["patch", "configmap/kept", "-n", TEAM, manager, "-p", patch];
-    stage.admin.run(&words).unwrap();
-    let second = stage.wait_file(path, |text| text.contains("second"));
+    env.admin.run(&words).unwrap();
+    let second = env.wait_file(path, |text| text.contains("second"));
     assert_eq!(second.unwrap(), first.replace("first", "second"));
 }
 
-fn before_short(commit: &str) -> String {
+fn short_id(commit: &str) -> String {
     commit.trim()[..12].to_owned()
 }
 
 #[test]
-fn objects_are_placed_edited_and_removed_where_they_belong() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    let bob = stage.editor("bob").unwrap();
-    stage.wait_ready("demo").unwrap();
+fn creating_and_deleting_an_object_adds_and_removes_its_file() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    let bob = env.editor("bob").unwrap();
+    env.wait_ready("demo").unwrap();
     bob.run(&[
         "create",
         "configmap",
@@ -105,35 +105,31 @@ fn objects_are_placed_edited_and_removed_where_they_belong() {
     ])
     .unwrap();
     let path = "team-a/configmaps/new-one.yaml";
-    let text = stage
-        .wait_file(path, |text| text.contains("green"))
-        .unwrap();
+    let text = env.wait_file(path, |text| text.contains("green")).unwrap();
     let expected = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: new-one\n  namespace: team-a\ndata:\n  colour: green\n";
     assert_eq!(text, expected);
     bob.run(&["delete", "configmap", "new-one", "-n", TEAM])
         .unwrap();
     wait::until("the document to be gone", wait::GENEROUS, || {
-        stage
-            .repository
+        env.repository
             .file("main", &format!("{FOLDER}/{path}"))
             .is_err()
             .then_some(())
     })
     .unwrap();
-    let files = stage.repository.files("main").unwrap();
+    let files = env.repository.files("main").unwrap();
     assert!(files.contains(&"README.md".to_owned()), "{files:?}");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn what_existed_before_becomes_one_commit_by_the_operator() {
-    let setting = Setting::default();
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
+fn existing_objects_are_imported_in_one_commit() {
+    let options = EnvOptions::default();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
     for name in ["one", "two", "three"] {
-        stage
-            .admin
+        env.admin
             .run(&[
                 "create",
                 "configmap",
@@ -144,30 +140,30 @@ fn what_existed_before_becomes_one_commit_by_the_operator() {
             ])
             .unwrap();
     }
-    stage.start_operator().unwrap();
-    stage.wait_ready("demo").unwrap();
-    let clone = stage.git.clone("platform").unwrap();
+    env.start_operator().unwrap();
+    env.wait_ready("demo").unwrap();
+    let clone = env.git.clone("platform").unwrap();
     let subjects = clone.log("%s").unwrap();
     assert_eq!(subjects.len(), 2, "{subjects:?}");
     assert!(
         subjects[0].starts_with("chore: reconcile 3 configmaps in team-a"),
         "{subjects:?}"
     );
-    stage.stop_operator().unwrap();
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    env.stop_operator().unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
     assert_eq!(
         clone.head().unwrap(),
-        stage.repository.branch("main").unwrap(),
+        env.repository.branch("main").unwrap(),
         "a second start writes nothing"
     );
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
 fn a_missing_branch_is_created_from_its_parent_with_the_first_change() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env
         .admin
         .apply(&format!(
             r#"
@@ -194,34 +190,32 @@ spec:
 "#
         ))
         .unwrap();
-    stage.wait_ready("second").unwrap();
+    env.wait_ready("second").unwrap();
     assert_eq!(
-        stage.repository.branch("reverser/edits"),
+        env.repository.branch("reverser/edits"),
         None,
         "nothing to write, no branch"
     );
-    let main = stage.repository.branch("main").unwrap();
-    stage
-        .admin
+    let main = env.repository.branch("main").unwrap();
+    env.admin
         .run(&["create", "configmap", "x", "-n", TEAM, "--from-literal=a=b"])
         .unwrap();
-    stage
-        .admin
+    env.admin
         .run(&["label", "configmap", "x", "-n", TEAM, "second=yes"])
         .unwrap();
     let tip = wait::until("the branch", wait::GENEROUS, || {
-        stage.repository.branch("reverser/edits")
+        env.repository.branch("reverser/edits")
     })
     .unwrap();
-    let parent = stage
+    let parent = env
         .repository
         .git(&["rev-parse", &format!("{tip}^")])
         .unwrap();
-    let merge_base = stage.repository.git(&["merge-base", &tip, "main"]).unwrap();
+    let merge_base = env.repository.git(&["merge-base", &tip, "main"]).unwrap();
     assert_eq!(
         parent.trim(),
         merge_base.trim(),
         "it starts from main ({main})"
     );
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

@@ -1,13 +1,13 @@
-//! Secrets reach Git encrypted, for the people who were named, and are quiet while nothing changes.
+//! Secrets reach Git encrypted for the configured recipients, and are rewritten only when they change.
 
 use std::fs;
 use std::process::Command;
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{Tool, Tools, wait};
 
-use crate::needles::Needles;
+use crate::leak_scanner::LeakScanner;
 
 const USER: &str = "marigold-user-41c7";
 const PASSWORD: &str = "heliotrope-password-8e02";
@@ -24,7 +24,7 @@ spec:
     - {apiGroups: [""], resources: [secrets], objectSelector: {matchLabels: {mirrored: "true"}}}
 "#;
 
-/// The Secret, as a person applies it.
+/// Returns the manifest of the Secret.
 fn database(password: &str) -> String {
     json!({
         "apiVersion": "v1", "kind": "Secret",
@@ -34,27 +34,26 @@ fn database(password: &str) -> String {
     .to_string()
 }
 
-pub(crate) fn encrypt_with(stage: &Stage, recipients: Value) {
+pub(crate) fn encrypt_with(env: &TestEnv, recipients: Value) {
     let age = json!({"enabled": true, "recipients": recipients});
     let spec = json!({"encryption": {"secretRef": {"name": "sops-age-key"}, "age": age}});
     let patch = json!({"spec": spec}).to_string();
     let target = ["patch", "gittarget", "demo", "-n", TEAM, "--type=merge"];
-    stage
-        .admin
+    env.admin
         .run(&[&target[..], &["-p", &patch]].concat())
         .unwrap();
 }
 
 /// Returns the private key that the operator made.
-fn private_key(stage: &Stage) -> String {
+fn private_key(env: &TestEnv) -> String {
     let template = "go-template={{range $name, $value := .data}}{{$value | base64decode}}{{end}}";
     let get = ["get", "secret", "sops-age-key", "-n", TEAM, "-o", template];
-    stage.admin.run(&get).unwrap()
+    env.admin.run(&get).unwrap()
 }
 
-/// Decrypts a text with the real tool.
-pub(crate) fn decrypted(stage: &Stage, text: &str, key: &str) -> Value {
-    let folder = stage.logs().with_extension("decrypted");
+/// Decrypts with the real `sops`.
+pub(crate) fn decrypted(env: &TestEnv, text: &str, key: &str) -> Value {
+    let folder = env.logs().with_extension("decrypted");
     fs::create_dir_all(&folder).unwrap();
     let file = folder.join("database.sops.yaml");
     fs::write(&file, text).unwrap();
@@ -76,22 +75,22 @@ fn line<'a>(text: &'a str, key: &str) -> &'a str {
     found.unwrap_or_else(|| panic!("no {key} in {text}"))
 }
 
-fn condition(stage: &Stage, type_: &str) -> Value {
+fn condition(env: &TestEnv, type_: &str) -> Value {
     let get = ["get", "gittarget", "demo", "-n", TEAM, "-o", "json"];
-    let target: Value = serde_json::from_str(&stage.admin.run(&get).unwrap()).unwrap();
+    let target: Value = serde_json::from_str(&env.admin.run(&get).unwrap()).unwrap();
     let conditions = target["status"]["conditions"].as_array().unwrap();
     let found = conditions.iter().find(|one| one["type"] == type_);
     found.cloned().unwrap_or_default()
 }
 
-fn commits(stage: &Stage) -> usize {
-    stage.repository.commits("main").unwrap().len()
+fn commits(env: &TestEnv) -> usize {
+    env.repository.commits("main").unwrap().len()
 }
 
 #[test]
-fn a_secret_is_encrypted_for_the_key_that_was_made_and_stays_quiet() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
+fn a_secret_is_encrypted_with_a_generated_key_and_rewritten_only_on_change() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
     let plain = [
         "create",
         "configmap",
@@ -100,26 +99,26 @@ fn a_secret_is_encrypted_for_the_key_that_was_made_and_stays_quiet() {
         TEAM,
         "--from-literal=a=b",
     ];
-    stage.admin.run(&plain).unwrap();
-    stage.admin.apply(&database(PASSWORD)).unwrap();
-    stage.admin.apply(MIRRORED).unwrap();
-    wait::until("the refusal to be told", wait::GENEROUS, || {
-        let events = stage.admin.run(&["get", "events", "-n", TEAM]).ok()?;
+    env.admin.run(&plain).unwrap();
+    env.admin.apply(&database(PASSWORD)).unwrap();
+    env.admin.apply(MIRRORED).unwrap();
+    wait::until("the refusal Event", wait::GENEROUS, || {
+        let events = env.admin.run(&["get", "events", "-n", TEAM]).ok()?;
         (events.contains("EncryptionNotConfigured") && events.contains("database")).then_some(())
     })
     .unwrap();
-    let files = stage.repository.files("main").unwrap();
+    let files = env.repository.files("main").unwrap();
     assert!(
         !files.iter().any(|file| file.contains("database")),
         "{files:?}"
     );
 
-    // Turning encryption on is enough: nobody has to touch the Secret again.
+    // Enabling encryption writes the Secret without another edit.
     let made = json!({"extractFromSecret": true, "generateWhenMissing": true});
-    encrypt_with(&stage, made);
-    let encrypted = stage.wait_file(FILE, |text| text.contains("ENC[")).unwrap();
-    stage.wait_ready("demo").unwrap();
-    let configured = condition(&stage, "EncryptionConfigured");
+    encrypt_with(&env, made);
+    let encrypted = env.wait_file(FILE, |text| text.contains("ENC[")).unwrap();
+    env.wait_ready("demo").unwrap();
+    let configured = condition(&env, "EncryptionConfigured");
     assert_eq!(configured["status"], "True", "{configured}");
     assert!(
         configured["message"]
@@ -128,38 +127,38 @@ fn a_secret_is_encrypted_for_the_key_that_was_made_and_stays_quiet() {
             .contains("only copy"),
         "{configured}"
     );
-    let rules = stage
+    let rules = env
         .repository
         .file("main", &format!("{FOLDER}/.sops.yaml"))
         .unwrap();
     assert!(rules.contains("age1"), "{rules}");
-    let key = private_key(&stage);
-    let opened = decrypted(&stage, &encrypted, &key);
+    let key = private_key(&env);
+    let opened = decrypted(&env, &encrypted, &key);
     let base64 = |value: &Value| value.as_str().unwrap().to_owned();
     assert_eq!(base64(&opened["data"]["user"]), "bWFyaWdvbGQtdXNlci00MWM3");
     assert_eq!(opened["data"]["empty"], "");
     assert_eq!(opened["metadata"]["labels"]["mirrored"], "true");
 
     // One value changes, and the others keep their ciphertext.
-    stage.admin.apply(&database(NEXT_PASSWORD)).unwrap();
+    env.admin.apply(&database(NEXT_PASSWORD)).unwrap();
     let before = line(&encrypted, "password:").to_owned();
-    let changed = stage
+    let changed = env
         .wait_file(FILE, |text| line(text, "password:") != before)
         .unwrap();
     assert_eq!(line(&changed, "user:"), line(&encrypted, "user:"));
-    let opened = decrypted(&stage, &changed, &key);
+    let opened = decrypted(&env, &changed, &key);
     assert_ne!(
         opened["data"]["password"],
-        decrypted(&stage, &encrypted, &key)["data"]["password"]
+        decrypted(&env, &encrypted, &key)["data"]["password"]
     );
 
-    check_counted(&stage);
-    // Neither a new process nor one that cannot open the file writes it again.
-    let quiet = commits(&stage);
-    stage.stop_operator().unwrap();
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
-    assert_eq!(commits(&stage), quiet);
+    check_counted(&env);
+    // A restart does not rewrite the file, with or without the private key.
+    let quiet = commits(&env);
+    env.stop_operator().unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
+    assert_eq!(commits(&env), quiet);
     let recipient = line(&rules, "- \"age1").trim_matches([' ', '-', '"']);
     let off = json!([{"op": "remove", "path": "/spec/encryption/secretRef"},
         {"op": "replace", "path": "/spec/encryption/age/recipients", "value": {"publicKeys": [recipient]}}]);
@@ -172,28 +171,27 @@ fn a_secret_is_encrypted_for_the_key_that_was_made_and_stays_quiet() {
         "--type=json",
         "-p",
     ];
-    stage
-        .admin
+    env.admin
         .run(&[&target[..], &[off.to_string().as_str()]].concat())
         .unwrap();
-    stage.stop_operator().unwrap();
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    env.stop_operator().unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
     assert_eq!(
-        commits(&stage),
+        commits(&env),
         quiet,
         "the fingerprint says that nothing changed"
     );
 
-    check_nothing_leaked(&mut stage, &key);
+    check_nothing_leaked(&mut env, &key);
 }
 
 /// Each encryption is counted once, by its reason.
-fn check_counted(stage: &Stage) {
+fn check_counted(env: &TestEnv) {
     let metrics = Command::new("curl")
         .args([
             "--silent",
-            &format!("http://127.0.0.1:{}/metrics", stage.metrics_port),
+            &format!("http://127.0.0.1:{}/metrics", env.metrics_port),
         ])
         .output()
         .unwrap();
@@ -214,36 +212,36 @@ fn check_counted(stage: &Stage) {
     );
 }
 
-fn check_nothing_leaked(stage: &mut Stage, key: &str) {
-    let mut needles = Needles::default();
+fn check_nothing_leaked(env: &mut TestEnv, key: &str) {
+    let mut scanner = LeakScanner::default();
     for secret in [USER, PASSWORD, NEXT_PASSWORD] {
-        needles.add(secret);
+        scanner.add(secret);
     }
     let private = line(key, "AGE-SECRET-KEY-").trim().to_owned();
-    needles.add(&private);
+    scanner.add(&private);
     for resource in ["events", "branchstatuses", "gittargets", "gitbranches"] {
         let get = ["get", resource, "-A", "-o", "yaml"];
-        let text = stage.admin.run(&get).unwrap();
-        needles.check(&format!("kubectl get {resource}"), text.as_bytes());
+        let text = env.admin.run(&get).unwrap();
+        scanner.check(&format!("kubectl get {resource}"), text.as_bytes());
     }
-    stage.stop_operator().unwrap();
-    needles.check_folder(stage.logs());
-    let stores = needles.check_objects_below(&stage.data_folder());
+    env.stop_operator().unwrap();
+    scanner.check_folder(env.logs());
+    let stores = scanner.check_objects_below(&env.data_folder());
     assert!(stores > 0, "the operator keeps a store");
-    needles.check_objects(stage.repository.path());
+    scanner.check_objects(env.repository.path());
 }
 
 #[test]
-fn a_key_secret_that_cannot_be_used_says_why_and_recovers_by_itself() {
-    let stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    encrypt_with(&stage, json!({"extractFromSecret": true}));
+fn an_unusable_key_secret_is_reported_until_it_is_fixed() {
+    let env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    encrypt_with(&env, json!({"extractFromSecret": true}));
     let reason = |wanted: &str| {
         wait::until(format!("the reason {wanted}"), wait::GENEROUS, || {
-            let configured = condition(&stage, "EncryptionConfigured");
+            let configured = condition(&env, "EncryptionConfigured");
             (configured["reason"] == wanted).then_some(configured)
         })
-        .unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")))
+        .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")))
     };
     let missing = reason("SecretCreateDisabled");
     let message = missing["message"].as_str().unwrap();
@@ -253,7 +251,7 @@ fn a_key_secret_that_cannot_be_used_says_why_and_recovers_by_itself() {
     );
     let entry = ["create", "secret", "generic", "sops-age-key", "-n", TEAM];
     let bad = ["--from-literal=age.agekey=hunter2-is-no-key"];
-    stage.admin.run(&[&entry[..], &bad].concat()).unwrap();
+    env.admin.run(&[&entry[..], &bad].concat()).unwrap();
     let malformed = reason("InvalidConfig");
     let message = malformed["message"].as_str().unwrap();
     assert!(
@@ -261,29 +259,29 @@ fn a_key_secret_that_cannot_be_used_says_why_and_recovers_by_itself() {
         "{message}"
     );
     let delete = ["delete", "secret", "sops-age-key", "-n", TEAM];
-    stage.admin.run(&delete).unwrap();
+    env.admin.run(&delete).unwrap();
     let unrelated = ["--from-literal=password=x"];
-    stage.admin.run(&[&entry[..], &unrelated].concat()).unwrap();
+    env.admin.run(&[&entry[..], &unrelated].concat()).unwrap();
     let generated = json!({"extractFromSecret": true, "generateWhenMissing": true});
-    encrypt_with(&stage, generated);
+    encrypt_with(&env, generated);
     let wanted = ["False", "InvalidConfig", "allow-key-generation"];
-    let target = stage.conditions(TEAM, "gittarget/demo");
+    let target = env.conditions(TEAM, "gittarget/demo");
     target.wait_for("EncryptionConfigured", wanted).unwrap();
-    stage.admin.run(&delete).unwrap();
+    env.admin.run(&delete).unwrap();
     reason("Succeeded");
-    stage.wait_ready("demo").unwrap();
-    check_ungranted_target(&stage);
+    env.wait_ready("demo").unwrap();
+    check_ungranted_target(&env);
 }
 
 /// A target whose own GitBranch admits it, while the GitProvider does not admit that GitBranch.
-fn check_ungranted_target(stage: &Stage) {
+fn check_ungranted_target(env: &TestEnv) {
     let object = |kind: &str, spec: Value| {
         let object = json!({
             "apiVersion": "configbutler.ai/v1alpha3", "kind": kind,
             "metadata": {"name": "stranger", "namespace": "default"}, "spec": spec,
         });
         let create = ["create", "--validate=false", "-f", "-"];
-        stage.admin.run_with_input(&create, &object.to_string())
+        env.admin.run_with_input(&create, &object.to_string())
     };
     let provider = json!({"name": "platform", "namespace": TEAM});
     object(
@@ -294,18 +292,18 @@ fn check_ungranted_target(stage: &Stage) {
     let recipients = json!({"extractFromSecret": true, "generateWhenMissing": true});
     let target = json!({
         "gitBranchRef": {"name": "stranger"}, "path": "apps",
-        "kubeProviderRef": {"name": "local", "namespace": e2e::stage::OPERATOR_NAMESPACE},
+        "kubeProviderRef": {"name": "local", "namespace": e2e::env::OPERATOR_NAMESPACE},
         "encryption": {"secretRef": {"name": "stranger"}, "age": {"enabled": true, "recipients": recipients}},
     });
     object("GitTarget", target).unwrap();
-    let target = stage.conditions("default", "gittarget/stranger");
+    let target = env.conditions("default", "gittarget/stranger");
     let wanted = ["False", "GitBranchNotReady", "is not admitted"];
     target.wait_for("Ready", wanted).unwrap();
     let kinds = "gitbranches,gittargets,secrets,events";
-    let all = stage
+    let all = env
         .admin
         .run(&["get", kinds, "-n", "default", "-o", "yaml"]);
-    let (all, host) = (all.unwrap(), stage.git.address().ip().to_string());
+    let (all, host) = (all.unwrap(), env.git.address().ip().to_string());
     assert!(
         !all.contains("\n  kind: Secret") && !all.contains(&host),
         "{all}"

@@ -1,9 +1,8 @@
-//! A host as people run it, Gitea, from an empty repository on: what it refuses is told in its own words, and lands by
-//! itself once it may.
+//! Mirroring to an empty Gitea repository: rejections are reported with Gitea's message, and retried.
 
 use std::time::Instant;
 
-use e2e::stage::{FOLDER, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::git::Account;
 use testkit::{GitClone, Gitea, wait};
@@ -15,8 +14,8 @@ const BOT: &str = "reverser";
 const PROTECTED: &str = "Not allowed to push to protected branch main";
 
 #[test]
-#[ignore = "takes minutes when Gitea has to be built"]
-fn gitea_over_http_takes_a_first_branch_signed_commits_and_a_new_token() {
+#[ignore = "suite gitea"]
+fn signed_commits_reach_gitea_over_http_after_rejections_and_token_rotation() {
     let gitea = Gitea::start().unwrap();
     let bot = gitea.create_account(BOT).unwrap();
     gitea.create_repository(REPOSITORY, &bot).unwrap();
@@ -24,29 +23,29 @@ fn gitea_over_http_takes_a_first_branch_signed_commits_and_a_new_token() {
     let first = json!({"username": BOT, "password": token("first", "write:repository")});
     let mut mirror = Mirror::of(&gitea, &gitea.url(REPOSITORY), &first);
     mirror.sign_as(&bot);
-    mirror.stage.start_operator().unwrap();
+    mirror.env.start_operator().unwrap();
 
     // The repository has no branch yet.
-    mirror.paint("green");
+    mirror.set_color("green");
     mirror.wait_color("green");
-    mirror.stage.wait_ready("demo").unwrap();
+    mirror.env.wait_ready("demo").unwrap();
     mirror.make_verified(&bot);
-    refuse_for_a_while(&gitea, &mirror);
+    check_protected_branch(&gitea, &mirror);
 
     // Reading is enough to open a session, so it is the push that is refused.
-    gitea.let_in(REPOSITORY, &bot, "read").unwrap();
-    mirror.paint("blue");
+    gitea.set_permission(REPOSITORY, &bot, "read").unwrap();
+    mirror.set_color("blue");
     let denied = "User permission denied for writing";
     mirror.wait_state("gitbranch/main", "False PushRefused", denied);
-    gitea.let_in(REPOSITORY, &bot, "write").unwrap();
+    gitea.set_permission(REPOSITORY, &bot, "write").unwrap();
     mirror.wait_color("blue");
 
-    // A token that is gone, one that may only read, and one that may write: no edit comes after the first.
+    // A revoked, a read-only and a writable token in turn. The single edit must be retried throughout.
     gitea.delete_token(&bot, "first").unwrap();
-    mirror.paint("amber");
+    mirror.set_color("amber");
     let gone = "does not accept the credential (HTTP 401)";
     mirror.wait_state("gitbranch/main", "False PushSessionFailed", gone);
-    mirror.look_at_provider();
+    mirror.reconcile_provider();
     mirror.wait_state("gitprovider/platform", "False ConnectionFailed", gone);
     mirror.apply_credential(&json!({"password": token("reader", "read:repository")}));
     let denied = "not allowed to do this (HTTP 403)";
@@ -54,21 +53,21 @@ fn gitea_over_http_takes_a_first_branch_signed_commits_and_a_new_token() {
     mirror.apply_credential(&json!({"bearerToken": token("second", "write:repository")}));
     mirror.wait_color("amber");
     mirror.wait_state("gitprovider/platform", "True Succeeded", "can be read");
-    mirror.stage.wait_ready("demo").unwrap();
-    mirror.stage.stop_operator().unwrap();
+    mirror.env.wait_ready("demo").unwrap();
+    mirror.env.stop_operator().unwrap();
 
     let clone = gitea.clone(REPOSITORY, gitea.owner()).unwrap();
-    oracle(&clone, &["green", "red", "violet", "blue", "amber"]);
+    check_history(&clone, &["green", "red", "violet", "blue", "amber"]);
     for commit in clone.log("%H").unwrap() {
-        let said = gitea.verification(REPOSITORY, &commit).unwrap();
-        assert!(said.verified, "{commit}: {said:?}");
-        assert_eq!(said.signer, bot.address());
+        let result = gitea.verification(REPOSITORY, &commit).unwrap();
+        assert!(result.verified, "{commit}: {result:?}");
+        assert_eq!(result.signer, bot.address());
     }
 }
 
 #[test]
-#[ignore = "takes minutes when Gitea has to be built"]
-fn gitea_over_ssh_waits_for_a_deploy_key_that_may_write() {
+#[ignore = "suite gitea"]
+fn ssh_pushes_are_retried_until_the_deploy_key_may_write() {
     let gitea = Gitea::start().unwrap();
     let bot = gitea.create_account(BOT).unwrap();
     gitea.create_repository(REPOSITORY, &bot).unwrap();
@@ -81,8 +80,8 @@ fn gitea_over_ssh_waits_for_a_deploy_key_that_may_write() {
         "known_hosts": gitea.known_hosts(),
     });
     let mut mirror = Mirror::of(&gitea, &gitea.ssh_url(REPOSITORY), &credential);
-    mirror.stage.start_operator().unwrap();
-    mirror.paint("green");
+    mirror.env.start_operator().unwrap();
+    mirror.set_color("green");
     mirror.wait_state("gitprovider/platform", "True Succeeded", "can be read");
     let words = format!("is not authorized to write to keeper/{REPOSITORY}");
     mirror.wait_state("gitbranch/main", "False PushSessionFailed", &words);
@@ -91,18 +90,18 @@ fn gitea_over_ssh_waits_for_a_deploy_key_that_may_write() {
         .add_deploy_key(REPOSITORY, key.public(), true)
         .unwrap();
     mirror.wait_color("green");
-    mirror.stage.wait_ready("demo").unwrap();
+    mirror.env.wait_ready("demo").unwrap();
 
     gitea.protect_branch(REPOSITORY, "main").unwrap();
-    mirror.paint("red");
+    mirror.set_color("red");
     mirror.wait_state("gitbranch/main", "False PushRefused", PROTECTED);
     gitea.unprotect_branch(REPOSITORY, "main").unwrap();
     mirror.wait_color("red");
-    mirror.stage.wait_ready("demo").unwrap();
-    let log = mirror.stage.operator().unwrap().log();
+    mirror.env.wait_ready("demo").unwrap();
+    let log = mirror.env.operator().unwrap().log();
     assert!(!log.contains("PRIVATE KEY"), "a key is in the log");
-    mirror.stage.stop_operator().unwrap();
-    oracle(
+    mirror.env.stop_operator().unwrap();
+    check_history(
         &gitea.clone_over_ssh(REPOSITORY, &key).unwrap(),
         &["green", "red"],
     );
@@ -110,7 +109,7 @@ fn gitea_over_ssh_waits_for_a_deploy_key_that_may_write() {
 
 #[test]
 #[ignore = "suite gitea"]
-fn a_webhook_of_gitea_makes_a_foreign_push_known() {
+fn a_gitea_webhook_notifies_the_operator_of_a_foreign_push() {
     let gitea = Gitea::start().unwrap();
     let bot = gitea.create_account(BOT).unwrap();
     gitea.create_repository(REPOSITORY, &bot).unwrap();
@@ -121,14 +120,14 @@ fn a_webhook_of_gitea_makes_a_foreign_push_known() {
         format!("--receiver-bind-address={address}"),
         "--git-refresh-interval=0".to_owned(),
     ];
-    mirror.stage.start_operator_with(&flags).unwrap();
-    mirror.paint("green");
+    mirror.env.start_operator_with(&flags).unwrap();
+    mirror.set_color("green");
     mirror.wait_color("green");
-    let stage = &mirror.stage;
-    stage.wait_ready("demo").unwrap();
-    push_receiver::apply_token(stage, &json!({"token": push_receiver::TOKEN}));
-    push_receiver::apply_receiver(stage, "gitea");
-    let path = push_receiver::wait_path(stage, "gitea", "");
+    let env = &mirror.env;
+    env.wait_ready("demo").unwrap();
+    push_receiver::apply_token(env, &json!({"token": push_receiver::TOKEN}));
+    push_receiver::apply_receiver(env, "gitea");
+    let path = push_receiver::wait_path(env, "gitea", "");
     let url = format!("http://{address}{path}");
     gitea
         .add_webhook(REPOSITORY, &url, push_receiver::TOKEN)
@@ -139,18 +138,18 @@ fn a_webhook_of_gitea_makes_a_foreign_push_known() {
     let commit = clone.commit("Add notes").unwrap();
     clone.push().unwrap();
     let pushed = Instant::now();
-    push_receiver::wait_known(stage, &commit);
+    push_receiver::wait_known(env, &commit);
     eprintln!("known {:?} after the push", pushed.elapsed());
 }
 
-/// Protects the branch, has two colors refused without a storm of pushes, and lifts the protection.
-fn refuse_for_a_while(gitea: &Gitea, mirror: &Mirror<'_>) {
+/// Protects the branch, checks that rejected pushes back off, and lifts the protection.
+fn check_protected_branch(gitea: &Gitea, mirror: &Mirror<'_>) {
     let (before, start) = (gitea.pushes(REPOSITORY), Instant::now());
     gitea.protect_branch(REPOSITORY, "main").unwrap();
-    mirror.paint("red");
+    mirror.set_color("red");
     mirror.wait_state("gitbranch/main", "False PushRefused", PROTECTED);
-    // A further change does not hurry what is waited out.
-    mirror.paint("violet");
+    // Another change does not shorten the backoff.
+    mirror.set_color("violet");
     let pushes = || u64::try_from(gitea.pushes(REPOSITORY) - before).unwrap();
     wait::until("another attempt", wait::GENEROUS, || {
         (pushes() >= 2).then_some(())
@@ -160,22 +159,22 @@ fn refuse_for_a_while(gitea: &Gitea, mirror: &Mirror<'_>) {
     assert!(made <= 2 + seconds / 9, "{made} pushes in {seconds} s");
     gitea.unprotect_branch(REPOSITORY, "main").unwrap();
     mirror.wait_color("violet");
-    mirror.stage.wait_ready("demo").unwrap();
+    mirror.env.wait_ready("demo").unwrap();
 }
 
 /// A mirror of one namespace into a repository of the host.
 struct Mirror<'a> {
-    stage: Stage,
+    env: TestEnv,
     gitea: &'a Gitea,
 }
 
 impl<'a> Mirror<'a> {
     fn of(gitea: &'a Gitea, url: &str, credential: &Value) -> Self {
-        let setting = Setting::default();
-        let control_plane = setting.control_plane.clone().start().unwrap();
-        let stage = Stage::prepare(&setting, control_plane).unwrap();
-        stage.apply_mirror_of(&setting, url).unwrap();
-        let mirror = Self { stage, gitea };
+        let options = EnvOptions::default();
+        let control_plane = options.control_plane.clone().start().unwrap();
+        let env = TestEnv::prepare(&options, control_plane).unwrap();
+        env.apply_mirror_of(&options, url).unwrap();
+        let mirror = Self { env, gitea };
         mirror.apply_credential(credential);
         mirror
     }
@@ -183,13 +182,13 @@ impl<'a> Mirror<'a> {
     /// Replaces the Secret as a whole.
     fn apply_credential(&self, entries: &Value) {
         let secret = ["delete", "secret", "git-credential", "-n", TEAM];
-        self.stage.admin.run(&secret).unwrap();
+        self.env.admin.run(&secret).unwrap();
         let secret = json!({
             "apiVersion": "v1", "kind": "Secret",
             "metadata": {"name": "git-credential", "namespace": TEAM},
             "stringData": entries,
         });
-        self.stage.admin.apply(&secret.to_string()).unwrap();
+        self.env.admin.apply(&secret.to_string()).unwrap();
     }
 
     /// Has every commit signed with a key that the operator makes, in the name of that account.
@@ -201,7 +200,7 @@ impl<'a> Mirror<'a> {
         let provider = ["patch", "gitprovider", "platform", "-n", TEAM];
         let patch = ["--type=merge", "-p", &commit.to_string()];
         let arguments = [provider.as_slice(), &patch].concat();
-        self.stage.admin.run(&arguments).unwrap();
+        self.env.admin.run(&arguments).unwrap();
     }
 
     /// Registers the key with the account, step by step, until the host calls the newest commit verified.
@@ -217,21 +216,21 @@ impl<'a> Mirror<'a> {
         assert!(!verification().verified, "the host has no proof yet");
         let template = "go-template={{index .data \"signing.key\" | base64decode}}";
         let secret = ["get", "secret", "signing", "-n", TEAM, "-o", template];
-        let private = self.stage.admin.run(&secret).unwrap();
+        let private = self.env.admin.run(&secret).unwrap();
         self.gitea
-            .prove_key(account, &fingerprint, &private)
+            .verify_key(account, &fingerprint, &private)
             .unwrap();
-        let said = verification();
-        assert!(said.verified, "{said:?}");
-        assert_eq!(said.signer, account.address());
+        let result = verification();
+        assert!(result.verified, "{result:?}");
+        assert_eq!(result.signer, account.address());
     }
 
-    fn paint(&self, color: &str) {
+    fn set_color(&self, color: &str) {
         let object = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": "paint", "namespace": TEAM}, "data": {"color": color},
         });
-        self.stage.admin.apply(&object.to_string()).unwrap();
+        self.env.admin.apply(&object.to_string()).unwrap();
     }
 
     fn wait_color(&self, color: &str) {
@@ -242,7 +241,7 @@ impl<'a> Mirror<'a> {
             let text = repository.file("main", &path).ok()?;
             text.contains(&line).then_some(())
         })
-        .unwrap_or_else(|error| panic!("{error}\n{}", self.stage.explain("demo")));
+        .unwrap_or_else(|error| panic!("{error}\n{}", self.env.explain("demo")));
     }
 
     /// Waits until an object's `Ready` has that status and reason, and a message with these words.
@@ -254,28 +253,28 @@ impl<'a> Mirror<'a> {
             last = self.value(object, path);
             (last.starts_with(state) && last.contains(words)).then_some(())
         })
-        .unwrap_or_else(|error| panic!("{error}: {last}\n{}", self.stage.explain("demo")));
+        .unwrap_or_else(|error| panic!("{error}: {last}\n{}", self.env.explain("demo")));
         eprintln!("{object}: {last}");
     }
 
-    /// Asks for a look that would come by itself within the steady interval.
-    fn look_at_provider(&self) {
+    /// Requests a reconcile instead of waiting for the periodic one.
+    fn reconcile_provider(&self) {
         let now = jiff::Timestamp::now();
         let when = format!("reconcile.configbutler.ai/requestedAt={now}");
         let provider = ["annotate", "gitprovider/platform", "-n", TEAM];
         let arguments = [provider.as_slice(), &["--overwrite", &when]].concat();
-        self.stage.admin.run(&arguments).unwrap();
+        self.env.admin.run(&arguments).unwrap();
     }
 
     fn value(&self, object: &str, path: &str) -> String {
         let path = format!("jsonpath={path}");
         let arguments = ["get", object, "-n", TEAM, "-o", &path];
-        self.stage.admin.run(&arguments).unwrap()
+        self.env.admin.run(&arguments).unwrap()
     }
 }
 
-/// Judges a fresh clone: whole, one line of history, and each color in it once and in its order.
-fn oracle(clone: &GitClone, colors: &[&str]) {
+/// Checks that the clone is intact, its history is linear, and each color appears once, in order.
+fn check_history(clone: &GitClone, colors: &[&str]) {
     clone.fsck().unwrap();
     let merges = ["rev-list", "--merges", "--count", "HEAD"];
     assert_eq!(clone.git(&merges).unwrap().trim(), "0");

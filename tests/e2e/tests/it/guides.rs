@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, GIT_PASSWORD, GIT_USER, REPOSITORY, TEAM, TestEnv};
 use serde_json::json;
 use testkit::{Access, GitServer, Repository, SshServer, Workbench, wait};
 
@@ -13,25 +13,25 @@ const CREDENTIALS: &str = include_str!("../../../../docs/guides/credentials.md")
 const SIGNING: &str = include_str!("../../../../docs/guides/commit-signing.md");
 const MESSAGES: &str = include_str!("../../../../docs/guides/commit-messages.md");
 
-/// Somebody with a terminal and a running operator.
+/// A shell and a running operator, for following a guide.
 struct Reader {
-    stage: Stage,
+    env: TestEnv,
     home: Workbench,
 }
 
 impl Reader {
     fn new() -> Self {
-        let setting = Setting::default();
-        let control_plane = setting.control_plane.clone().start().unwrap();
-        let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-        stage.admin.run(&["create", "namespace", TEAM]).unwrap();
-        stage.start_operator().unwrap();
+        let options = EnvOptions::default();
+        let control_plane = options.control_plane.clone().start().unwrap();
+        let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+        env.admin.run(&["create", "namespace", TEAM]).unwrap();
+        env.start_operator().unwrap();
         let home = Workbench::new("reader").unwrap();
-        Self { stage, home }
+        Self { env, home }
     }
 
-    fn types(&self, lines: &str) {
-        let kubectl = self.stage.admin.command();
+    fn run_script(&self, lines: &str) {
+        let kubectl = self.env.admin.command();
         let settings = kubectl
             .get_envs()
             .filter_map(|(name, value)| Some((name, value?)));
@@ -48,8 +48,8 @@ impl Reader {
     }
 
     /// Applies a provider, and mirrors an edit through it with the target of `docs/guides/commit-messages.md`.
-    fn mirrors(&self, provider: &str, name: &str, to: &Repository) {
-        let admin = &self.stage.admin;
+    fn check_mirrors(&self, provider: &str, name: &str, to: &Repository) {
+        let admin = &self.env.admin;
         admin.apply(provider).unwrap();
         admin.apply(example(MESSAGES, "kind: GitTarget")).unwrap();
         let rules = json!([{"apiGroups": [""], "resources": ["configmaps"]}]);
@@ -67,35 +67,31 @@ impl Reader {
             let object = json!({"apiVersion": "configbutler.ai/v1alpha3", "kind": kind, "metadata": metadata, "spec": spec});
             admin.apply(&object.to_string()).unwrap();
         }
-        self.stage.wait_ready("shop").unwrap();
+        self.env.wait_ready("shop").unwrap();
         let metadata = json!({"name": "settings", "namespace": TEAM, "labels": {"team": "red"}});
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
         admin.apply(&object.to_string()).unwrap();
         let wanted = "shop: 1 change\n\nCREATE ConfigMap team-a/settings of team red";
-        wait::until(
-            "the commit in the words of the guide",
-            wait::GENEROUS,
-            || {
-                let message = to.git(&["log", "-1", "--format=%B", "main"]).ok()?;
-                (message.trim() == wanted).then_some(())
-            },
-        )
-        .unwrap_or_else(|error| panic!("{error}: {}", self.stage.explain("shop")));
+        wait::until("the guide's commit message", wait::GENEROUS, || {
+            let message = to.git(&["log", "-1", "--format=%B", "main"]).ok()?;
+            (message.trim() == wanted).then_some(())
+        })
+        .unwrap_or_else(|error| panic!("{error}: {}", self.env.explain("shop")));
     }
 }
 
 #[test]
 fn the_guide_to_ssh_leads_to_a_commit() {
     let reader = Reader::new();
-    let host = SshServer::serving(&reader.stage.git).unwrap();
+    let host = SshServer::serving(&reader.env.git).unwrap();
     let address = format!("-p {} 127.0.0.1", host.port());
-    reader.types(&example(CREDENTIALS, "ssh-keyscan").replace("git.example.com", &address));
+    reader.run_script(&example(CREDENTIALS, "ssh-keyscan").replace("git.example.com", &address));
     let public = fs::read_to_string(reader.home.folder().join("deploy-key.pub")).unwrap();
     host.authorize_lines(&public).unwrap();
     let written = "ssh://git@git.example.com/acme/platform.git";
     let provider = example(CREDENTIALS, written).replace(written, &host.url(REPOSITORY));
-    reader.mirrors(&provider, "platform", &reader.stage.repository);
-    reader.types(example(CREDENTIALS, "knownHostsRef"));
+    reader.check_mirrors(&provider, "platform", &reader.env.repository);
+    reader.run_script(example(CREDENTIALS, "knownHostsRef"));
 }
 
 #[test]
@@ -112,26 +108,26 @@ fn the_guide_to_https_with_a_private_authority_leads_to_a_commit() {
         host.authority().unwrap(),
     )
     .unwrap();
-    reader.types(example(CREDENTIALS, "--from-file=ca.crt"));
+    reader.run_script(example(CREDENTIALS, "--from-file=ca.crt"));
     let written = "https://git.example.com/acme/platform.git";
     let provider = example(CREDENTIALS, written).replace(written, &host.url(REPOSITORY));
-    reader.mirrors(&provider, "platform", &repository);
+    reader.check_mirrors(&provider, "platform", &repository);
 }
 
 #[test]
 fn the_guide_to_signing_leads_to_a_commit_that_git_verifies() {
     let reader = Reader::new();
-    let repository = reader.stage.git.create_repository("shop").unwrap();
-    reader.types(&example(CREDENTIALS, "username=reverser").replace("git-https", "git-creds"));
-    reader.types(example(SIGNING, "ssh-keygen -t"));
+    let repository = reader.env.git.create_repository("shop").unwrap();
+    reader.run_script(&example(CREDENTIALS, "username=reverser").replace("git-https", "git-creds"));
+    reader.run_script(example(SIGNING, "ssh-keygen -t"));
     let (written, url) = (
         "https://git.example.com/team-a/shop.git",
-        reader.stage.git.url("shop"),
+        reader.env.git.url("shop"),
     );
     let provider = example(SIGNING, "kind: GitProvider").replace(written, &url);
-    reader.mirrors(&provider, "shop", &repository);
+    reader.check_mirrors(&provider, "shop", &repository);
     let logged_in = url.replace("://", &format!("://{GIT_USER}:{GIT_PASSWORD}@"));
-    reader.types(&example(SIGNING, "verify-commit").replace(written, &logged_in));
-    reader.types(example(SIGNING, "requestedAt"));
-    reader.types(example(SIGNING, "-n gitea"));
+    reader.run_script(&example(SIGNING, "verify-commit").replace(written, &logged_in));
+    reader.run_script(example(SIGNING, "requestedAt"));
+    reader.run_script(example(SIGNING, "-n gitea"));
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{Forwarder, Process, Tool, Tools, Workbench, wait};
 
@@ -17,9 +17,9 @@ fn versions(objects: &Value) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn wait_in_sync(stage: &Stage, informer: &Process, names: &[&str]) {
+fn wait_in_sync(env: &TestEnv, informer: &Process, names: &[&str]) {
     wait::until_ok("the informer's cache", wait::GENEROUS, || {
-        let listed = versions(&stage.admin.json(&["get", "branchstatuses", "-A"])?["items"]);
+        let listed = versions(&env.admin.json(&["get", "branchstatuses", "-A"])?["items"]);
         ensure!(listed.keys().eq(names), "{listed:?}");
         let log = informer.log();
         let last = log.lines().rfind(|line| line.starts_with('['));
@@ -33,39 +33,39 @@ fn wait_in_sync(stage: &Stage, informer: &Process, names: &[&str]) {
 #[test]
 fn a_client_go_informer_follows_branch_statuses_through_reconnects() {
     let tools = Tools::ensure(&[Tool::Informer]).unwrap();
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
     let workbench = Workbench::new("informer").unwrap();
-    let network = Forwarder::to(&stage.control_plane.url()).unwrap();
-    let direct = stage.control_plane.admin().text().unwrap();
-    let forwarded = direct.replace(&stage.control_plane.url(), &network.url());
+    let network = Forwarder::to(&env.control_plane.url()).unwrap();
+    let direct = env.control_plane.admin().text().unwrap();
+    let forwarded = direct.replace(&env.control_plane.url(), &network.url());
     let mut command = Command::new(tools.path(Tool::Informer).unwrap());
     command
         .arg(workbench.write("kubeconfig", forwarded).unwrap())
         .args(["views.configbutler.ai", "v1alpha1", "branchstatuses"]);
     let informer = workbench.start("informer", &mut command).unwrap();
-    wait_in_sync(&stage, &informer, &["main"]);
+    wait_in_sync(&env, &informer, &["main"]);
 
-    let add_branch = |stage: &Stage, name: &str| {
+    let add_branch = |env: &TestEnv, name: &str| {
         let branch = json!({
             "apiVersion": "configbutler.ai/v1alpha3", "kind": "GitBranch",
             "metadata": {"name": name, "namespace": TEAM},
             "spec": {"gitProviderRef": {"name": "platform"}, "branch": name},
         });
-        stage.admin.apply(&branch.to_string()).unwrap();
+        env.admin.apply(&branch.to_string()).unwrap();
     };
-    add_branch(&stage, "second");
-    wait_in_sync(&stage, &informer, &["main", "second"]);
+    add_branch(&env, "second");
+    wait_in_sync(&env, &informer, &["main", "second"]);
 
     assert!(network.cut() > 0);
     let delete = ["delete", "gitbranch", "second", "-n", TEAM];
-    stage.admin.run(&delete).unwrap();
+    env.admin.run(&delete).unwrap();
     network.repair();
-    wait_in_sync(&stage, &informer, &["main"]);
+    wait_in_sync(&env, &informer, &["main"]);
 
-    stage.kill_operator();
-    add_branch(&stage, "third");
-    stage.start_operator().unwrap();
-    wait_in_sync(&stage, &informer, &["main", "third"]);
-    stage.stop_operator().unwrap();
+    env.kill_operator();
+    add_branch(&env, "third");
+    env.start_operator().unwrap();
+    wait_in_sync(&env, &informer, &["main", "third"]);
+    env.stop_operator().unwrap();
 }

@@ -1,16 +1,16 @@
-//! What was accepted survives kill -9, no plaintext of a Secret is on the disk, and a disk that fails stops nothing.
+//! The journal: accepted writes survive SIGKILL, Secrets are never stored in plaintext, and disk errors block nothing.
 
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use e2e::current::Scrape;
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::{Workbench, wait};
 
-use crate::needles::Needles;
+use crate::leak_scanner::LeakScanner;
 use crate::rng::{Rng, from_environment};
 
 const KILLS: u32 = 5;
@@ -25,10 +25,10 @@ spec:
     - {apiGroups: [""], resources: [secrets], objectSelector: {matchLabels: {mirrored: "true"}}}
 "#;
 
-fn setting() -> Setting {
-    Setting {
+fn options() -> EnvOptions {
+    EnvOptions {
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     }
 }
 
@@ -49,7 +49,7 @@ fn secret(password: &str) -> String {
     .to_string()
 }
 
-fn encrypt(stage: &Stage) {
+fn encrypt(env: &TestEnv) {
     let age = json!({"enabled": true, "recipients": {"extractFromSecret": true, "generateWhenMissing": true}});
     let spec = json!({"encryption": {"secretRef": {"name": "sops-age-key"}, "age": age}});
     let patch = json!({"spec": spec}).to_string();
@@ -63,25 +63,25 @@ fn encrypt(stage: &Stage) {
         "-p",
         &patch,
     ];
-    stage.admin.run(&target).unwrap();
-    stage.admin.apply(SECRETS).unwrap();
+    env.admin.run(&target).unwrap();
+    env.admin.apply(SECRETS).unwrap();
 }
 
 /// Returns the directory of the newest leadership term.
-pub(crate) fn term_directory(stage: &Stage) -> PathBuf {
-    let terms = stage.data_folder().join("terms");
+pub(crate) fn term_directory(env: &TestEnv) -> PathBuf {
+    let terms = env.data_folder().join("terms");
     let names = fs::read_dir(&terms).into_iter().flatten().flatten();
     let numbers = names.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok());
     terms.join(numbers.max().unwrap_or(0).to_string())
 }
 
-fn journals(stage: &Stage) -> PathBuf {
-    term_directory(stage).join("journals")
+fn journals(env: &TestEnv) -> PathBuf {
+    term_directory(env).join("journals")
 }
 
-/// Returns what the journal of the only branch holds.
-fn journal(stage: &Stage) -> String {
-    let files = fs::read_dir(journals(stage)).unwrap();
+/// Returns the content of the only branch's journal.
+fn journal(env: &TestEnv) -> String {
+    let files = fs::read_dir(journals(env)).unwrap();
     let is_lock = |path: &PathBuf| path.extension().is_some_and(|kind| kind == "lock");
     let mut paths: Vec<_> = files.map(|file| file.unwrap().path()).collect();
     paths.retain(|path| !is_lock(path));
@@ -90,52 +90,49 @@ fn journal(stage: &Stage) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-fn kept(stage: &Stage) -> f64 {
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+fn kept(env: &TestEnv) -> f64 {
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     scrape.sum("journal_writes_total", &["outcome=\"kept\""])
 }
 
 #[test]
-fn five_kills_lose_no_edit_that_was_overwritten_and_leave_no_plaintext() {
+fn intermediate_edits_survive_kills_and_no_secret_is_stored_in_plaintext() {
     let seed = from_environment("SEED", 20_261_130);
     eprintln!("seed {seed}");
     let mut rng = Rng(seed);
-    let mut stage = Stage::start(setting()).unwrap();
-    stage.wait_current("demo").unwrap();
-    encrypt(&stage);
-    stage
-        .admin
-        .apply(&secret("daffodil-password-first"))
-        .unwrap();
+    let mut env = TestEnv::start(options()).unwrap();
+    env.wait_synced("demo").unwrap();
+    encrypt(&env);
+    env.admin.apply(&secret("daffodil-password-first")).unwrap();
     let file = "team-a/secrets/database.sops.yaml";
-    stage.wait_file(file, |text| text.contains("ENC[")).unwrap();
-    let mut needles = Needles::default();
-    needles.add("daffodil-password-first");
+    env.wait_file(file, |text| text.contains("ENC[")).unwrap();
+    let mut scanner = LeakScanner::default();
+    scanner.add("daffodil-password-first");
     for round in 0..KILLS {
         // Nothing can be pushed, so that all of it waits when the process is killed.
-        stage.git.stop();
+        env.git.stop();
         let password = format!("larkspur-password-{round}-{}", rng.below(1 << 30));
-        needles.add(&password);
-        let before = kept(&stage);
+        scanner.add(&password);
+        let before = kept(&env);
         for edit in ["first", "second"] {
             let value = format!("round{round}{edit}");
-            stage.admin.apply(&configmap("settings", &value)).unwrap();
+            env.admin.apply(&configmap("settings", &value)).unwrap();
         }
-        stage.admin.apply(&secret(&password)).unwrap();
+        env.admin.apply(&secret(&password)).unwrap();
         wait::until("the edits to be accepted", wait::GENEROUS, || {
-            (kept(&stage) >= before + 3.0).then_some(())
+            (kept(&env) >= before + 3.0).then_some(())
         })
-        .unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")));
-        assert!(journal(&stage).contains(&format!("round{round}first")));
+        .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
+        assert!(journal(&env).contains(&format!("round{round}first")));
         std::thread::sleep(Duration::from_millis(rng.below(300)));
-        stage.kill_operator();
-        needles.check_folder(&stage.data_folder());
-        stage.git.resume().unwrap();
-        stage.start_operator().unwrap();
-        stage.wait_current("demo").unwrap();
+        env.kill_operator();
+        scanner.check_folder(&env.data_folder());
+        env.git.resume().unwrap();
+        env.start_operator().unwrap();
+        env.wait_synced("demo").unwrap();
     }
     let log = ["log", "-p", "--unified=0", "--format=", "main"];
-    let history = stage.repository.git(&log).unwrap();
+    let history = env.repository.git(&log).unwrap();
     for round in 0..KILLS {
         for edit in ["first", "second"] {
             let line = format!("+  value: round{round}{edit}");
@@ -144,17 +141,17 @@ fn five_kills_lose_no_edit_that_was_overwritten_and_leave_no_plaintext() {
         }
     }
     wait::until("the journal to be empty", wait::GENEROUS, || {
-        (!journal(&stage).contains("delivery")).then_some(())
+        (!journal(&env).contains("delivery")).then_some(())
     })
     .unwrap();
-    stage.git.clone("platform").unwrap().fsck().unwrap();
-    stage.stop_operator().unwrap();
-    needles.check_folder(&stage.data_folder());
-    needles.check_folder(stage.logs());
+    env.git.clone("platform").unwrap().fsck().unwrap();
+    env.stop_operator().unwrap();
+    scanner.check_folder(&env.data_folder());
+    scanner.check_folder(env.logs());
 }
 
-fn condition(stage: &Stage) -> Option<Value> {
-    let branches = stage.admin.json(&["get", "gitbranches", "-A"]).ok()?;
+fn condition(env: &TestEnv) -> Option<Value> {
+    let branches = env.admin.json(&["get", "gitbranches", "-A"]).ok()?;
     let conditions = branches["items"][0]["status"]["conditions"]
         .as_array()?
         .clone();
@@ -164,79 +161,74 @@ fn condition(stage: &Stage) -> Option<Value> {
 }
 
 #[test]
-fn a_disk_that_takes_no_journal_is_told_and_changes_go_on() {
-    let mut stage = Stage::start(setting()).unwrap();
-    stage.wait_current("demo").unwrap();
-    let is = |stage: &Stage, status: &str, reason: &str| {
-        let found = condition(stage)?;
+fn an_unwritable_journal_is_reported_and_mirroring_continues() {
+    let mut env = TestEnv::start(options()).unwrap();
+    env.wait_synced("demo").unwrap();
+    let is = |env: &TestEnv, status: &str, reason: &str| {
+        let found = condition(env)?;
         (found["status"] == status && found["reason"] == reason).then_some(found)
     };
     wait::until("a journal that works", wait::GENEROUS, || {
-        is(&stage, "True", "Succeeded")
+        is(&env, "True", "Succeeded")
     })
     .unwrap();
-    // A file where the folder should be: nothing can be made in it, whoever tries.
-    fs::remove_dir_all(journals(&stage)).unwrap();
-    fs::write(journals(&stage), "in the way").unwrap();
-    stage
-        .admin
+    // Replace the directory with a file, which makes writes fail even for root.
+    fs::remove_dir_all(journals(&env)).unwrap();
+    fs::write(journals(&env), "in the way").unwrap();
+    env.admin
         .apply(&configmap("settings", "unprotected"))
         .unwrap();
     let path = "team-a/configmaps/settings.yaml";
-    stage
-        .wait_file(path, |text| text.contains("unprotected"))
+    env.wait_file(path, |text| text.contains("unprotected"))
         .unwrap();
-    let told = wait::until("the failure to be told", wait::GENEROUS, || {
-        is(&stage, "False", "StorageUnavailable")
+    let failure = wait::until("the failure condition", wait::GENEROUS, || {
+        is(&env, "False", "StorageUnavailable")
     })
-    .unwrap_or_else(|error| panic!("{error}: {:?}", condition(&stage)));
-    let message = told["message"].as_str().unwrap();
+    .unwrap_or_else(|error| panic!("{error}: {:?}", condition(&env)));
+    let message = failure["message"].as_str().unwrap();
     assert!(message.contains("changes are mirrored"), "{message}");
-    let table = stage.admin.run(&["get", "gitbranch", "-n", TEAM]).unwrap();
+    let table = env.admin.run(&["get", "gitbranch", "-n", TEAM]).unwrap();
     let (header, row) = table.split_once('\n').unwrap();
     assert!(
         row[header.find("JOURNAL").unwrap()..].starts_with("False"),
         "{table}"
     );
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     assert_eq!(scrape.sum("journal_failing", &[]), 1.0);
-    stage.wait_ready("demo").unwrap();
-    fs::remove_file(journals(&stage)).unwrap();
+    env.wait_ready("demo").unwrap();
+    fs::remove_file(journals(&env)).unwrap();
     wait::until("the journal to work again", wait::GENEROUS, || {
-        is(&stage, "True", "Succeeded")
+        is(&env, "True", "Succeeded")
     })
-    .unwrap_or_else(|error| panic!("{error}: {:?}", condition(&stage)));
-    let before = kept(&stage);
-    stage.admin.apply(&configmap("settings", "kept")).unwrap();
-    stage.wait_file(path, |text| text.contains("kept")).unwrap();
-    assert!(kept(&stage) > before);
-    stage.stop_operator().unwrap();
+    .unwrap_or_else(|error| panic!("{error}: {:?}", condition(&env)));
+    let before = kept(&env);
+    env.admin.apply(&configmap("settings", "kept")).unwrap();
+    env.wait_file(path, |text| text.contains("kept")).unwrap();
+    assert!(kept(&env) > before);
+    env.stop_operator().unwrap();
 }
 
 #[test]
 fn on_a_shared_volume_the_successor_of_a_hung_leader_publishes_its_changes() {
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         values: json!({"leaderElection": {"leaseDuration": "6s"}}),
-        ..setting()
+        ..options()
     })
     .unwrap();
-    stage.admin.apply(&configmap("obsolete", "x")).unwrap();
-    stage.wait_current("demo").unwrap();
-    let repository = &stage.repository;
+    env.admin.apply(&configmap("obsolete", "x")).unwrap();
+    env.wait_synced("demo").unwrap();
+    let repository = &env.repository;
     repository
         .install_hook("pre-receive", "#!/bin/sh\nexit 1\n")
         .unwrap();
     let delete = ["delete", "configmap", "obsolete", "-n", TEAM];
-    stage.admin.run(&delete).unwrap();
-    stage
-        .admin
-        .apply(&configmap("settings", "unpushed"))
-        .unwrap();
+    env.admin.run(&delete).unwrap();
+    env.admin.apply(&configmap("settings", "unpushed")).unwrap();
     wait::until("both changes in the journal", wait::GENEROUS, || {
-        journal(&stage).contains("unpushed").then_some(())
+        journal(&env).contains("unpushed").then_some(())
     })
     .unwrap();
-    let hung = stage.operator().unwrap().id();
+    let hung = env.operator().unwrap().id();
     let signal = |name: &str| {
         let kill = format!("kill -{name} {hung}");
         assert!(
@@ -248,13 +240,13 @@ fn on_a_shared_volume_the_successor_of_a_hung_leader_publishes_its_changes() {
         );
     };
     signal("STOP");
-    let old_term = term_directory(&stage);
-    stage.admin.apply(&configmap("settings", "latest")).unwrap();
+    let old_term = term_directory(&env);
+    env.admin.apply(&configmap("settings", "latest")).unwrap();
 
     let pod = Workbench::new("successor").unwrap();
-    std::os::unix::fs::symlink(stage.data_folder(), e2e::operator::data_folder(&pod)).unwrap();
-    let mut successor = stage
-        .start_second_operator(&pod, stage.operator_kubeconfig())
+    std::os::unix::fs::symlink(env.data_folder(), e2e::operator::data_folder(&pod)).unwrap();
+    let mut successor = env
+        .start_second_operator(&pod, env.operator_kubeconfig())
         .unwrap();
     wait::until("the old term's removal", wait::GENEROUS, || {
         (!old_term.exists()).then_some(())
@@ -262,22 +254,20 @@ fn on_a_shared_volume_the_successor_of_a_hung_leader_publishes_its_changes() {
     .unwrap();
     repository.remove_hook("pre-receive").unwrap();
     let path = "team-a/configmaps/settings.yaml";
-    stage
-        .wait_file(path, |text| text.contains("latest"))
-        .unwrap();
+    env.wait_file(path, |text| text.contains("latest")).unwrap();
     signal("CONT");
-    wait::until("the exit", wait::GENEROUS, || stage.check_operator().err()).unwrap();
-    stage.admin.apply(&configmap("settings", "last")).unwrap();
-    stage.wait_file(path, |text| text.contains("last")).unwrap();
+    wait::until("the exit", wait::GENEROUS, || env.check_operator().err()).unwrap();
+    env.admin.apply(&configmap("settings", "last")).unwrap();
+    env.wait_file(path, |text| text.contains("last")).unwrap();
 
     let log = ["log", "--reverse", "-p", "--unified=0", "--format=", "main"];
-    let history = stage.repository.git(&log).unwrap();
+    let history = env.repository.git(&log).unwrap();
     let values: Vec<_> = history
         .lines()
         .filter_map(|line| line.strip_prefix("+  value: "))
         .collect();
     assert_eq!(values, ["x", "unpushed", "latest", "last"]);
-    let files = stage.repository.files("main").unwrap();
+    let files = env.repository.files("main").unwrap();
     assert!(
         !files.iter().any(|file| file.contains("obsolete")),
         "{files:?}"

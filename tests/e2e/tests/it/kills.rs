@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use serde_json::json;
 use testkit::{Kubectl, wait};
 
@@ -15,7 +15,7 @@ const KILLS: u32 = 20;
 const EDITS: u32 = 300;
 const OBJECTS: u64 = 30;
 /// Edits between two kills, so that the last kill comes before the last edit.
-const APART: u32 = (EDITS - 10) / KILLS;
+const EDITS_PER_KILL: u32 = (EDITS - 10) / KILLS;
 
 fn object(rng: &mut Rng) -> String {
     format!("object-{}", rng.below(OBJECTS))
@@ -25,9 +25,9 @@ fn object(rng: &mut Rng) -> String {
 fn after_twenty_kills_every_object_equals_its_document() {
     let seed = from_environment("SEED", 20_261_129);
     eprintln!("seed {seed}");
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    let alice = stage.editor("alice").unwrap();
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    let alice = env.editor("alice").unwrap();
     let made = AtomicU32::new(0);
     let kills = std::thread::scope(|scope| {
         let editing = scope.spawn(|| {
@@ -37,45 +37,45 @@ fn after_twenty_kills_every_object_equals_its_document() {
                 made.store(number + 1, Ordering::SeqCst);
             }
         });
-        let kills = kill_meanwhile(&mut stage, Rng(seed ^ 0xdead), &made);
+        let kills = kill_meanwhile(&mut env, Rng(seed ^ 0xdead), &made);
         editing.join().unwrap();
         kills
     });
     assert_eq!((kills, made.into_inner()), (KILLS, EDITS));
-    stage.wait_current("demo").unwrap();
-    compare(&stage);
-    let tip = stage.repository.branch("main").unwrap();
+    env.wait_synced("demo").unwrap();
+    compare(&env);
+    let tip = env.repository.branch("main").unwrap();
     for _ in 0..2 {
-        stage.stop_operator().unwrap();
-        stage.start_operator().unwrap();
-        stage.wait_current("demo").unwrap();
+        env.stop_operator().unwrap();
+        env.start_operator().unwrap();
+        env.wait_synced("demo").unwrap();
         assert_eq!(
-            stage.repository.branch("main").unwrap(),
+            env.repository.branch("main").unwrap(),
             tip,
             "a further start writes nothing"
         );
-        compare(&stage);
+        compare(&env);
     }
-    let updates = stage.repository.updates().unwrap();
+    let updates = env.repository.updates().unwrap();
     assert!(updates.iter().all(|update| update.accepted), "{updates:?}");
-    let clone = stage.git.clone("platform").unwrap();
+    let clone = env.git.clone("platform").unwrap();
     clone.fsck().unwrap();
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
-/// Kills while the edits go on, and deletes an object while nobody watches. Returns how many kills fell into
-/// the edits.
-fn kill_meanwhile(stage: &mut Stage, mut rng: Rng, made: &AtomicU32) -> u32 {
+/// Kills the operator during the edits, and deletes objects while it is down. Returns the kills before the last edit.
+fn kill_meanwhile(env: &mut TestEnv, mut rng: Rng, made: &AtomicU32) -> u32 {
     let mut kills = 0;
     for round in 0..KILLS {
-        let moment = round * APART + u32::try_from(rng.below(u64::from(APART))).unwrap();
+        let moment =
+            round * EDITS_PER_KILL + u32::try_from(rng.below(u64::from(EDITS_PER_KILL))).unwrap();
         wait::until("the edits to go on", wait::GENEROUS, || {
             (made.load(Ordering::SeqCst) >= moment).then_some(())
         })
         .unwrap();
-        // Into the middle of whatever it does: between two edits it may be deciding, committing or pushing.
+        // A random delay, so that the kill may hit planning, committing or pushing.
         std::thread::sleep(Duration::from_millis(rng.below(200)));
-        stage.kill_operator();
+        env.kill_operator();
         kills += u32::from(made.load(Ordering::SeqCst) < EDITS);
         if rng.below(2) == 0 {
             let name = object(&mut rng);
@@ -88,10 +88,10 @@ fn kill_meanwhile(stage: &mut Stage, mut rng: Rng, made: &AtomicU32) -> u32 {
                 "--ignore-not-found",
                 "--wait=false",
             ];
-            stage.admin.run(&delete).unwrap();
+            env.admin.run(&delete).unwrap();
         }
         std::thread::sleep(Duration::from_millis(rng.below(500)));
-        stage.start_operator().unwrap();
+        env.start_operator().unwrap();
     }
     kills
 }
@@ -104,15 +104,15 @@ fn edit(alice: &Kubectl, rng: &mut Rng, number: u32) {
         "metadata": {"name": name, "namespace": TEAM, "labels": {"edit": value}},
         "data": {key: value},
     });
-    // Without a validation that would load the schema of everything for each edit.
+    // Validation would download the OpenAPI schema for each edit.
     let apply = ["apply", "--server-side", "--validate=false", "-f", "-"];
     alice.run_with_input(&apply, &object.to_string()).unwrap();
 }
 
 /// Every live object equals its document, and every document has an object.
-fn compare(stage: &Stage) {
+fn compare(env: &TestEnv) {
     assert_eq!(
-        documents::compare(stage),
+        documents::compare(env),
         BTreeSet::new(),
         "documents without an object"
     );

@@ -1,10 +1,10 @@
-//! An overlay over a base elsewhere in the repository: what people do with kubectl lands in the inputs that supply
-//! it, so that the pushed folder always builds to what is live.
+//! Edits of an overlay's objects are written to the kustomize input that supplies the field, so that the pushed folder
+//! always builds to the live state.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{ControlPlane, Controllers, wait};
 
@@ -95,14 +95,14 @@ spec:
 "#;
 
 /// A cluster to which an overlay was applied, with everything of it mirrored.
-struct Shop {
-    stage: Stage,
+struct Fixture {
+    env: TestEnv,
     checkout: PathBuf,
     commits: usize,
 }
 
-impl Shop {
-    fn open() -> Self {
+impl Fixture {
+    fn start() -> Self {
         let base = "resources: [deployment.yaml, service.yaml]\n";
         let seed = [
             ("clusters/base/kustomization.yaml", base),
@@ -117,29 +117,29 @@ impl Shop {
             ),
         ];
         let seed = seed.map(|(path, text)| (path.to_owned(), text.to_owned()));
-        let setting = Setting {
+        let options = EnvOptions {
             control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
             seed: seed.to_vec(),
-            ..Setting::default()
+            ..EnvOptions::default()
         };
-        let control_plane = setting.control_plane.clone().start().unwrap();
-        let stage = Stage::prepare(&setting, control_plane).unwrap();
-        stage.apply_mirror(&setting).unwrap();
-        let checkout = stage.repository.path().with_extension("checkout");
-        stage.admin.apply(RULE).unwrap();
-        let mut shop = Self {
-            stage,
+        let control_plane = options.control_plane.clone().start().unwrap();
+        let env = TestEnv::prepare(&options, control_plane).unwrap();
+        env.apply_mirror(&options).unwrap();
+        let checkout = env.repository.path().with_extension("checkout");
+        env.admin.apply(RULE).unwrap();
+        let mut fixture = Self {
+            env,
             checkout,
             commits: 1,
         };
-        let folder = shop.check_out();
+        let folder = fixture.check_out();
         let folder = folder.to_str().unwrap();
-        shop.stage.admin.run(&["apply", "-k", folder]).unwrap();
-        shop.stage.start_operator().unwrap();
-        shop.stage.wait_current("demo").unwrap();
-        let commits = shop.stage.repository.commits("main").unwrap().len();
-        assert_eq!(commits, 1, "adopting a folder that agrees makes no commit");
-        shop.agrees();
+        fixture.env.admin.run(&["apply", "-k", folder]).unwrap();
+        fixture.env.start_operator().unwrap();
+        fixture.env.wait_synced("demo").unwrap();
+        let commits = fixture.env.repository.commits("main").unwrap().len();
+        assert_eq!(commits, 1, "adopting a matching folder must not commit");
+        fixture.assert_matches_cluster();
         let read = [
             "get",
             "gittarget",
@@ -147,10 +147,10 @@ impl Shop {
             "-o",
             "jsonpath={.status.placement}",
         ];
-        let placement: Value = serde_json::from_str(&shop.kubectl(&read)).unwrap();
+        let placement: Value = serde_json::from_str(&fixture.kubectl(&read)).unwrap();
         assert_eq!(placement["mode"], "KustomizeOverlay");
         assert_eq!(placement["readOnlyBases"], json!(["../base"]));
-        shop
+        fixture
     }
 
     /// Writes the pushed files out, and returns the mirrored folder of them.
@@ -158,8 +158,8 @@ impl Shop {
         if self.checkout.exists() {
             std::fs::remove_dir_all(&self.checkout).unwrap();
         }
-        for path in self.stage.repository.files("main").unwrap() {
-            let text = self.stage.repository.file("main", &path).unwrap();
+        for path in self.env.repository.files("main").unwrap() {
+            let text = self.env.repository.file("main", &path).unwrap();
             let at = self.checkout.join(path);
             std::fs::create_dir_all(at.parent().unwrap()).unwrap();
             std::fs::write(at, text).unwrap();
@@ -169,24 +169,24 @@ impl Shop {
 
     fn kubectl(&self, arguments: &[&str]) -> String {
         let arguments = [arguments, &["-n", TEAM]].concat();
-        self.stage.admin.run(&arguments).unwrap()
+        self.env.admin.run(&arguments).unwrap()
     }
 
     /// Proves that the pushed folder builds to exactly what is live.
-    fn agrees(&self) {
+    fn assert_matches_cluster(&self) {
         let folder = self.check_out();
         let folder = folder.to_str().unwrap();
-        let diff = self.stage.admin.output(&["diff", "-k", folder]).unwrap();
+        let diff = self.env.admin.output(&["diff", "-k", folder]).unwrap();
         let shown = String::from_utf8_lossy(&diff.stdout);
         assert!(diff.status.success() && shown.is_empty(), "{shown}");
-        let built = self.stage.admin.run(&["kustomize", folder]).unwrap();
+        let built = self.env.admin.run(&["kustomize", folder]).unwrap();
         assert_eq!(self.live(), named(&built), "the objects of the folder");
     }
 
-    /// Returns what people made in the cluster.
+    /// Returns the user-created objects in the cluster.
     fn live(&self) -> BTreeSet<String> {
         let arguments = ["get", "configmaps,services,deployments", "-n", TEAM];
-        let list = self.stage.admin.json(&arguments).unwrap();
+        let list = self.env.admin.json(&arguments).unwrap();
         let items = list["items"].as_array().unwrap().iter();
         let names = items.map(title);
         names
@@ -195,15 +195,15 @@ impl Shop {
     }
 
     /// Expects one commit with exactly these lines, after which the folder builds to what is live.
-    fn commit_shows(&mut self, expected: &[&str]) {
-        let changed = next_change(&self.stage, self.commits);
+    fn expect_commit(&mut self, expected: &[&str]) {
+        let changed = next_change(&self.env, self.commits);
         assert_eq!(changed, expected);
         self.commits += 1;
-        self.agrees();
+        self.assert_matches_cluster();
     }
 
-    /// Waits until the target says all of these words.
-    fn target_says(&self, words: &[&str]) -> String {
+    /// Waits until the target's condition messages contain all of these strings.
+    fn wait_target_message(&self, words: &[&str]) -> String {
         let read = [
             "get",
             "gittarget",
@@ -211,11 +211,14 @@ impl Shop {
             "-o",
             "jsonpath={.status.conditions[*].message}",
         ];
-        let said = wait::until("the target to say why", wait::GENEROUS, || {
-            let said = self.kubectl(&read);
-            words.iter().all(|word| said.contains(word)).then_some(said)
+        let messages = wait::until("the target's message", wait::GENEROUS, || {
+            let messages = self.kubectl(&read);
+            words
+                .iter()
+                .all(|word| messages.contains(word))
+                .then_some(messages)
         });
-        said.unwrap_or_else(|error| panic!("{error}: {}", self.stage.explain("demo")))
+        messages.unwrap_or_else(|error| panic!("{error}: {}", self.env.explain("demo")))
     }
 }
 
@@ -237,23 +240,23 @@ fn title(object: &Value) -> String {
 }
 
 #[test]
-fn what_people_do_with_an_overlay_lands_in_the_inputs_that_supply_it() {
-    let mut shop = Shop::open();
+fn edits_are_written_to_the_overlay_input_that_supplies_the_field() {
+    let mut fixture = Fixture::start();
     let image = "web=registry.example.com/web:1.27";
-    shop.kubectl(&["set", "image", "deployment/web", image]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["set", "image", "deployment/web", image]);
+    fixture.expect_commit(&[
         "-    newTag: \"1.26\"   # bumped by hand",
         "+    newTag: \"1.27\"   # bumped by hand",
     ]);
-    shop.kubectl(&["scale", "deployment", "web", "--replicas=3"]);
-    shop.commit_shows(&["-  - {name: web, count: 2}", "+  - {name: web, count: 3}"]);
+    fixture.kubectl(&["scale", "deployment", "web", "--replicas=3"]);
+    fixture.expect_commit(&["-  - {name: web, count: 2}", "+  - {name: web, count: 3}"]);
 
     let patch = |args: &str| {
         format!(
             r#"[{{"op":"replace","path":"/spec/template/spec/containers/0/args","value":["{args}"]}}]"#
         )
     };
-    shop.kubectl(&[
+    fixture.kubectl(&[
         "patch",
         "deployment",
         "web",
@@ -266,9 +269,9 @@ fn what_people_do_with_an_overlay_lands_in_the_inputs_that_supply_it() {
         .position(|line| line.contains("args"))
         .unwrap();
     let owner = format!("clusters/base/deployment.yaml:{line}");
-    let said = shop.target_says(&[&owner, "deployments.apps team-a/web"]);
-    assert!(said.contains("write-escapes-scope"), "{said}");
-    shop.kubectl(&[
+    let messages = fixture.wait_target_message(&[&owner, "deployments.apps team-a/web"]);
+    assert!(messages.contains("write-escapes-scope"), "{messages}");
+    fixture.kubectl(&[
         "patch",
         "deployment",
         "web",
@@ -276,11 +279,11 @@ fn what_people_do_with_an_overlay_lands_in_the_inputs_that_supply_it() {
         "-p",
         &patch("serve"),
     ]);
-    let commits = shop.stage.repository.commits("main").unwrap().len();
-    assert_eq!(commits, shop.commits, "a refused edit makes no commit");
+    let commits = fixture.env.repository.commits("main").unwrap().len();
+    assert_eq!(commits, fixture.commits, "a refused edit makes no commit");
 
     let debug = r#"{"data":{"LOG":"debug"}}"#;
-    shop.kubectl(&[
+    fixture.kubectl(&[
         "patch",
         "configmap",
         "settings",
@@ -288,10 +291,10 @@ fn what_people_do_with_an_overlay_lands_in_the_inputs_that_supply_it() {
         "-p",
         debug,
     ]);
-    shop.commit_shows(&["-LOG=info", "+LOG=debug"]);
-    shop.kubectl(&["delete", "service", "web"]);
-    let changed = next_change(&shop.stage, shop.commits);
-    shop.commits += 1;
+    fixture.expect_commit(&["-LOG=info", "+LOG=debug"]);
+    fixture.kubectl(&["delete", "service", "web"]);
+    let changed = next_change(&fixture.env, fixture.commits);
+    fixture.commits += 1;
     assert!(
         changed.contains(&"+$patch: delete".to_owned()),
         "{changed:#?}"
@@ -300,34 +303,34 @@ fn what_people_do_with_an_overlay_lands_in_the_inputs_that_supply_it() {
         changed.iter().all(|line| line.starts_with('+')),
         "{changed:#?}"
     );
-    shop.agrees();
+    fixture.assert_matches_cluster();
     let fresh = ["create", "configmap", "fresh", "--from-literal=key=value"];
     let fresh = [&fresh[..], &["--dry-run=client", "-o", "json", "-n", TEAM]].concat();
-    let mut fresh = shop.stage.admin.json(&fresh).unwrap();
+    let mut fresh = fixture.env.admin.json(&fresh).unwrap();
     fresh["metadata"]["labels"] = json!({"example.com/team": "a"});
-    shop.stage.admin.apply(&fresh.to_string()).unwrap();
-    let changed = next_change(&shop.stage, shop.commits);
-    shop.commits += 1;
+    fixture.env.admin.apply(&fresh.to_string()).unwrap();
+    let changed = next_change(&fixture.env, fixture.commits);
+    fixture.commits += 1;
     assert!(
         changed.contains(&"+  - fresh.yaml".to_owned()),
         "{changed:#?}"
     );
-    shop.agrees();
-    // What was taken out comes back, and so do the files.
+    fixture.assert_matches_cluster();
+    // Recreating the object removes the delete patch.
     let service = SERVICE.replace(
         "name: web",
         "name: web\n  namespace: team-a\n  labels: {example.com/team: a}",
     );
-    shop.stage.admin.apply(&service).unwrap();
-    let changed = next_change(&shop.stage, shop.commits);
-    shop.commits += 1;
+    fixture.env.admin.apply(&service).unwrap();
+    let changed = next_change(&fixture.env, fixture.commits);
+    fixture.commits += 1;
     assert!(
         changed.iter().all(|line| line.starts_with('-')),
         "{changed:#?}"
     );
-    shop.agrees();
+    fixture.assert_matches_cluster();
     let base = |path: &Path| std::fs::read_to_string(path).unwrap();
-    let bases = shop.checkout.join("clusters/base");
+    let bases = fixture.checkout.join("clusters/base");
     assert_eq!(base(&bases.join("deployment.yaml")), DEPLOYMENT);
     assert_eq!(base(&bases.join("service.yaml")), SERVICE);
 }

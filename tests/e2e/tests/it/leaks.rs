@@ -1,36 +1,36 @@
-//! Secrets are found nowhere.
+//! Credentials and Secret values never leak.
 
-use e2e::stage::{GIT_PASSWORD, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, GIT_PASSWORD, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::wait;
 
-use crate::needles::Needles;
+use crate::leak_scanner::LeakScanner;
 
 const SECRET_VALUE: &str = "orchid-value-9d3b-nobody-may-see";
-/// The providers with a kubeconfig of their own: one proves itself by a token, one by a key.
+/// KubeProviders with their own kubeconfig: one with a token, one with a client certificate.
 const OTHER_PROVIDERS: [&str; 2] = ["by-token", "by-key"];
 
 #[test]
-fn no_password_token_key_or_secret_value_is_found_anywhere() {
-    let setting = Setting::default();
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
-    let record = stage.logs().join("steps.jsonl");
-    let talkative = [
+fn no_credential_or_secret_value_leaks_to_logs_status_metrics_or_git() {
+    let options = EnvOptions::default();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
+    let record = env.logs().join("steps.jsonl");
+    let verbose = [
         "--zap-log-level=debug".to_owned(),
         format!("--record-steps={}", record.display()),
     ];
-    stage.start_operator_with(&talkative).unwrap();
-    let needles = needles(&stage);
-    stage.wait_current("demo").unwrap();
+    env.start_operator_with(&verbose).unwrap();
+    let scanner = add_credentials(&env);
+    env.wait_synced("demo").unwrap();
     for provider in OTHER_PROVIDERS {
-        stage.wait_current(provider).unwrap();
+        env.wait_synced(provider).unwrap();
     }
-    mirror_secrets(&stage);
-    break_and_repair(&stage);
+    mirror_secrets(&env);
+    break_and_repair(&env);
     // A wrong credential of a source has a message of its own.
-    break_a_provider(&stage);
+    break_a_provider(&env);
     for resource in [
         "events",
         "branchstatuses",
@@ -43,32 +43,30 @@ fn no_password_token_key_or_secret_value_is_found_anywhere() {
         "leases",
     ] {
         let arguments = ["get", resource, "-A", "-o", "yaml"];
-        let text = stage.admin.run(&arguments).unwrap();
-        needles.check(&format!("kubectl get {resource}"), text.as_bytes());
+        let text = env.admin.run(&arguments).unwrap();
+        scanner.check(&format!("kubectl get {resource}"), text.as_bytes());
     }
     let metrics = std::process::Command::new("curl")
         .args([
             "--silent",
-            &format!("http://127.0.0.1:{}/metrics", stage.metrics_port),
+            &format!("http://127.0.0.1:{}/metrics", env.metrics_port),
         ])
         .output()
         .unwrap();
     assert!(metrics.stdout.len() > 1_000, "metrics are served");
-    needles.check("the metrics", &metrics.stdout);
-    needles.check_folder(stage.logs());
-    stage.stop_operator().unwrap();
-    needles.check_folder(stage.logs());
-    let stores = needles.check_objects_below(&stage.data_folder());
+    scanner.check("the metrics", &metrics.stdout);
+    scanner.check_folder(env.logs());
+    env.stop_operator().unwrap();
+    scanner.check_folder(env.logs());
+    let stores = scanner.check_objects_below(&env.data_folder());
     assert!(stores > 0, "the operator keeps a store");
-    needles.check_objects(stage.repository.path());
+    scanner.check_objects(env.repository.path());
     check_record(&std::fs::read_to_string(&record).unwrap());
 }
 
-/// Mirrors the cluster once more through two connections of other users, and returns everything that must be
-/// found nowhere.
-fn needles(stage: &Stage) -> Needles {
-    stage
-        .admin
+/// Adds mirrors through two more KubeProviders, and returns a scanner for all credentials in use.
+fn add_credentials(env: &TestEnv) -> LeakScanner {
+    env.admin
         .apply(&format!(
             r#"
 apiVersion: v1
@@ -90,21 +88,21 @@ subjects:
 "#
         ))
         .unwrap();
-    let cluster = &stage.control_plane;
+    let cluster = &env.control_plane;
     let by_token = cluster.service_account(TEAM, "mirror", None).unwrap();
     let by_key = cluster.certificate_user("mirror", None).unwrap();
-    let mut needles = Needles::default();
-    needles.add(GIT_PASSWORD);
-    needles.add(SECRET_VALUE);
-    needles.add_kubeconfig(stage.operator_kubeconfig());
+    let mut scanner = LeakScanner::default();
+    scanner.add(GIT_PASSWORD);
+    scanner.add(SECRET_VALUE);
+    scanner.add_kubeconfig(env.operator_kubeconfig());
     for (name, kubeconfig) in OTHER_PROVIDERS.iter().zip([by_token, by_key]) {
-        needles.add_kubeconfig(&kubeconfig);
-        apply_provider(stage, name, &kubeconfig.text().unwrap());
+        scanner.add_kubeconfig(&kubeconfig);
+        apply_provider(env, name, &kubeconfig.text().unwrap());
     }
-    needles
+    scanner
 }
 
-fn apply_provider(stage: &Stage, name: &str, kubeconfig: &str) {
+fn apply_provider(env: &TestEnv, name: &str, kubeconfig: &str) {
     let kind = |kind: &str, spec: Value| {
         json!({
             "apiVersion": "configbutler.ai/v1alpha3", "kind": kind,
@@ -129,13 +127,12 @@ fn apply_provider(stage: &Stage, name: &str, kubeconfig: &str) {
             "rules": [{"apiGroups": [""], "resources": ["configmaps"]}],
         })),
     ]});
-    stage.admin.apply(&items.to_string()).unwrap();
+    env.admin.apply(&items.to_string()).unwrap();
 }
 
-/// Lets a Secret be refused.
-fn mirror_secrets(stage: &Stage) {
-    stage
-        .admin
+/// Selects a Secret, which is refused without encryption.
+fn mirror_secrets(env: &TestEnv) {
+    env.admin
         .apply(&format!(
             r#"
 apiVersion: v1
@@ -152,70 +149,65 @@ spec:
 "#
         ))
         .unwrap();
-    wait::until("the refusal to be told", wait::GENEROUS, || {
-        let text = stage.admin.run(&["get", "events", "-n", TEAM]).ok()?;
+    wait::until("the refusal Event", wait::GENEROUS, || {
+        let text = env.admin.run(&["get", "events", "-n", TEAM]).ok()?;
         text.contains("database").then_some(())
     })
     .unwrap();
-    // A live change of a Secret takes another way than what was there before.
+    // A watch event takes another code path than the snapshot.
     let patch = json!({"stringData": {"more": SECRET_VALUE}}).to_string();
-    stage
-        .admin
+    env.admin
         .run(&["patch", "secret", "database", "-n", TEAM, "-p", &patch])
         .unwrap();
 }
 
-/// Lets a push fail with the credential in reach.
-fn break_and_repair(stage: &Stage) {
-    stage.git.stop();
+/// Causes a push failure, whose error could include the credential.
+fn break_and_repair(env: &TestEnv) {
+    env.git.stop();
     let create = ["create", "configmap", "waits", "-n", TEAM];
-    stage
-        .admin
+    env.admin
         .run(&[create.as_slice(), &["--from-literal=a=b"]].concat())
         .unwrap();
     wait::until("a failed attempt", wait::GENEROUS, || {
         let arguments = ["get", "branchstatuses", "-A", "-o", "yaml"];
-        let text = stage.admin.run(&arguments).ok()?;
+        let text = env.admin.run(&arguments).ok()?;
         text.contains("Unreachable").then_some(())
     })
     .unwrap();
-    stage.git.resume().unwrap();
+    env.git.resume().unwrap();
     let path = "team-a/configmaps/waits.yaml";
-    stage.wait_file(path, |text| text.contains("a: b")).unwrap();
+    env.wait_file(path, |text| text.contains("a: b")).unwrap();
     for provider in OTHER_PROVIDERS {
         let path = format!("clusters/{provider}/{path}");
         wait::until(format!("{path} on the branch"), wait::GENEROUS, || {
-            stage.repository.file("main", &path).ok()
+            env.repository.file("main", &path).ok()
         })
         .unwrap();
     }
 }
 
-/// Takes the rights of the other connections away.
-fn break_a_provider(stage: &Stage) {
-    stage
-        .admin
+/// Revokes the access of the other KubeProviders.
+fn break_a_provider(env: &TestEnv) {
+    env.admin
         .run(&["delete", "serviceaccount", "mirror", "-n", TEAM])
         .unwrap();
-    stage
-        .admin
+    env.admin
         .run(&["delete", "rolebinding", "mirror", "-n", TEAM])
         .unwrap();
     let name = OTHER_PROVIDERS[0];
     let secret = json!({"stringData": {"value": "no kubeconfig"}}).to_string();
-    stage
-        .admin
+    env.admin
         .run(&["patch", "secret", name, "-n", TEAM, "-p", &secret])
         .unwrap();
-    wait::until("the trouble to be told", wait::GENEROUS, || {
+    wait::until("the target to fail", wait::GENEROUS, || {
         let arguments = ["get", "gittarget", name, "-n", TEAM, "-o", "wide"];
-        let text = stage.admin.run(&arguments).ok()?;
+        let text = env.admin.run(&arguments).ok()?;
         text.contains(" False ").then_some(())
     })
     .unwrap();
 }
 
-/// The record names the Secrets and holds nothing by which a guess at their content could be proved.
+/// Checks that the recorded steps have no digest of a Secret, which could confirm a guessed value.
 fn check_record(record: &str) {
     let (mut secrets, mut others) = (0, 0);
     for line in record.lines() {
@@ -226,11 +218,11 @@ fn check_record(record: &str) {
             };
             if object["value"]["kind"] == "Secret" {
                 secrets += 1;
-                assert_eq!(digest, "", "a digest proves a guess: {}", object["id"]);
-                assert_eq!(object["content_digest"], "", "so does one of the value");
+                assert_eq!(digest, "", "a Secret has a digest: {}", object["id"]);
+                assert_eq!(object["content_digest"], "", "a Secret has a digest");
             } else if object["value"]["kind"] == "ConfigMap" {
                 others += 1;
-                assert_ne!(digest, "", "what is not sensitive keeps its digest");
+                assert_ne!(digest, "", "a ConfigMap has no digest");
             }
         });
     }

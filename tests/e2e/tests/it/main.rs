@@ -1,6 +1,6 @@
-//! The whole product on a real control plane and a real Git host, used as a person uses it.
+//! End-to-end tests of the operator binary, with a real control plane and a real Git server.
 //!
-//! `rng`, `documents`, `manual` and `plan` are shared; each other module is one promise. Every test starts its own stage, so they can run side by side.
+//! The first group of modules contains shared helpers.
 
 #![allow(
     clippy::unwrap_used,
@@ -9,47 +9,48 @@
     reason = "a test and its helpers report a failure by panicking"
 )]
 
-mod adopted_folder;
-mod claims;
 mod commits;
 mod documents;
+mod fault_plan;
+mod leak_scanner;
 mod manual;
-mod plan;
 mod rng;
 
+mod adopted_folder;
 mod appliers;
 mod attribution;
-mod audit;
 mod bursts;
 mod chart;
+mod claims;
 mod contention;
 mod defaults;
 mod edit;
 mod encrypted;
-mod fleet;
+mod front_proxy;
 mod gitea;
 mod guides;
 mod hosts;
+mod http_faults;
 mod informer;
 mod journal;
 mod kills;
+mod kubectl_edits;
 mod kustomize;
 mod leader_election;
 mod leaks;
+mod many_branches;
 mod namespaces;
-mod needles;
 mod peer;
 mod previews;
-mod proxy;
 mod push_receiver;
 mod real_folders;
 mod record;
 mod recovery;
 mod replicas;
 mod restarts;
-mod rivals;
 mod saves;
 mod secret_markers;
+mod signing_and_templates;
 mod soak;
 mod sources;
 mod ssh;
@@ -57,8 +58,7 @@ mod status;
 mod stored_formats;
 mod suite_node;
 mod tutorial;
+mod two_operators;
 mod unreachable_api;
-mod verbs;
 mod views;
-mod wire;
-mod worded;
+mod watch_requests;

@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use e2e::stage::{GIT_PASSWORD, GIT_USER};
+use e2e::env::{GIT_PASSWORD, GIT_USER};
 use testkit::{Kubeconfig, Workbench, tools};
 
 pub(crate) const ATTRIBUTION: &str = include_str!("../../../../docs/guides/attribution.md");

@@ -1,83 +1,80 @@
-//! The extension API never holds up the deletion of a namespace, and a branch only for as long as it may.
+//! Namespace deletion is never blocked by the extension API, and by a GitBranch only for a bounded time.
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::json;
 use testkit::{ControlPlane, Controllers, wait};
 
 /// The mirrored namespace, which is not the one that is deleted: its objects stay.
 const SOURCE: &str = "team-b";
 
-fn setting() -> Setting {
+fn options() -> EnvOptions {
     let anybody = json!([{"consumerNamespaces": {"from": "All"}, "sourceNamespaces": ["*"]}]);
-    Setting {
+    EnvOptions {
         control_plane: ControlPlane::builder()
             .audit_log()
             .controllers(Controllers::Cluster),
         // Nothing closes the window before the namespace goes.
         idle_timeout: "60s".to_owned(),
         values: json!({"kubeProvider": {"allowedGitTargets": anybody}}),
-        ..Setting::default()
+        ..EnvOptions::default()
     }
 }
 
 #[test]
-fn unrelated_namespaces_are_deleted_while_it_runs_and_after_it_stopped() {
-    let mut stage = Stage::start(setting()).unwrap();
-    stage.wait_current("demo").unwrap();
-    stage
-        .admin
+fn a_running_or_stopped_operator_does_not_block_namespace_deletion() {
+    let mut env = TestEnv::start(options()).unwrap();
+    env.wait_synced("demo").unwrap();
+    env.admin
         .run(&["get", "apiservice", "v1alpha1.views.configbutler.ai"])
         .unwrap();
-    create(&stage, "while-it-runs");
-    delete(&stage, "while-it-runs");
-    stage.stop_operator().unwrap();
-    let gone = stage
+    create(&env, "while-it-runs");
+    delete(&env, "while-it-runs");
+    env.stop_operator().unwrap();
+    let gone = env
         .admin
         .refused(&["get", "apiservice", "v1alpha1.views.configbutler.ai"])
         .unwrap();
     assert!(gone.contains("NotFound"), "{gone}");
-    create(&stage, "after-it-stopped");
-    delete(&stage, "after-it-stopped");
+    create(&env, "after-it-stopped");
+    delete(&env, "after-it-stopped");
 }
 
 #[test]
-fn the_namespace_of_a_branch_goes_and_what_was_pending_is_published() {
-    let mut stage = Stage::start(setting()).unwrap();
-    mirror_source(&stage);
-    write_pending(&stage, "last-words");
-    delete(&stage, TEAM);
+fn deleting_the_namespace_of_a_branch_publishes_its_pending_writes() {
+    let mut env = TestEnv::start(options()).unwrap();
+    mirror_source(&env);
+    write_pending(&env, "last-words");
+    delete(&env, TEAM);
     let file = format!("{FOLDER}/{SOURCE}/configmaps/last-words.yaml");
-    let text = stage.repository.file("main", &file);
+    let text = env.repository.file("main", &file);
     let text = text.expect("what was pending is published before the branch goes");
     assert!(text.contains("said: ok"), "{text}");
-    stage.check_operator().unwrap();
-    stage.stop_operator().unwrap();
+    env.check_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn the_namespace_of_a_branch_goes_in_bounded_time_while_git_is_down() {
-    let setting = setting();
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
+fn the_namespace_of_a_branch_can_be_deleted_while_git_is_down() {
+    let options = options();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
     let bounded = ["--git-cycle-timeout=10s", "--git-call-timeout=10s"];
-    stage
-        .start_operator_with(&bounded.map(str::to_owned))
+    env.start_operator_with(&bounded.map(str::to_owned))
         .unwrap();
-    mirror_source(&stage);
-    write_pending(&stage, "never-heard");
-    stage.git.stop();
-    delete(&stage, TEAM);
-    stage.git.resume().unwrap();
-    stage.check_operator().unwrap();
-    stage.stop_operator().unwrap();
+    mirror_source(&env);
+    write_pending(&env, "never-heard");
+    env.git.stop();
+    delete(&env, TEAM);
+    env.git.resume().unwrap();
+    env.check_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
-/// Mirrors the other namespace too, and checks that the branch holds on to its object.
-fn mirror_source(stage: &Stage) {
-    create(stage, SOURCE);
-    stage
-        .admin
+/// Mirrors the source namespace too, and checks that the GitBranch has a finalizer.
+fn mirror_source(env: &TestEnv) {
+    create(env, SOURCE);
+    env.admin
         .apply(&format!(
             r#"
 apiVersion: configbutler.ai/v1alpha3
@@ -90,15 +87,15 @@ spec:
         ))
         .unwrap();
     wait::until("both namespaces to be watched", wait::GENEROUS, || {
-        let target = stage
+        let target = env
             .admin
             .json(&["get", "gittarget", "demo", "-n", TEAM])
             .ok()?;
         (target["status"]["streams"]["ready"] == 2).then_some(())
     })
-    .unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")));
-    stage.wait_current("demo").unwrap();
-    let branch = stage
+    .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
+    env.wait_synced("demo").unwrap();
+    let branch = env
         .admin
         .json(&["get", "gitbranch", "main", "-n", TEAM])
         .unwrap();
@@ -109,15 +106,14 @@ spec:
     );
 }
 
-/// Writes an object and waits until the branch holds it back in its open window.
-fn write_pending(stage: &Stage, name: &str) {
+/// Creates an object and waits until it is in the open commit window.
+fn write_pending(env: &TestEnv, name: &str) {
     let create = ["create", "configmap", name, "-n", SOURCE];
-    stage
-        .admin
+    env.admin
         .run(&[create.as_slice(), &["--from-literal=said=ok"]].concat())
         .unwrap();
     wait::until("the write to be pending", wait::GENEROUS, || {
-        let view = stage
+        let view = env
             .admin
             .json(&["get", "branchstatus", "main", "-n", TEAM])
             .ok()?;
@@ -126,20 +122,20 @@ fn write_pending(stage: &Stage, name: &str) {
     .unwrap();
 }
 
-fn create(stage: &Stage, name: &str) {
-    stage.admin.run(&["create", "namespace", name]).unwrap();
+fn create(env: &TestEnv, name: &str) {
+    env.admin.run(&["create", "namespace", name]).unwrap();
 }
 
-fn delete(stage: &Stage, name: &str) {
-    let deleted = stage
+fn delete(env: &TestEnv, name: &str) {
+    let deleted = env
         .admin
         .run(&["delete", "namespace", name, "--timeout=100s"]);
     deleted.unwrap_or_else(|error| {
-        let left = stage.admin.run(&["get", "namespace", name, "-o", "yaml"]);
+        let left = env.admin.run(&["get", "namespace", name, "-o", "yaml"]);
         panic!(
             "{error:#}\n{}\n{}",
             left.unwrap_or_default(),
-            stage.explain("demo")
+            env.explain("demo")
         )
     });
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{GitClone, wait};
 
@@ -20,56 +20,53 @@ data:
 ";
 
 #[test]
-fn twenty_pushes_of_a_peer_lose_nothing_and_force_nothing() {
+fn live_edits_and_peer_commits_to_the_same_file_both_survive() {
     let path = format!("{FOLDER}/shared.yaml");
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         seed: vec![(path.clone(), SHARED.to_owned())],
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    stage.admin.apply(SHARED).unwrap();
-    stage.wait_current("demo").unwrap();
-    let peer = stage.git.clone("platform").unwrap();
+    env.admin.apply(SHARED).unwrap();
+    env.wait_synced("demo").unwrap();
+    let peer = env.git.clone("platform").unwrap();
     for round in 0..ROUNDS {
-        edit(&stage, round);
+        edit(&env, round);
         push(&peer, &path, round);
-        // In every fourth round the peer sees our commit before going on, otherwise both sides meet as it comes.
+        // Every fourth round waits for our commit; the others race.
         if round % 4 == 3 {
             let value = format!("ours: round-{round}\n");
-            stage
-                .wait_file("shared.yaml", |text| text.contains(&value))
+            env.wait_file("shared.yaml", |text| text.contains(&value))
                 .unwrap();
         }
     }
     let last = ROUNDS - 1;
     let ours = format!("round-{last}");
-    stage
-        .wait_file("shared.yaml", |text| text.contains(&ours))
+    env.wait_file("shared.yaml", |text| text.contains(&ours))
         .unwrap();
-    stage.wait_current("demo").unwrap();
-    // The peer's comments stand, our value stands, and not a byte differs besides.
+    env.wait_synced("demo").unwrap();
+    // Exactly the peer's comments and our value have changed.
     let expected = SHARED
         .replace("nothing yet.", &format!("round {last}."))
         .replace("round-none", &ours)
         .replace("theirs: stays", &format!("theirs: stays # as of {last}"));
-    assert_eq!(stage.repository.file("main", &path).unwrap(), expected);
-    check_files(&stage);
-    check_history(&stage);
-    stage.stop_operator().unwrap();
+    assert_eq!(env.repository.file("main", &path).unwrap(), expected);
+    check_files(&env);
+    check_history(&env);
+    env.stop_operator().unwrap();
 }
 
 /// Writes an object of its own and a value of the shared one.
-fn edit(stage: &Stage, round: u32) {
+fn edit(env: &TestEnv, round: u32) {
     let own = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": format!("edit-{round}"), "namespace": TEAM},
         "data": data(round),
     });
-    stage.admin.apply(&own.to_string()).unwrap();
+    env.admin.apply(&own.to_string()).unwrap();
     let patch = json!({"data": {"ours": format!("round-{round}")}}).to_string();
     let patched = ["patch", "configmap", "shared", "-n", TEAM];
-    stage
-        .admin
+    env.admin
         .run(&[patched.as_slice(), &["--type=merge", "-p", &patch]].concat())
         .unwrap();
 }
@@ -81,7 +78,7 @@ fn data(round: u32) -> Value {
 /// Pushes a file of the peer's own, and comments in the document that we edit, changing none of its values.
 fn push(peer: &GitClone, path: &str, round: u32) {
     wait::until_ok("the peer's push", wait::GENEROUS, || {
-        // From the tip, as somebody does whose rebase would conflict on neighbouring lines.
+        // Start from the tip, because a rebase would conflict on adjacent lines.
         peer.git(&["fetch", "origin", "main"])?;
         peer.git(&["reset", "--hard", "FETCH_HEAD"])?;
         let commented: String = peer
@@ -108,14 +105,14 @@ fn comment(line: &str, round: u32) -> String {
 }
 
 /// Every value of every edit and every file of the peer is there, and nothing else.
-fn check_files(stage: &Stage) {
-    let mut files: BTreeMap<String, String> = stage
+fn check_files(env: &TestEnv) {
+    let mut files: BTreeMap<String, String> = env
         .repository
         .files("main")
         .unwrap()
         .into_iter()
         .map(|file| {
-            let text = stage.repository.file("main", &file).unwrap();
+            let text = env.repository.file("main", &file).unwrap();
             (file, text)
         })
         .collect();
@@ -138,8 +135,8 @@ fn check_files(stage: &Stage) {
     assert_eq!(rest, [&format!("{FOLDER}/shared.yaml")]);
 }
 
-fn check_history(stage: &Stage) {
-    let clone = stage.git.clone("platform").unwrap();
+fn check_history(env: &TestEnv) {
+    let clone = env.git.clone("platform").unwrap();
     let merges = clone
         .git(&["rev-list", "--merges", "--count", "HEAD"])
         .unwrap();
@@ -154,7 +151,7 @@ fn check_history(stage: &Stage) {
         assert_eq!(count, 1, "{wanted}");
     }
     clone.fsck().unwrap();
-    let updates = stage.repository.updates().unwrap();
+    let updates = env.repository.updates().unwrap();
     assert!(updates.iter().all(|update| update.accepted), "{updates:?}");
     let theirs = updates
         .iter()

@@ -5,8 +5,8 @@ use std::net::TcpStream;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::current::Scrape;
-use e2e::stage::{REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, REPOSITORY, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde_json::{Value, json};
 use testkit::{ports, wait};
@@ -19,16 +19,16 @@ fn values(port: u16) -> Value {
     json!({"servers": {"receiver": {"enabled": true, "bindAddress": address, "port": port}}})
 }
 
-pub(crate) fn apply_token(stage: &Stage, entries: &Value) {
+pub(crate) fn apply_token(env: &TestEnv, entries: &Value) {
     let secret = json!({
         "apiVersion": "v1", "kind": "Secret",
         "metadata": {"name": "webhook", "namespace": "default"}, "stringData": entries,
     });
-    stage.admin.apply(&secret.to_string()).unwrap();
+    env.admin.apply(&secret.to_string()).unwrap();
 }
 
 /// Applies the GitReceiver that is named after its type, in another namespace than the GitProvider.
-pub(crate) fn apply_receiver(stage: &Stage, sender: &str) {
+pub(crate) fn apply_receiver(env: &TestEnv, sender: &str) {
     let now = jiff::Timestamp::now().to_string();
     let receiver = json!({
         "apiVersion": "configbutler.ai/v1alpha3", "kind": "GitReceiver",
@@ -38,14 +38,14 @@ pub(crate) fn apply_receiver(stage: &Stage, sender: &str) {
         },
         "spec": {"type": sender, "secretRef": {"name": "webhook"}},
     });
-    stage.admin.apply(&receiver.to_string()).unwrap();
+    env.admin.apply(&receiver.to_string()).unwrap();
 }
 
 /// Waits until the receiver publishes a path other than `old`.
-pub(crate) fn wait_path(stage: &Stage, sender: &str, old: &str) -> String {
+pub(crate) fn wait_path(env: &TestEnv, sender: &str, old: &str) -> String {
     wait::until("status.webhookPath", wait::GENEROUS, || {
         let get = ["get", "gitreceiver", sender, "-n", "default"];
-        let receiver = stage.admin.json(&get).ok()?;
+        let receiver = env.admin.json(&get).ok()?;
         let path = receiver["status"]["webhookPath"].as_str()?;
         (path != old).then(|| path.to_owned())
     })
@@ -53,25 +53,25 @@ pub(crate) fn wait_path(stage: &Stage, sender: &str, old: &str) -> String {
 }
 
 /// Waits until the branch writer knows that the remote is at this commit.
-pub(crate) fn wait_known(stage: &Stage, commit: &str) {
+pub(crate) fn wait_known(env: &TestEnv, commit: &str) {
     wait::until("the foreign push to be known", wait::GENEROUS, || {
         let get = ["get", "branchstatuses", "-n", TEAM, "-o", "json"];
-        stage.admin.run(&get).ok()?.contains(commit).then_some(())
+        env.admin.run(&get).ok()?.contains(commit).then_some(())
     })
     .unwrap();
     wait::until("status.lastPushNoticeAt", wait::GENEROUS, || {
-        last_notice(stage).as_str().map(drop)
+        last_notice(env).as_str().map(drop)
     })
     .unwrap();
 }
 
-fn last_notice(stage: &Stage) -> Value {
-    let branch = stage.admin.json(&["get", "gitbranch", "main", "-n", TEAM]);
+fn last_notice(env: &TestEnv) -> Value {
+    let branch = env.admin.json(&["get", "gitbranch", "main", "-n", TEAM]);
     branch.unwrap()["status"]["lastPushNoticeAt"].clone()
 }
 
-fn last_rejected(stage: &Stage) -> Value {
-    let receiver = stage
+fn last_rejected(env: &TestEnv) -> Value {
+    let receiver = env
         .admin
         .json(&["get", "gitreceiver", "github", "-n", "default"]);
     receiver.unwrap()["status"]["lastRejectedDelivery"].clone()
@@ -124,37 +124,37 @@ fn deliver(port: u16, path: &str, sender: &str, token: &str, [url, branch]: [&st
     request(port, &format!("POST {path}"), &header, &body)[9..12].to_owned()
 }
 
-fn deliveries(stage: &Stage, outcome: &str) -> f64 {
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+fn deliveries(env: &TestEnv, outcome: &str) -> f64 {
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     scrape.sum(
         "receiver_deliveries_total",
         &[&format!("outcome=\"{outcome}\"")],
     )
 }
 
-fn fetches(stage: &Stage) -> f64 {
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+fn fetches(env: &TestEnv) -> f64 {
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     scrape.sum("git_fetches_total", &[])
 }
 
 #[test]
-fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
+fn only_a_verified_delivery_for_a_mirrored_branch_triggers_a_refresh() {
     let port = ports::free().unwrap();
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         values: values(port),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    let ready = |stage: &Stage, wanted: [&str; 3]| {
-        let conditions = stage.conditions("default", "gitreceiver/github");
+    let ready = |env: &TestEnv, wanted: [&str; 3]| {
+        let conditions = env.conditions("default", "gitreceiver/github");
         conditions.wait_for("Ready", wanted).unwrap();
     };
-    apply_receiver(&stage, "github");
-    ready(&stage, ["False", "SecretNotFound", "webhook"]);
-    apply_token(&stage, &json!({"password": "x"}));
-    apply_receiver(&stage, "github");
-    ready(&stage, ["False", "SecretMalformed", "token"]);
-    apply_token(&stage, &json!({"token": format!("{TOKEN}\n")}));
+    apply_receiver(&env, "github");
+    ready(&env, ["False", "SecretNotFound", "webhook"]);
+    apply_token(&env, &json!({"password": "x"}));
+    apply_receiver(&env, "github");
+    ready(&env, ["False", "SecretMalformed", "token"]);
+    apply_token(&env, &json!({"token": format!("{TOKEN}\n")}));
     let senders = [
         "github",
         "gitlab",
@@ -165,13 +165,13 @@ fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
         "generic-hmac",
     ];
     for sender in senders {
-        apply_receiver(&stage, sender);
+        apply_receiver(&env, sender);
     }
-    let paths = senders.map(|sender| wait_path(&stage, sender, ""));
-    ready(&stage, ["True", "Succeeded", ""]);
-    stage.wait_current("demo").unwrap();
+    let paths = senders.map(|sender| wait_path(&env, sender, ""));
+    ready(&env, ["True", "Succeeded", ""]);
+    env.wait_synced("demo").unwrap();
 
-    let url = stage.git.url(REPOSITORY);
+    let url = env.git.url(REPOSITORY);
     let github =
         |path: &str, token: &str, push: [&str; 2]| deliver(port, path, "github", token, push);
     let path = &paths[0];
@@ -184,50 +184,50 @@ fn only_a_verified_delivery_for_a_written_branch_makes_a_foreign_push_known() {
     );
     let outcomes = ["rejected", "unknown_branch", "unknown_repository", "woken"];
     assert_eq!(
-        outcomes.map(|one| deliveries(&stage, one)),
+        outcomes.map(|one| deliveries(&env, one)),
         [2.0, 1.0, 1.0, 0.0]
     );
-    assert_eq!(last_notice(&stage), Value::Null);
+    assert_eq!(last_notice(&env), Value::Null);
     let rejected = wait::until("status.lastRejectedDelivery", wait::GENEROUS, || {
-        Some(last_rejected(&stage)).filter(Value::is_object)
+        Some(last_rejected(&env)).filter(Value::is_object)
     })
     .unwrap();
     assert_eq!(rejected["reason"], "InvalidSignature");
-    ready(&stage, ["True", "Succeeded", ""]);
+    ready(&env, ["True", "Succeeded", ""]);
 
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
     clone.write("NOTES.md", "by a person\n").unwrap();
     let commit = clone.commit("Add notes").unwrap();
     clone.push().unwrap();
     let spelling = url.trim_end_matches(".git").to_uppercase();
     assert_eq!(github(path, TOKEN, [&spelling, "main"]), "202");
-    wait_known(&stage, &commit);
+    wait_known(&env, &commit);
 
     // Deliveries for a tip that is known fetch nothing.
-    let (fetched, requests) = (fetches(&stage), stage.git.requests().len());
+    let (fetched, requests) = (fetches(&env), env.git.requests().len());
     for (sender, path) in senders.iter().zip(&paths) {
         assert_eq!(deliver(port, path, sender, TOKEN, [&url, "main"]), "202");
     }
-    assert_eq!(deliveries(&stage, "woken"), 8.0);
+    assert_eq!(deliveries(&env, "woken"), 8.0);
     wait::until("an ls-remote", wait::GENEROUS, || {
-        (stage.git.requests().len() > requests).then_some(())
+        (env.git.requests().len() > requests).then_some(())
     })
     .unwrap();
 
-    apply_token(&stage, &json!({"token": "rotated"}));
+    apply_token(&env, &json!({"token": "rotated"}));
     assert_eq!(github(path, TOKEN, [&url, "main"]), "404");
-    let rotated = wait_path(&stage, "github", path);
+    let rotated = wait_path(&env, "github", path);
     assert_eq!(github(path, "rotated", [&url, "main"]), "404");
     assert_eq!(github(&rotated, "rotated", [&url, "main"]), "202");
-    assert_eq!(deliveries(&stage, "stale_path"), 2.0);
-    let log = stage.operator().unwrap().log();
+    assert_eq!(deliveries(&env, "stale_path"), 2.0);
+    let log = env.operator().unwrap().log();
     assert!(log.contains("token rotation") && !log.contains(TOKEN) && !log.contains(path));
-    assert_eq!(fetches(&stage), fetched);
-    stage.stop_operator().unwrap();
+    assert_eq!(fetches(&env), fetched);
+    env.stop_operator().unwrap();
 
     let off = ["--receiver-bind-address=0".to_owned()];
-    stage.start_operator_with(&off).unwrap();
-    ready(&stage, ["False", "ListenerDisabled", ""]);
-    assert_eq!(wait_path(&stage, "github", ""), rotated);
-    assert!(last_rejected(&stage).is_object(), "kept over a restart");
+    env.start_operator_with(&off).unwrap();
+    ready(&env, ["False", "ListenerDisabled", ""]);
+    assert_eq!(wait_path(&env, "github", ""), rotated);
+    assert!(last_rejected(&env).is_object(), "kept over a restart");
 }

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::ControlPlane;
 
@@ -125,14 +125,14 @@ spec:
 const DOMAIN: &str = "internal.example.com";
 
 struct Staging {
-    stage: Stage,
+    env: TestEnv,
     checkout: PathBuf,
     commits: usize,
 }
 
 impl Staging {
     fn kubectl(&self, arguments: &[&str]) -> String {
-        self.stage
+        self.env
             .admin
             .run(&[arguments, &["-n", TEAM]].concat())
             .unwrap()
@@ -140,8 +140,8 @@ impl Staging {
 
     /// Builds a pushed folder and substitutes the variable, as Flux does. Returns the file with the result.
     fn build(&self, folder: &str) -> String {
-        for path in self.stage.repository.files("main").unwrap() {
-            let text = self.stage.repository.file("main", &path).unwrap();
+        for path in self.env.repository.files("main").unwrap() {
+            let text = self.env.repository.file("main", &path).unwrap();
             assert!(!text.contains(DOMAIN), "{path} has a substituted value");
             let at = self.checkout.join(path);
             std::fs::create_dir_all(at.parent().unwrap()).unwrap();
@@ -149,7 +149,7 @@ impl Staging {
         }
         let folder = self.checkout.join(folder);
         let built = self
-            .stage
+            .env
             .admin
             .run(&["kustomize", folder.to_str().unwrap()])
             .unwrap();
@@ -162,7 +162,7 @@ impl Staging {
     fn edit(&mut self, object: &str, kind: &str, patch: Value) -> Vec<String> {
         self.kubectl(&["patch", object, "--type", kind, "-p", &patch.to_string()]);
         self.commits += 1;
-        next_change(&self.stage, self.commits - 1)
+        next_change(&self.env, self.commits - 1)
     }
 
     /// Returns the ConfigMap that the live Deployment reads.
@@ -176,7 +176,7 @@ impl Staging {
 
     fn assert_builds_to_the_cluster(&self) {
         let diff = self
-            .stage
+            .env
             .admin
             .output(&["diff", "-f", &self.build(FOLDER)])
             .unwrap();
@@ -200,20 +200,20 @@ fn edits_in_a_flux_repository_become_small_commits_in_one_overlay() {
         ("production/kustomization.yaml", OVERLAY),
         ("production/values.yaml", VALUES),
     ];
-    let setting = Setting {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder(),
         seed: seed
             .map(|(path, text)| (format!("clusters/{path}"), text.to_owned()))
             .to_vec(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let stage = Stage::prepare(&setting, setting.control_plane.clone().start().unwrap()).unwrap();
-    stage.apply_mirror(&setting).unwrap();
-    stage.admin.apply(DEFINITION).unwrap();
-    stage.admin.apply(RULE).unwrap();
-    let checkout = stage.repository.path().with_extension("checkout");
+    let env = TestEnv::prepare(&options, options.control_plane.clone().start().unwrap()).unwrap();
+    env.apply_mirror(&options).unwrap();
+    env.admin.apply(DEFINITION).unwrap();
+    env.admin.apply(RULE).unwrap();
+    let checkout = env.repository.path().with_extension("checkout");
     let mut staging = Staging {
-        stage,
+        env,
         checkout,
         commits: 1,
     };
@@ -233,10 +233,10 @@ fn edits_in_a_flux_repository_become_small_commits_in_one_overlay() {
     ]);
     let production = std::fs::read_to_string(staging.build("clusters/production")).unwrap();
     staging.kubectl(&["apply", "-f", &staging.build(FOLDER)]);
-    staging.stage.start_operator().unwrap();
-    staging.stage.wait_current("demo").unwrap();
+    staging.env.start_operator().unwrap();
+    staging.env.wait_synced("demo").unwrap();
     assert_eq!(
-        staging.stage.repository.commits("main").unwrap().len(),
+        staging.env.repository.commits("main").unwrap().len(),
         1,
         "adoption makes no commit"
     );
@@ -303,5 +303,5 @@ fn edits_in_a_flux_repository_become_small_commits_in_one_overlay() {
         std::fs::read_to_string(staging.build("clusters/production")).unwrap(),
         production
     );
-    staging.stage.wait_current("demo").unwrap();
+    staging.env.wait_synced("demo").unwrap();
 }

@@ -1,26 +1,24 @@
-//! A recorded run, fed to a fresh machine, comes to the same effects.
+//! Replaying recorded steps on a new state machine gives the same effects.
 
 use std::collections::BTreeMap;
 
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use writer::record::{Line, effects_without_content};
 use writer::shell::restart;
 
 #[test]
 fn the_record_of_a_run_replays_to_the_same_effects() {
-    let setting = Setting::default();
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
-    let record = stage.logs().join("steps.jsonl");
-    stage
-        .start_operator_with(&[format!("--record-steps={}", record.display())])
+    let options = EnvOptions::default();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
+    let record = env.logs().join("steps.jsonl");
+    env.start_operator_with(&[format!("--record-steps={}", record.display())])
         .unwrap();
-    stage.wait_ready("demo").unwrap();
+    env.wait_ready("demo").unwrap();
     for round in 0..3 {
         let value = format!("--from-literal=round=value-{round}");
-        stage
-            .admin
+        env.admin
             .run(&[
                 "create",
                 "configmap",
@@ -30,13 +28,12 @@ fn the_record_of_a_run_replays_to_the_same_effects() {
                 &value,
             ])
             .unwrap();
-        stage
-            .wait_file(&format!("team-a/configmaps/c{round}.yaml"), |text| {
-                text.contains("value-")
-            })
-            .unwrap();
+        env.wait_file(&format!("team-a/configmaps/c{round}.yaml"), |text| {
+            text.contains("value-")
+        })
+        .unwrap();
     }
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
     let text = std::fs::read_to_string(&record).unwrap();
     assert!(
         !text.contains("value-1"),

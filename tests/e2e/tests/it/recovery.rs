@@ -1,12 +1,12 @@
-//! What is missing, refused or wrong says so, and recovers by itself.
+//! Configuration errors are reported, and clear once they are fixed.
 
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TEAM, TestEnv};
 use serde_json::Value;
 use testkit::wait;
 
-fn wait_reason(stage: &Stage, resource: &str, name: &str, kind: &str, reason: &str) -> String {
+fn wait_reason(env: &TestEnv, resource: &str, name: &str, kind: &str, reason: &str) -> String {
     let object = format!("{resource}/{name}");
-    let conditions = stage.conditions(TEAM, &object);
+    let conditions = env.conditions(TEAM, &object);
     let found = conditions.wait(kind, |found| found.reason == reason);
     found
         .unwrap_or_else(|error| panic!("{reason}: {error:#}"))
@@ -14,7 +14,7 @@ fn wait_reason(stage: &Stage, resource: &str, name: &str, kind: &str, reason: &s
 }
 
 /// Waits for a Warning on a GitTarget with that reason and a message that `wanted` accepts.
-fn wait_event(stage: &Stage, target: &str, reason: &str, wanted: impl Fn(&str) -> bool) {
+fn wait_event(env: &TestEnv, target: &str, reason: &str, wanted: impl Fn(&str) -> bool) {
     let found = |event: &Value| {
         let about = &event["involvedObject"];
         about["kind"] == "GitTarget"
@@ -27,7 +27,7 @@ fn wait_event(stage: &Stage, target: &str, reason: &str, wanted: impl Fn(&str) -
         format!("a Warning {reason} on {target}"),
         wait::GENEROUS,
         || {
-            let events = stage.admin.json(&["get", "events", "-n", TEAM]).ok()?;
+            let events = env.admin.json(&["get", "events", "-n", TEAM]).ok()?;
             events["items"]
                 .as_array()?
                 .iter()
@@ -36,21 +36,20 @@ fn wait_event(stage: &Stage, target: &str, reason: &str, wanted: impl Fn(&str) -
         },
     );
     seen.unwrap_or_else(|error| {
-        let events = stage.admin.run(&["get", "events", "-n", TEAM]);
+        let events = env.admin.run(&["get", "events", "-n", TEAM]);
         panic!("{error}: {events:?}")
     });
 }
 
 #[test]
-fn a_wrong_credential_says_so_and_recovers() {
-    let setting = Setting::default();
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    stage.apply_mirror(&setting).unwrap();
+fn a_wrong_credential_is_reported_until_it_is_fixed() {
+    let options = EnvOptions::default();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    env.apply_mirror(&options).unwrap();
     let secret = |password: &str| {
         let patch = format!(r#"{{"stringData":{{"password":"{password}"}}}}"#);
-        stage
-            .admin
+        env.admin
             .run(&[
                 "patch",
                 "secret",
@@ -63,17 +62,11 @@ fn a_wrong_credential_says_so_and_recovers() {
             .unwrap();
     };
     secret("wrong");
-    stage.start_operator().unwrap();
-    let message = wait_reason(
-        &stage,
-        "gitprovider",
-        "platform",
-        "Ready",
-        "ConnectionFailed",
-    );
+    env.start_operator().unwrap();
+    let message = wait_reason(&env, "gitprovider", "platform", "Ready", "ConnectionFailed");
     assert!(!message.contains("wrong"), "{message}");
     wait_reason(
-        &stage,
+        &env,
         "gittarget",
         "demo",
         "GitBranchReady",
@@ -81,10 +74,9 @@ fn a_wrong_credential_says_so_and_recovers() {
     );
     let patch = format!(
         r#"{{"stringData":{{"password":"{}"}}}}"#,
-        e2e::stage::GIT_PASSWORD
+        e2e::env::GIT_PASSWORD
     );
-    stage
-        .admin
+    env.admin
         .run(&[
             "patch",
             "secret",
@@ -95,16 +87,15 @@ fn a_wrong_credential_says_so_and_recovers() {
             &patch,
         ])
         .unwrap();
-    stage.wait_ready("demo").unwrap();
-    stage.stop_operator().unwrap();
+    env.wait_ready("demo").unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn a_missing_reference_and_a_refused_grant_say_so_and_recover() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_ready("demo").unwrap();
-    stage
-        .admin
+fn a_missing_reference_or_grant_is_reported_until_it_is_fixed() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_ready("demo").unwrap();
+    env.admin
         .apply(&format!(
             r#"
 apiVersion: configbutler.ai/v1alpha3
@@ -117,13 +108,7 @@ spec:
 "#
         ))
         .unwrap();
-    wait_reason(
-        &stage,
-        "gittarget",
-        "later",
-        "Validated",
-        "GitBranchNotFound",
-    );
+    wait_reason(&env, "gittarget", "later", "Validated", "GitBranchNotFound");
     let branch = |grant: &str| {
         format!(
             r#"
@@ -137,39 +122,38 @@ spec:
 "#
         )
     };
-    stage.admin.apply(&branch("[]")).unwrap();
+    env.admin.apply(&branch("[]")).unwrap();
     let message = wait_reason(
-        &stage,
+        &env,
         "gittarget",
         "later",
         "Validated",
         "NamespaceNotAuthorized",
     );
     assert!(message.contains("spec.allowedGitTargets"), "{message}");
-    stage
-        .admin
+    env.admin
         .apply(&branch("[{consumerNamespaces: {from: Same}}]"))
         .unwrap();
-    wait_reason(&stage, "gittarget", "later", "Validated", "Succeeded");
-    wait_reason(&stage, "gittarget", "later", "GitBranchReady", "Succeeded");
-    let message = wait_reason(&stage, "gittarget", "later", "Ready", "NoResolvedTypes");
+    wait_reason(&env, "gittarget", "later", "Validated", "Succeeded");
+    wait_reason(&env, "gittarget", "later", "GitBranchReady", "Succeeded");
+    let message = wait_reason(&env, "gittarget", "later", "Ready", "NoResolvedTypes");
     assert!(message.contains("WatchRule"), "{message}");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn a_folder_that_cannot_be_written_names_file_and_remedy_and_recovers() {
+fn an_unsupported_kustomization_is_reported_until_it_is_removed() {
     let seed = vec![(
         "clusters/demo/kustomization.yaml".to_owned(),
         "resources: []\ncrds: [x]\n".to_owned(),
     )];
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         seed,
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
     let message = wait_reason(
-        &stage,
+        &env,
         "gittarget",
         "demo",
         "GitPathAccepted",
@@ -179,11 +163,10 @@ fn a_folder_that_cannot_be_written_names_file_and_remedy_and_recovers() {
         message.contains("clusters/demo/kustomization.yaml"),
         "{message}"
     );
-    wait_event(&stage, "demo", "UnsupportedContent", |message| {
+    wait_event(&env, "demo", "UnsupportedContent", |message| {
         message.contains("clusters/demo/kustomization.yaml")
     });
-    stage
-        .admin
+    env.admin
         .run(&[
             "create",
             "configmap",
@@ -193,21 +176,20 @@ fn a_folder_that_cannot_be_written_names_file_and_remedy_and_recovers() {
             "--from-literal=a=b",
         ])
         .unwrap();
-    let clone = stage.git.clone("platform").unwrap();
+    let clone = env.git.clone("platform").unwrap();
     clone.remove("clusters/demo/kustomization.yaml").unwrap();
     clone.commit("a plain folder").unwrap();
     clone.push().unwrap();
-    stage.wait_ready("demo").unwrap();
-    stage
-        .wait_file("team-a/configmaps/kept.yaml", |text| text.contains("a: b"))
+    env.wait_ready("demo").unwrap();
+    env.wait_file("team-a/configmaps/kept.yaml", |text| text.contains("a: b"))
         .unwrap();
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn a_refusal_goes_with_the_rule_that_brought_it() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_ready("demo").unwrap();
+fn deleting_a_watch_rule_clears_its_refusals() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_ready("demo").unwrap();
     let rule = format!(
         r#"
 apiVersion: configbutler.ai/v1alpha3
@@ -218,23 +200,22 @@ spec:
   rules: [{{apiGroups: [""], resources: [secrets]}}]
 "#
     );
-    let ready = |stage: &Stage, wanted: fn(&e2e::conditions::Condition) -> bool| {
-        let conditions = stage.conditions(TEAM, "gittarget/demo");
+    let ready = |env: &TestEnv, wanted: fn(&e2e::conditions::Condition) -> bool| {
+        let conditions = env.conditions(TEAM, "gittarget/demo");
         conditions.wait("Ready", wanted).unwrap();
     };
     // Twice, because a collection that comes back starts from nothing.
     for _ in 0..2 {
-        stage.admin.apply(&rule).unwrap();
-        ready(&stage, |found| {
+        env.admin.apply(&rule).unwrap();
+        ready(&env, |found| {
             found.reason == "EncryptionNotConfigured" && found.message.contains("git-credential")
         });
-        stage
-            .admin
+        env.admin
             .run(&["delete", "watchrule", "secrets", "-n", TEAM])
             .unwrap();
-        ready(&stage, |found| {
+        ready(&env, |found| {
             found.status == "True" && !found.message.contains("refused")
         });
     }
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

@@ -2,65 +2,64 @@
 
 use std::process::Command;
 
-use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, OPERATOR_NAMESPACE, REPOSITORY, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::wait;
 
 /// Starts a mirror of these ConfigMaps, each with the label `app=NAME`.
-fn mirror_of(names: &[&str]) -> Stage {
-    let stage = Stage::start(Setting {
+fn mirror_of(names: &[&str]) -> TestEnv {
+    let env = TestEnv::start(EnvOptions {
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    create(&stage, names);
-    stage.wait_current("demo").unwrap();
-    expect_documents(&stage, names);
-    stage
+    create(&env, names);
+    env.wait_synced("demo").unwrap();
+    expect_documents(&env, names);
+    env
 }
 
-fn create(stage: &Stage, names: &[&str]) {
+fn create(env: &TestEnv, names: &[&str]) {
     let object = |name| {
         json!({
             "apiVersion": "v1", "kind": "ConfigMap", "data": {"value": "start"},
             "metadata": {"name": name, "namespace": TEAM, "labels": {"app": name}},
         })
     };
-    stage
-        .admin
+    env.admin
         .apply_all(&names.iter().map(object).collect::<Vec<_>>())
         .unwrap();
 }
 
-fn run(stage: &Stage, command: &str) {
+fn run(env: &TestEnv, command: &str) {
     let words: Vec<_> = command.split(' ').chain(["-n", TEAM]).collect();
-    stage.admin.run(&words).unwrap();
+    env.admin.run(&words).unwrap();
 }
 
 fn path(name: &str) -> String {
     format!("{FOLDER}/{TEAM}/configmaps/{name}.yaml")
 }
 
-fn expect_documents(stage: &Stage, names: &[&str]) {
+fn expect_documents(env: &TestEnv, names: &[&str]) {
     let mut expected: Vec<_> = names.iter().map(|name| path(name)).collect();
     expected.sort();
     let waited = wait::until_ok("the documents", wait::GENEROUS, || {
-        let mut files = stage.repository.files("main")?;
+        let mut files = env.repository.files("main")?;
         files.retain(|file| file.contains("/configmaps/"));
         anyhow::ensure!(files == expected, "Git has {files:?}, not {names:?}");
         Ok(())
     });
-    waited.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("demo")));
+    waited.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("demo")));
 }
 
 /// Waits until the target's status names exactly these ConfigMaps as possibly deleted.
-fn expect_unobserved(stage: &Stage, names: &[&str]) {
+fn expect_unobserved(env: &TestEnv, names: &[&str]) {
     let expected: Vec<_> = names
         .iter()
         .map(|name| format!("configmaps {TEAM}/{name}"))
         .collect();
     let waited = wait::until_ok("status.unobservedDeletions", wait::GENEROUS, || {
-        let target = stage.admin.json(&["get", "gittarget/demo", "-n", TEAM])?;
+        let target = env.admin.json(&["get", "gittarget/demo", "-n", TEAM])?;
         let objects = &target["status"]["unobservedDeletions"]["objects"];
         anyhow::ensure!(
             *objects == json!(expected) || (objects.is_null() && names.is_empty()),
@@ -68,26 +67,26 @@ fn expect_unobserved(stage: &Stage, names: &[&str]) {
         );
         Ok(())
     });
-    waited.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("demo")));
+    waited.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("demo")));
 }
 
 /// Starts the operator as a new Pod does: without a journal.
-fn start_new_pod(stage: &mut Stage) {
-    std::fs::remove_dir_all(stage.data_folder()).unwrap();
-    stage.start_operator().unwrap();
+fn start_new_pod(env: &mut TestEnv) {
+    std::fs::remove_dir_all(env.data_folder()).unwrap();
+    env.start_operator().unwrap();
 }
 
-fn wait_for_log(stage: &Stage, words: &str) {
+fn wait_for_log(env: &TestEnv, words: &str) {
     let logged = wait::until(words, wait::GENEROUS, || {
-        stage.operator().ok()?.log().contains(words).then_some(())
+        env.operator().ok()?.log().contains(words).then_some(())
     });
-    logged.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("demo")));
+    logged.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("demo")));
 }
 
 /// Returns the stored checkpoint of the ConfigMaps.
-fn checkpoint(stage: &Stage) -> Option<Value> {
+fn checkpoint(env: &TestEnv) -> Option<Value> {
     let selector = "--selector=app.kubernetes.io/component=checkpoint";
-    let leases = stage
+    let leases = env
         .admin
         .json(&["get", "leases", "-n", OPERATOR_NAMESPACE, selector])
         .ok()?;
@@ -102,44 +101,44 @@ fn checkpoint(stage: &Stage) -> Option<Value> {
 
 #[test]
 fn deletions_reach_git_after_a_stop_and_after_a_kill_during_a_git_outage() {
-    let mut stage = mirror_of(&["stays", "stopped", "restored", "unpushed", "killed"]);
-    stage.stop_operator().unwrap();
-    run(&stage, "delete configmap stopped restored");
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+    let mut env = mirror_of(&["stays", "stopped", "restored", "unpushed", "killed"]);
+    env.stop_operator().unwrap();
+    run(&env, "delete configmap stopped restored");
+    let clone = env.git.clone(REPOSITORY).unwrap();
     clone.remove(&path("restored")).unwrap();
     clone.commit("Remove a ConfigMap").unwrap();
     clone.git(&["revert", "--no-edit", "HEAD"]).unwrap();
     clone.push().unwrap();
-    start_new_pod(&mut stage);
-    expect_documents(&stage, &["stays", "restored", "unpushed", "killed"]);
-    stage.wait_current("demo").unwrap();
+    start_new_pod(&mut env);
+    expect_documents(&env, &["stays", "restored", "unpushed", "killed"]);
+    env.wait_synced("demo").unwrap();
 
-    stage.git.stop();
-    run(&stage, "delete configmap unpushed");
+    env.git.stop();
+    run(&env, "delete configmap unpushed");
     wait::until("a checkpoint behind the deletion", wait::GENEROUS, || {
-        checkpoint(&stage)?.get("accepted").cloned()
+        checkpoint(&env)?.get("accepted").cloned()
     })
     .unwrap();
-    stage.kill_operator();
-    run(&stage, "delete configmap killed");
-    start_new_pod(&mut stage);
+    env.kill_operator();
+    run(&env, "delete configmap killed");
+    start_new_pod(&mut env);
     // The history is read while the host is still down.
-    wait_for_log(&stage, "recovered deletions");
-    stage.git.resume().unwrap();
-    expect_documents(&stage, &["stays", "restored"]);
-    expect_unobserved(&stage, &[]);
+    wait_for_log(&env, "recovered deletions");
+    env.git.resume().unwrap();
+    expect_documents(&env, &["stays", "restored"]);
+    expect_unobserved(&env, &[]);
 }
 
 #[test]
 fn documents_are_kept_and_reported_when_the_history_is_gone() {
-    let mut stage = mirror_of(&["stays", "gone", "wanted"]);
-    stage.stop_operator().unwrap();
-    run(&stage, "delete configmap gone wanted");
+    let mut env = mirror_of(&["stays", "gone", "wanted"]);
+    env.stop_operator().unwrap();
+    run(&env, "delete configmap gone wanted");
     // The watch cache of a new API server starts without history.
-    stage.control_plane.restart_api_server().unwrap();
-    start_new_pod(&mut stage);
-    expect_unobserved(&stage, &["gone", "wanted"]);
-    let conditions = stage.conditions(TEAM, "gittarget/demo");
+    env.control_plane.restart_api_server().unwrap();
+    start_new_pod(&mut env);
+    expect_unobserved(&env, &["gone", "wanted"]);
+    let conditions = env.conditions(TEAM, "gittarget/demo");
     conditions
         .wait_for(
             "DeletionsObserved",
@@ -154,59 +153,57 @@ fn documents_are_kept_and_reported_when_the_history_is_gone() {
             TEAM,
             "--field-selector=type=Warning,reason=HistoryUnavailable",
         ];
-        stage
-            .admin
+        env.admin
             .run(&warnings)
             .ok()
             .filter(|events| events.contains("team-a/gone"))
     })
     .unwrap();
-    expect_documents(&stage, &["stays", "gone", "wanted"]);
+    expect_documents(&env, &["stays", "gone", "wanted"]);
 
-    stage.stop_operator().unwrap();
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+    env.stop_operator().unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
     clone.remove(&path("gone")).unwrap();
     clone.commit("Remove a deleted ConfigMap").unwrap();
     clone.push().unwrap();
-    start_new_pod(&mut stage);
-    expect_unobserved(&stage, &["wanted"]);
+    start_new_pod(&mut env);
+    expect_unobserved(&env, &["wanted"]);
     run(
-        &stage,
+        &env,
         "annotate gittarget/demo reconcile.configbutler.ai/requestedAt=now",
     );
-    expect_unobserved(&stage, &[]);
-    expect_documents(&stage, &["stays", "wanted"]);
+    expect_unobserved(&env, &[]);
+    expect_documents(&env, &["stays", "wanted"]);
 }
 
 #[test]
 fn a_narrowed_rule_and_lost_permissions_remove_no_document() {
-    let mut stage = mirror_of(&["web", "db", "cache"]);
-    let narrow = |stage: &Stage, apps: &[&str]| {
+    let mut env = mirror_of(&["web", "db", "cache"]);
+    let narrow = |env: &TestEnv, apps: &[&str]| {
         let selector =
             json!({"matchExpressions": [{"key": "app", "operator": "In", "values": apps}]});
         let rules =
             json!([{"apiGroups": [""], "resources": ["configmaps"], "objectSelector": selector}]);
         run(
-            stage,
+            env,
             &format!(
                 "patch watchrule/configmaps --type=merge -p {}",
                 json!({"spec": {"rules": rules}})
             ),
         );
     };
-    narrow(&stage, &["web", "db", "later"]);
-    create(&stage, &["later"]);
-    expect_documents(&stage, &["web", "db", "cache", "later"]);
+    narrow(&env, &["web", "db", "later"]);
+    create(&env, &["later"]);
+    expect_documents(&env, &["web", "db", "cache", "later"]);
 
-    stage.stop_operator().unwrap();
-    narrow(&stage, &["web", "last"]);
-    run(&stage, "delete configmap db");
-    let bindings = stage
+    env.stop_operator().unwrap();
+    narrow(&env, &["web", "last"]);
+    run(&env, "delete configmap db");
+    let bindings = env
         .admin
         .run(&["get", "clusterrolebinding", WATCH_BINDING, "-o", "json"])
         .unwrap();
-    stage
-        .admin
+    env.admin
         .run(&["delete", "clusterrolebinding", WATCH_BINDING])
         .unwrap();
     let checkpoints = [
@@ -216,9 +213,9 @@ fn a_narrowed_rule_and_lost_permissions_remove_no_document() {
         "-n",
         OPERATOR_NAMESPACE,
     ];
-    stage.admin.run(&checkpoints).unwrap();
-    start_new_pod(&mut stage);
-    let conditions = stage.conditions(TEAM, "gittarget/demo");
+    env.admin.run(&checkpoints).unwrap();
+    start_new_pod(&mut env);
+    let conditions = env.conditions(TEAM, "gittarget/demo");
     conditions
         .wait_for("StreamsRunning", ["False", "WatchNotPermitted", ""])
         .unwrap();
@@ -227,30 +224,28 @@ fn a_narrowed_rule_and_lost_permissions_remove_no_document() {
         "metadata": {"name": "save", "namespace": TEAM},
         "spec": {"gitTargetRef": {"name": "demo"}, "window": {"attachTimeout": "1s"}},
     });
-    stage.admin.apply_all(&[request]).unwrap();
-    stage
-        .conditions(TEAM, "commitrequest/save")
+    env.admin.apply_all(&[request]).unwrap();
+    env.conditions(TEAM, "commitrequest/save")
         .wait_for("Ready", ["False", "FinalizeFailed", "is not running"])
         .unwrap();
-    stage
-        .admin
+    env.admin
         .run_with_input(&["create", "-f", "-"], &bindings)
         .unwrap();
-    create(&stage, &["last"]);
+    create(&env, &["last"]);
     conditions
         .wait_for(
             "DeletionsObserved",
             ["False", "CheckpointNotWritten", "forbidden"],
         )
         .unwrap();
-    expect_documents(&stage, &["web", "db", "cache", "later", "last"]);
+    expect_documents(&env, &["web", "db", "cache", "later", "last"]);
 }
 
 const WATCH_BINDING: &str = "gitops-reverser-watch";
 
 #[test]
 fn git_follows_a_restored_etcd_and_keeps_what_the_backup_lacks() {
-    let mut stage = mirror_of(&["web", "gone"]);
+    let mut env = mirror_of(&["web", "gone"]);
     let copy = |from: &std::path::Path, to: &std::path::Path| {
         anyhow::ensure!(
             Command::new("cp")
@@ -263,29 +258,23 @@ fn git_follows_a_restored_etcd_and_keeps_what_the_backup_lacks() {
         );
         Ok(())
     };
-    stage
-        .control_plane
+    env.control_plane
         .restart_etcd(|data| copy(data, &data.with_extension("backup")))
         .unwrap();
-    run(
-        &stage,
-        r#"patch configmap/web -p {"data":{"value":"lost"}}"#,
-    );
-    run(&stage, "delete configmap gone");
-    create(&stage, &["newer"]);
-    expect_documents(&stage, &["web", "newer"]);
-    stage
-        .wait_file("team-a/configmaps/web.yaml", |text| text.contains("lost"))
+    run(&env, r#"patch configmap/web -p {"data":{"value":"lost"}}"#);
+    run(&env, "delete configmap gone");
+    create(&env, &["newer"]);
+    expect_documents(&env, &["web", "newer"]);
+    env.wait_file("team-a/configmaps/web.yaml", |text| text.contains("lost"))
         .unwrap();
 
     let restore = |data: &std::path::Path| {
         std::fs::remove_dir_all(data)?;
         copy(&data.with_extension("backup"), data)
     };
-    stage.control_plane.restart_etcd(restore).unwrap();
-    expect_documents(&stage, &["web", "gone", "newer"]);
-    stage
-        .wait_file("team-a/configmaps/web.yaml", |text| !text.contains("lost"))
+    env.control_plane.restart_etcd(restore).unwrap();
+    expect_documents(&env, &["web", "gone", "newer"]);
+    env.wait_file("team-a/configmaps/web.yaml", |text| !text.contains("lost"))
         .unwrap();
-    expect_unobserved(&stage, &["newer"]);
+    expect_unobserved(&env, &["newer"]);
 }

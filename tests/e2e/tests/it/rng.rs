@@ -1,6 +1,6 @@
-//! Chance that a printed seed repeats.
+//! Seeded random numbers, and test parameters from the environment.
 
-/// A small fixed generator.
+/// A linear congruential generator.
 pub(crate) struct Rng(pub(crate) u64);
 
 impl Rng {
@@ -13,12 +13,12 @@ impl Rng {
     }
 }
 
-/// Returns the number that the environment says, so that whoever runs the tests can change it.
+/// Reads a number from an environment variable, with a default.
 pub(crate) fn from_environment(name: &str, otherwise: u64) -> u64 {
     match std::env::var(name) {
         Ok(text) => text
             .parse()
-            .unwrap_or_else(|_| panic!("{name} is no number: {text}")),
+            .unwrap_or_else(|_| panic!("{name} is not a number: {text}")),
         Err(_) => otherwise,
     }
 }

@@ -1,29 +1,29 @@
 //! CommitRequests on the control cluster and on a source cluster, with the authors from real audit events.
 
 use e2e::attribution::AuditSetup;
-use e2e::current::Scrape;
-use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, OPERATOR_NAMESPACE, REPOSITORY, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::{ControlPlane, Kubectl, Person, wait};
 
 const DELETE_AFTER: &str = "configbutler.ai/delete-after";
 
 /// A target whose windows stay open until a save closes them.
-fn setting() -> Setting {
-    Setting {
+fn options() -> EnvOptions {
+    EnvOptions {
         idle_timeout: "1m".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     }
 }
 
-fn attributed_setting() -> Setting {
-    Setting {
+fn attributed_options() -> EnvOptions {
+    EnvOptions {
         values: json!({"attribution": {"grace": "15s"}}),
-        ..setting()
+        ..options()
     }
 }
 
-/// Somebody who edits and saves.
+/// A user who edits objects and creates CommitRequests.
 struct User(Kubectl);
 
 impl User {
@@ -123,7 +123,7 @@ fn request(name: &str, spec: &Value) -> Value {
 }
 
 /// A spec that does not wait for a window.
-fn at_once(when_nothing: &str) -> Value {
+fn without_waiting(when_nothing: &str) -> Value {
     json!({"window": {"attachTimeout": "0s"}, "whenNothingToCommit": when_nothing})
 }
 
@@ -143,10 +143,10 @@ fn condition(object: &Value, type_: &str) -> String {
 }
 
 /// Returns the author, the message and the names of the changed files of a request's commit, which is on the branch.
-fn commit_of(stage: &Stage, request: &Value) -> (String, String, Vec<String>) {
+fn commit_of(env: &TestEnv, request: &Value) -> (String, String, Vec<String>) {
     let commit = request["status"]["commit"].as_str().unwrap();
     assert_eq!(request["status"]["branch"], "main");
-    let git = |arguments: &[&str]| stage.repository.git(arguments).unwrap();
+    let git = |arguments: &[&str]| env.repository.git(arguments).unwrap();
     git(&["merge-base", "--is-ancestor", commit, "main"]);
     let show = |format: &str| {
         git(&["show", "--no-patch", format, commit])
@@ -169,27 +169,27 @@ fn commit(author: &str, message: &str, files: &[&str]) -> (String, String, Vec<S
     (author.to_owned(), message.to_owned(), files)
 }
 
-fn patch(stage: &Stage, object: &str, spec: &Value) {
+fn patch(env: &TestEnv, object: &str, spec: &Value) {
     let patch = json!({"spec": spec}).to_string();
     let arguments = ["patch", object, "-n", TEAM, "--type=merge", "-p", &patch];
-    stage.admin.run(&arguments).unwrap();
+    env.admin.run(&arguments).unwrap();
 }
 
 /// Produces every outcome on the cluster that the target mirrors, whose KubeProvider is in `provider`.
-fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provider]: [&str; 2]) {
+fn check_every_outcome(env: &TestEnv, cluster: &ControlPlane, [namespace, provider]: [&str; 2]) {
     let (alice, bob) = (User::on(cluster, "alice"), User::on(cluster, "bob"));
-    stage.wait_current("demo").unwrap();
-    let facts = stage.conditions(namespace, provider);
+    env.wait_synced("demo").unwrap();
+    let facts = env.conditions(namespace, provider);
     facts
         .wait_for("AuditFactsReceived", ["True", "Received", ""])
         .unwrap();
 
-    // Written past the API server, so that no audit event names its creator.
-    let mut planted = request("unaudited", &at_once("CommitEmpty"));
-    planted["metadata"]["uid"] = json!("11111111-2222-3333-4444-555555555555");
-    planted["metadata"]["creationTimestamp"] = json!(format!("{:.0}", jiff::Timestamp::now()));
+    // Written directly to etcd, so that no audit event names its creator.
+    let mut unaudited = request("unaudited", &without_waiting("CommitEmpty"));
+    unaudited["metadata"]["uid"] = json!("11111111-2222-3333-4444-555555555555");
+    unaudited["metadata"]["creationTimestamp"] = json!(format!("{:.0}", jiff::Timestamp::now()));
     let path = format!("configbutler.ai/commitrequests/{TEAM}/unaudited");
-    cluster.plant(&path, &planted).unwrap();
+    cluster.write_to_etcd(&path, &unaudited).unwrap();
     let missing = json!({"gitTargetRef": {"name": "missing"}, "window": {"attachTimeout": "1s"}});
     alice.save("no-target", &missing);
 
@@ -202,7 +202,7 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
     bob.edit("x", "1");
     bob.wait_phase("first", "CollectingWindow", "");
     bob.save("second", &json!({}));
-    alice.save("mismatch", &at_once("CommitEmpty"));
+    alice.save("mismatch", &without_waiting("CommitEmpty"));
     bob.expect("second", "False SaveInProgress");
     assert_eq!(
         alice.expect("mismatch", "True WindowMismatch")["status"]["commit"],
@@ -215,21 +215,21 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
     );
     let first = bob.expect("first", "True Committed");
     assert_eq!(first["status"]["author"], "bob");
-    assert_eq!(commit_of(stage, &first), commit("bob", &message, &["x"]));
+    assert_eq!(commit_of(env, &first), commit("bob", &message, &["x"]));
     assert!(condition(&first, "Applied").starts_with("True NoApplierClaim"));
     assert_eq!(
-        commit_of(stage, &bob.expect("next", "True NoWindow")),
+        commit_of(env, &bob.expect("next", "True NoWindow")),
         commit("bob", "next", &[])
     );
 
-    let mut nothing = at_once("Resolve");
+    let mut nothing = without_waiting("Resolve");
     nothing["catchUp"] = json!("AfterPush");
     alice.save("nothing", &nothing);
     let nothing = alice.expect("nothing", "True NoWindow");
     assert!(condition(&nothing, "Applied").starts_with("True NothingToApply"));
 
     // Somebody has written the same value into Git, and the operator has not fetched it yet.
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
     let file = format!("{FOLDER}/{TEAM}/configmaps/x.yaml");
     for (name, value, when_nothing) in [
         ("present", "two", "Resolve"),
@@ -246,11 +246,11 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
         let request = alice.expect(name, "True AlreadyPresent");
         match when_nothing {
             "Resolve" => assert_eq!(request["status"]["commit"], Value::Null),
-            _ => assert_eq!(commit_of(stage, &request), commit("alice", name, &[])),
+            _ => assert_eq!(commit_of(env, &request), commit("alice", name, &[])),
         }
     }
 
-    let mut restored = request("restored", &at_once("CommitEmpty"));
+    let mut restored = request("restored", &without_waiting("CommitEmpty"));
     restored["metadata"]["annotations"] = first["metadata"]["annotations"].clone();
     bob.create(&restored, &["create"]);
     let restored = bob.expect("restored", "False FinalizeFailed");
@@ -261,18 +261,18 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
         alice.expect("unaudited", "True AuthorUnresolved")["status"]["commit"],
         Value::Null
     );
-    patch(stage, "gittarget/demo", &json!({"suspend": true}));
-    let target = stage.conditions(TEAM, "gittarget/demo");
+    patch(env, "gittarget/demo", &json!({"suspend": true}));
+    let target = env.conditions(TEAM, "gittarget/demo");
     target
         .wait("Ready", |ready| ready.reason == "Suspended")
         .unwrap();
-    alice.save("suspended", &at_once("CommitEmpty"));
+    alice.save("suspended", &without_waiting("CommitEmpty"));
     assert!(
         condition(&alice.expect("suspended", "False FinalizeFailed"), "Ready")
             .contains("suspended")
     );
     patch(
-        stage,
+        env,
         "gittarget/demo",
         &json!({"allowedCommitRequests": [], "suspend": false}),
     );
@@ -281,7 +281,7 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
         .unwrap();
     alice.save("ungranted", &json!({}));
     alice.expect("ungranted", "False NotAllowed");
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     assert_eq!(scrape.sum("commit_requests_total", &["\"no_window\""]), 2.0);
     assert_eq!(
         scrape.sum("git_commits_total", &["\"commit_request\""]),
@@ -313,13 +313,13 @@ fn check_every_outcome(stage: &Stage, cluster: &ControlPlane, [namespace, provid
 #[test]
 fn every_outcome_is_reported_on_the_control_cluster() {
     let audit = AuditSetup::new().unwrap();
-    let mut setting = attributed_setting();
-    let mut stage = audit.prepare(&mut setting).unwrap();
-    stage.start_operator().unwrap();
-    stage.apply_mirror(&setting).unwrap();
+    let mut options = attributed_options();
+    let mut env = audit.prepare(&mut options).unwrap();
+    env.start_operator().unwrap();
+    env.apply_mirror(&options).unwrap();
     check_every_outcome(
-        &stage,
-        &stage.control_plane,
+        &env,
+        &env.control_plane,
         [OPERATOR_NAMESPACE, "kubeprovider/local"],
     );
 }
@@ -327,9 +327,9 @@ fn every_outcome_is_reported_on_the_control_cluster() {
 #[test]
 fn every_outcome_is_reported_on_a_source_cluster_once_it_is_served() {
     let audit = AuditSetup::new().unwrap();
-    let mut setting = attributed_setting();
-    let mut stage = audit.prepare(&mut setting).unwrap();
-    stage.start_operator().unwrap();
+    let mut options = attributed_options();
+    let mut env = audit.prepare(&mut options).unwrap();
+    env.start_operator().unwrap();
     let source = audit.posting(ControlPlane::builder(), "team-a.remote");
     let source = source.unwrap().start().unwrap();
     let admin = User(source.as_admin().unwrap());
@@ -361,7 +361,7 @@ fn every_outcome_is_reported_on_a_source_cluster_once_it_is_served() {
         .run(&["config", "view", "--raw", "--flatten"])
         .unwrap();
 
-    let mut objects = stage.mirror(&setting, &stage.git.url(REPOSITORY)).objects();
+    let mut objects = env.mirror(&options, &env.git.url(REPOSITORY)).objects();
     let target = objects
         .iter_mut()
         .find(|object| object["kind"] == "GitTarget")
@@ -374,7 +374,7 @@ fn every_outcome_is_reported_on_a_source_cluster_once_it_is_served() {
         "apiVersion": "configbutler.ai/v1alpha3", "kind": "KubeProvider", "metadata": metadata,
         "spec": {"secretRef": {"name": "remote"}},
     }));
-    let here = User(stage.control_plane.as_admin().unwrap());
+    let here = User(env.control_plane.as_admin().unwrap());
     here.create(
         &json!({"apiVersion": "v1", "kind": "List", "items": objects}),
         &["create"],
@@ -401,11 +401,11 @@ fn every_outcome_is_reported_on_a_source_cluster_once_it_is_served() {
                 &now,
             ])
             .unwrap();
-        let conditions = stage.conditions(TEAM, "kubeprovider/remote");
+        let conditions = env.conditions(TEAM, "kubeprovider/remote");
         conditions.wait_for("CommitRequestsServed", wanted).unwrap();
     };
     patch(
-        &stage,
+        &env,
         "kubeprovider/remote",
         &json!({"commitRequests": "ReconcileAndDeleteFinished"}),
     );
@@ -429,17 +429,17 @@ fn every_outcome_is_reported_on_a_source_cluster_once_it_is_served() {
     grant("status", &["commitrequests/status"], &["update"]);
     served(["True", "Watching", "1 namespace"]);
 
-    // Neither of these is anybody's to serve.
-    here.save("left-alone", &at_once("Resolve"));
-    let mut nameless = request("no-namespace", &at_once("Resolve"));
+    // The operator must ignore both requests.
+    here.save("left-alone", &without_waiting("Resolve"));
+    let mut nameless = request("no-namespace", &without_waiting("Resolve"));
     nameless["spec"]["gitTargetRef"] = json!({"name": "demo"});
     admin.create(&nameless, &["create"]);
-    check_every_outcome(&stage, &source, [TEAM, "kubeprovider/remote"]);
+    check_every_outcome(&env, &source, [TEAM, "kubeprovider/remote"]);
     assert_eq!(here.get("left-alone").unwrap()["status"], Value::Null);
     assert_eq!(admin.get("no-namespace").unwrap()["status"], Value::Null);
 
     patch(
-        &stage,
+        &env,
         "kubeprovider/remote",
         &json!({"commitRequests": "Reconcile"}),
     );
@@ -450,33 +450,33 @@ fn every_outcome_is_reported_on_a_source_cluster_once_it_is_served() {
 }
 
 #[test]
-fn a_save_is_committed_once_whenever_the_operator_ends() {
-    let mut stage = Stage::start(setting()).unwrap();
-    stage.wait_current("demo").unwrap();
-    let user = User(stage.control_plane.as_admin().unwrap());
-    let repository = stage.git.repository(REPOSITORY).unwrap();
+fn a_commit_request_is_committed_at_most_once_across_stops_and_kills() {
+    let mut env = TestEnv::start(options()).unwrap();
+    env.wait_synced("demo").unwrap();
+    let user = User(env.control_plane.as_admin().unwrap());
+    let repository = env.git.repository(REPOSITORY).unwrap();
     let operator = "GitOps Reverser";
 
     // Killed after the push and before its report: the hook holds the report back until it is removed.
     let hold = "#!/bin/sh\nwhile [ -e hooks/post-receive ]; do sleep 0.1; done\n";
     repository.install_hook("post-receive", hold).unwrap();
     let before = repository.branch("main");
-    user.save("pushed", &at_once("CommitEmpty"));
+    user.save("pushed", &without_waiting("CommitEmpty"));
     let tip = || {
         repository
             .branch("main")
             .filter(|tip| Some(tip) != before.as_ref())
     };
     let pushed = wait::until("the push", wait::GENEROUS, tip).unwrap();
-    stage.kill_operator();
+    env.kill_operator();
     repository.remove_hook("post-receive").unwrap();
     assert!(condition(&user.get("pushed").unwrap(), "Ready").starts_with("Unknown"));
-    stage.start_operator().unwrap();
+    env.start_operator().unwrap();
     assert_eq!(
         user.expect("pushed", "True NoWindow")["status"]["commit"],
         pushed
     );
-    stage.wait_current("demo").unwrap();
+    env.wait_synced("demo").unwrap();
 
     // Killed while the host refuses the push.
     repository
@@ -485,39 +485,39 @@ fn a_save_is_committed_once_whenever_the_operator_ends() {
     user.edit("x", "1");
     user.save("refused", &json!({}));
     user.wait_phase("refused", "WaitingForPush", "refused the push");
-    stage.kill_operator();
+    env.kill_operator();
     repository.remove_hook("pre-receive").unwrap();
-    stage.start_operator().unwrap();
+    env.start_operator().unwrap();
     let refused = user.expect("refused", "True Committed");
     assert_eq!(
-        commit_of(&stage, &refused),
+        commit_of(&env, &refused),
         commit(operator, "refused", &["x"])
     );
-    stage.wait_current("demo").unwrap();
+    env.wait_synced("demo").unwrap();
 
-    // Stopped in order while it collects: the outcome is written before the process ends.
+    // Stopped gracefully while collecting: the outcome is written before the process exits.
     let collecting = json!({"window": {"maxDuration": "5m"}, "whenNothingToCommit": "CommitEmpty"});
     user.edit("x", "2");
     user.save("drained", &collecting);
     user.wait_phase("drained", "CollectingWindow", "");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
     let drained = user.expect("drained", "True Committed");
     assert_eq!(
-        commit_of(&stage, &drained),
+        commit_of(&env, &drained),
         commit(operator, "drained", &["x"])
     );
 
     // Killed, and the journal is lost too.
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
     user.edit("x", "3");
     user.save("lost", &collecting);
     user.wait_phase("lost", "CollectingWindow", "");
-    stage.kill_operator();
-    std::fs::remove_dir_all(stage.data_folder()).unwrap();
-    stage.start_operator().unwrap();
+    env.kill_operator();
+    std::fs::remove_dir_all(env.data_folder()).unwrap();
+    env.start_operator().unwrap();
     user.expect("lost", "False FinalizeFailed");
-    stage.wait_current("demo").unwrap();
+    env.wait_synced("demo").unwrap();
 
     let subjects = repository
         .git(&["log", "--reverse", "--format=%s", "main"])

@@ -1,14 +1,12 @@
-//! Steady use for a while: nothing is lost, and the operator does not grow.
+//! Soak test: no change is lost and resource usage does not grow, under edits, peer pushes and Git outages.
 //!
-//! People create, edit and delete, a peer pushes, and the Git host goes away and comes back. After a part of
-//! the time, and at the end, everything comes to rest; the operator is measured at both moments, so that
-//! nothing under way counts. `SOAK_SECONDS` is how long, and `SOAK_SEED` decides what happens.
+//! The idle operator is measured after a warm-up and at the end. `SOAK_SECONDS` sets the duration, `SOAK_SEED` the seed.
 
 use std::fmt;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::json;
 use testkit::{GitClone, GitServer, Kubectl, Usage, wait};
 
@@ -19,25 +17,24 @@ use crate::rng::{Rng, from_environment};
 const SECONDS: u64 = 24;
 const SEED: u64 = 20_261_130;
 const OBJECTS: u64 = 40;
-/// The Git host is away once in each stretch of this length, and three times in any case.
-const STRETCH: Duration = Duration::from_secs(30);
-const FEWEST_OUTAGES: u32 = 3;
+/// The Git host has one outage per interval, and at least [`MIN_OUTAGES`].
+const OUTAGE_INTERVAL: Duration = Duration::from_secs(30);
+const MIN_OUTAGES: u32 = 3;
 
-/// What the process may have more at the end than after the first part. Connections, blocking threads and
-/// caches come and go; what a leak adds in ten minutes is far more.
-const MORE_DESCRIPTORS: u64 = 12;
-const MORE_THREADS: u64 = 12;
-const MORE_RESIDENT_KIB: u64 = 48 * 1024;
+/// Allowed growth after the warm-up. Connections, threads and caches fluctuate; a ten-minute leak adds far more.
+const MAX_DESCRIPTOR_GROWTH: u64 = 12;
+const MAX_THREAD_GROWTH: u64 = 12;
+const MAX_RESIDENT_GROWTH_KIB: u64 = 48 * 1024;
 
-/// What was done in a part of the run.
-struct Done {
+/// The operations of one phase.
+struct Counts {
     changes: u32,
     deletions: u32,
     pushes: u32,
     outages: u32,
 }
 
-impl fmt::Display for Done {
+impl fmt::Display for Counts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
             changes,
@@ -53,58 +50,58 @@ impl fmt::Display for Done {
 }
 
 #[test]
-fn steady_use_loses_nothing_and_grows_nothing() {
+fn sustained_load_loses_no_change_and_leaks_no_resources() {
     let seconds = from_environment("SOAK_SECONDS", SECONDS);
     let seed = from_environment("SOAK_SEED", SEED);
     eprintln!("soak: {seconds} s, seed {seed}");
-    let mut stage = Stage::start(Setting {
+    let mut env = TestEnv::start(EnvOptions {
         idle_timeout: "300ms".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    stage.wait_current("demo").unwrap();
-    let alice = stage.editor("alice").unwrap();
-    let peer = stage.git.clone("platform").unwrap();
+    env.wait_synced("demo").unwrap();
+    let alice = env.editor("alice").unwrap();
+    let peer = env.git.clone("platform").unwrap();
     let whole = Duration::from_secs(seconds);
 
-    let first = use_for(whole / 4, "first", Rng(seed), &stage, &alice, &peer);
-    let warm = at_rest(&stage, "first");
+    let first = run_load(whole / 4, "first", Rng(seed), &env, &alice, &peer);
+    let warm = at_rest(&env, "first");
     eprintln!("soak: {first}; {warm}");
-    let second = use_for(whole * 3 / 4, "second", Rng(!seed), &stage, &alice, &peer);
-    let end = at_rest(&stage, "second");
+    let second = run_load(whole * 3 / 4, "second", Rng(!seed), &env, &alice, &peer);
+    let end = at_rest(&env, "second");
     eprintln!("soak: {second}; {end}");
 
     check_growth(&warm, &end);
-    let unexpected = documents::compare(&stage);
+    let unexpected = documents::compare(&env);
     assert!(
         unexpected.is_empty(),
         "documents without object: {unexpected:?}"
     );
-    check_history(&stage, first.pushes + second.pushes);
-    stage.check_operator().unwrap();
-    let log = stage.operator().unwrap().log();
+    check_history(&env, first.pushes + second.pushes);
+    env.check_operator().unwrap();
+    let log = env.operator().unwrap().log();
     assert!(!log.contains("panicked"), "{log}");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
-/// Lets people, a peer and a failing Git host loose for that long.
-fn use_for(
+/// Runs edits, peer pushes and Git outages for that long.
+fn run_load(
     time: Duration,
     part: &str,
     mut rng: Rng,
-    stage: &Stage,
+    env: &TestEnv,
     alice: &Kubectl,
     peer: &GitClone,
-) -> Done {
+) -> Counts {
     let end = Instant::now() + time;
     let mut split = || Rng(rng.below(u64::from(u32::MAX)));
     let (mut editing, mut pushing, mut failing) = (split(), split(), split());
     thread::scope(|scope| {
         let edits = scope.spawn(move || edit_until(end, &mut editing, alice));
         let pushes = scope.spawn(move || push_until(end, part, &mut pushing, peer));
-        let outages = fail_for(time, &mut failing, &stage.git);
+        let outages = fail_for(time, &mut failing, &env.git);
         let (changes, deletions) = edits.join().unwrap();
-        Done {
+        Counts {
             changes,
             deletions,
             pushes: pushes.join().unwrap(),
@@ -114,19 +111,18 @@ fn use_for(
 }
 
 /// Waits until everything so far is published, and measures.
-fn at_rest(stage: &Stage, part: &str) -> Usage {
-    // The watch tells changes in their order, so whatever came before the last one is known with it.
+fn at_rest(env: &TestEnv, part: &str) -> Usage {
+    // Watch events are ordered, so this marker follows all earlier changes.
     let last = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": "last", "namespace": TEAM, "labels": {"part": part}},
         "data": {"part": part},
     });
-    stage.admin.apply(&last.to_string()).unwrap();
-    stage
-        .wait_file("team-a/configmaps/last.yaml", |text| text.contains(part))
+    env.admin.apply(&last.to_string()).unwrap();
+    env.wait_file("team-a/configmaps/last.yaml", |text| text.contains(part))
         .unwrap();
-    stage.wait_current("demo").unwrap();
-    stage.operator().unwrap().usage().unwrap()
+    env.wait_synced("demo").unwrap();
+    env.operator().unwrap().usage().unwrap()
 }
 
 fn edit_until(end: Instant, rng: &mut Rng, alice: &Kubectl) -> (u32, u32) {
@@ -157,7 +153,7 @@ fn change(alice: &Kubectl, rng: &mut Rng, name: &str, number: u32) {
         "metadata": {"name": name, "namespace": TEAM, "labels": {"edit": value}},
         "data": {key: value, "text": format!("line {number}\nline {}\n", rng.below(100))},
     });
-    // Without a validation that would load the schema of everything for each edit.
+    // Validation would download the OpenAPI schema for each edit.
     let apply = ["apply", "--server-side", "--validate=false", "-f", "-"];
     alice.run_with_input(&apply, &object.to_string()).unwrap();
 }
@@ -165,7 +161,7 @@ fn change(alice: &Kubectl, rng: &mut Rng, name: &str, number: u32) {
 fn push_until(end: Instant, part: &str, rng: &mut Rng, peer: &GitClone) -> u32 {
     let mut pushes = 0;
     while Instant::now() < end {
-        // The host may be away, or somebody may be faster; a person tries again.
+        // Retry after an outage or a lost race.
         wait::until_ok("the peer's push", wait::GENEROUS, || {
             push(peer, rng, &format!("{part} {pushes}"))
         })
@@ -181,7 +177,7 @@ fn push(peer: &GitClone, rng: &mut Rng, text: &str) -> anyhow::Result<()> {
     peer.git(&["fetch", "origin", "main"])?;
     peer.git(&["reset", "--hard", "FETCH_HEAD"])?;
     let file = format!("peer/{text}.txt");
-    // The host may have gone away after it took the push, and before it said so.
+    // An outage may have lost the response to a successful push.
     if peer.path().join(&file).exists() {
         return Ok(());
     }
@@ -205,8 +201,8 @@ fn push(peer: &GitClone, rng: &mut Rng, text: &str) -> anyhow::Result<()> {
 
 /// Stops the Git host and starts it again, a few times, spread over that time.
 fn fail_for(time: Duration, rng: &mut Rng, git: &GitServer) -> u32 {
-    let wanted = time.as_secs() / STRETCH.as_secs();
-    let outages = u32::try_from(wanted).unwrap().max(FEWEST_OUTAGES);
+    let wanted = time.as_secs() / OUTAGE_INTERVAL.as_secs();
+    let outages = u32::try_from(wanted).unwrap().max(MIN_OUTAGES);
     let third = time / outages / 3;
     let longest = u64::try_from(third.as_millis()).unwrap();
     for _ in 0..outages {
@@ -222,24 +218,24 @@ fn fail_for(time: Duration, rng: &mut Rng, git: &GitServer) -> u32 {
 
 fn check_growth(warm: &Usage, end: &Usage) {
     assert!(
-        end.descriptors <= warm.descriptors + MORE_DESCRIPTORS,
+        end.descriptors <= warm.descriptors + MAX_DESCRIPTOR_GROWTH,
         "open files grow: {warm}, then {end}"
     );
     assert!(
-        end.threads <= warm.threads + MORE_THREADS,
+        end.threads <= warm.threads + MAX_THREAD_GROWTH,
         "threads grow: {warm}, then {end}"
     );
     assert!(
-        end.resident <= warm.resident + MORE_RESIDENT_KIB,
+        end.resident <= warm.resident + MAX_RESIDENT_GROWTH_KIB,
         "memory grows: {warm}, then {end}"
     );
 }
 
 /// Every update was a fast-forward, the history is linear, and each push of the peer is in it.
-fn check_history(stage: &Stage, pushes: u32) {
-    let updates = stage.repository.updates().unwrap();
+fn check_history(env: &TestEnv, pushes: u32) {
+    let updates = env.repository.updates().unwrap();
     assert!(updates.iter().all(|update| update.accepted), "{updates:?}");
-    let clone = stage.git.clone("platform").unwrap();
+    let clone = env.git.clone("platform").unwrap();
     let merges = clone
         .git(&["rev-list", "--merges", "--count", "HEAD"])
         .unwrap();
@@ -247,7 +243,7 @@ fn check_history(stage: &Stage, pushes: u32) {
     let subjects = clone.log("%s").unwrap();
     let peers = subjects.iter().filter(|subject| *subject == "peer").count();
     assert_eq!(peers, pushes as usize, "the peer's commits");
-    let files = stage.repository.files("main").unwrap();
+    let files = env.repository.files("main").unwrap();
     let theirs = files
         .iter()
         .filter(|file| file.starts_with("peer/"))

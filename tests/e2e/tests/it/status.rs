@@ -6,7 +6,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 use std::time::Instant;
 
-use e2e::stage::{FOLDER, GIT_USER, OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, GIT_USER, OPERATOR_NAMESPACE, REPOSITORY, TEAM, TestEnv};
 use serde::de::{Deserializer as _, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Value, json};
 use testkit::git::Access;
@@ -24,24 +24,24 @@ fn path(name: &str) -> String {
 }
 
 /// Starts the operator and creates the namespace with these ConfigMaps, but no mirror yet.
-fn start_without_mirror(setting: &Setting, names: &[String]) -> Stage {
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(setting, control_plane).unwrap();
-    stage.start_operator().unwrap();
-    stage.admin.run(&["create", "namespace", TEAM]).unwrap();
+fn start_without_mirror(options: &EnvOptions, names: &[String]) -> TestEnv {
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(options, control_plane).unwrap();
+    env.start_operator().unwrap();
+    env.admin.run(&["create", "namespace", TEAM]).unwrap();
     let items: Vec<Value> = names.iter().map(|name| config_map(name)).collect();
     let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-    stage.admin.apply(&list.to_string()).unwrap();
-    let provider = stage.conditions(OPERATOR_NAMESPACE, "kubeprovider/local");
+    env.admin.apply(&list.to_string()).unwrap();
+    let provider = env.conditions(OPERATOR_NAMESPACE, "kubeprovider/local");
     provider
         .wait("Ready", |found| found.status == "True")
         .unwrap();
-    stage
+    env
 }
 
-fn warnings(stage: &Stage) -> Vec<String> {
+fn warnings(env: &TestEnv) -> Vec<String> {
     let get = ["get", "events", "-A", "--field-selector=type=Warning"];
-    let events = stage.admin.json(&get).unwrap();
+    let events = env.admin.json(&get).unwrap();
     let all = events["items"].as_array().unwrap().iter();
     all.filter(|event| event["reportingComponent"] == "gitops-reverser")
         .map(|event| {
@@ -53,23 +53,23 @@ fn warnings(stage: &Stage) -> Vec<String> {
         .collect()
 }
 
-fn wait_warning(stage: &Stage, words: &[&str]) {
+fn wait_warning(env: &TestEnv, words: &[&str]) {
     let matches = |warning: &String| words.iter().all(|word| warning.contains(word));
     let found = wait::until(format!("a Warning with {words:?}"), wait::GENEROUS, || {
-        warnings(stage).into_iter().find(matches)
+        warnings(env).into_iter().find(matches)
     });
-    found.unwrap_or_else(|error| panic!("{error}: {:#?}", warnings(stage)));
+    found.unwrap_or_else(|error| panic!("{error}: {:#?}", warnings(env)));
 }
 
-fn wait_removed(stage: &Stage, name: &str) {
+fn wait_removed(env: &TestEnv, name: &str) {
     wait::until(format!("{name} to leave Git"), wait::GENEROUS, || {
-        let files = stage.repository.files("main").ok()?;
+        let files = env.repository.files("main").ok()?;
         (!files.contains(&path(name))).then_some(())
     })
-    .unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")));
+    .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
 }
 
-fn patch_target(stage: &Stage, patch: &Value) {
+fn patch_target(env: &TestEnv, patch: &Value) {
     let command = [
         "patch",
         "gittarget",
@@ -80,14 +80,14 @@ fn patch_target(stage: &Stage, patch: &Value) {
         "-p",
         &patch.to_string(),
     ];
-    stage.admin.run(&command).unwrap();
+    env.admin.run(&command).unwrap();
 }
 
 /// Returns the milliseconds from the creation of the last of the four objects to Ready.
-fn create_mirror_and_time_it(stage: &Stage, setting: &Setting) -> u128 {
+fn create_mirror_and_time_it(env: &TestEnv, options: &EnvOptions) -> u128 {
     let columns =
         r#"-o=jsonpath={.metadata.name} {.status.conditions[?(@.type=="Ready")].status}{"\n"}"#;
-    let mut watch = stage.admin.command();
+    let mut watch = env.admin.command();
     watch.args([
         "get",
         "gittargets",
@@ -98,14 +98,14 @@ fn create_mirror_and_time_it(stage: &Stage, setting: &Setting) -> u128 {
         columns,
     ]);
     let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
-    stage.apply_mirror(setting).unwrap();
+    env.apply_mirror(options).unwrap();
     let created = Instant::now();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     let is_ready = lines.any(|line| line.unwrap() == "demo True");
     let elapsed = created.elapsed();
     watch.kill().unwrap();
     watch.wait().unwrap();
-    assert!(is_ready, "{}", stage.explain("demo"));
+    assert!(is_ready, "{}", env.explain("demo"));
     elapsed.as_millis()
 }
 
@@ -129,26 +129,26 @@ impl<'de> Visitor<'de> for UniqueKeys {
 }
 
 #[test]
-fn a_healthy_start_is_quiet_and_an_overwritten_commit_and_a_wrong_password_are_not() {
-    let setting = Setting::default();
-    let mut stage = start_without_mirror(&setting, &["app".to_owned()]);
-    let took = create_mirror_and_time_it(&stage, &setting);
+fn warnings_are_emitted_for_overwrites_and_auth_failures_but_not_at_startup() {
+    let options = EnvOptions::default();
+    let mut env = start_without_mirror(&options, &["app".to_owned()]);
+    let took = create_mirror_and_time_it(&env, &options);
     println!("from creating provider, branch, target and rule to Ready: {took} ms");
-    let rule = stage.conditions(TEAM, "watchrule/configmaps");
+    let rule = env.conditions(TEAM, "watchrule/configmaps");
     rule.wait("Ready", |found| found.status == "True").unwrap();
-    let log = stage.operator().unwrap().log();
+    let log = env.operator().unwrap().log();
     assert!(log.contains(r#""target":"team-a/demo""#), "{log}");
     for line in log.lines().filter(|line| line.ends_with('}')) {
         let mut line = serde_json::Deserializer::from_str(line);
         line.deserialize_map(UniqueKeys).unwrap();
     }
     // Stopping writes every Event that waits.
-    stage.stop_operator().unwrap();
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
-    assert_eq!(warnings(&stage), Vec::<String>::new());
+    env.stop_operator().unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
+    assert_eq!(warnings(&env), Vec::<String>::new());
 
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
     let text = clone.read(&path("app")).unwrap();
     clone
         .write(&path("app"), &text.replace("is: live", "is: reviewed"))
@@ -156,21 +156,19 @@ fn a_healthy_start_is_quiet_and_an_overwritten_commit_and_a_wrong_password_are_n
     clone.commit("not applied yet").unwrap();
     clone.push().unwrap();
     let theirs = clone.head().unwrap();
-    stage
-        .admin
+    env.admin
         .run(&["label", "configmap", "app", "-n", TEAM, "a=b"])
         .unwrap();
     wait_warning(
-        &stage,
+        &env,
         &["GitTarget", "CommitOverwritten", &theirs[..7], &path("app")],
     );
 
-    stage.git.set_access(Access::basic(GIT_USER, "rotated"));
-    stage
-        .admin
+    env.git.set_access(Access::basic(GIT_USER, "rotated"));
+    env.admin
         .run(&["label", "configmap", "app", "-n", TEAM, "c=d"])
         .unwrap();
-    let target = stage.conditions(TEAM, "gittarget/demo");
+    let target = env.conditions(TEAM, "gittarget/demo");
     let first = target
         .wait("Ready", |found| found.status == "False")
         .unwrap();
@@ -178,17 +176,17 @@ fn a_healthy_start_is_quiet_and_an_overwritten_commit_and_a_wrong_password_are_n
     target
         .wait_for("Stalled", ["True", "PushSessionFailed", ""])
         .unwrap();
-    wait_warning(&stage, &["GitTarget", "PushSessionFailed"]);
-    stage.kill_operator();
+    wait_warning(&env, &["GitTarget", "PushSessionFailed"]);
+    env.kill_operator();
 }
 
 #[test]
-fn a_fixed_folder_gets_its_deletes_and_spec_changes_list_again() {
-    let setting = Setting::default();
-    let mut stage = start_without_mirror(&setting, &["app", "doomed"].map(str::to_owned));
-    stage.apply_mirror(&setting).unwrap();
-    stage.wait_ready("demo").unwrap();
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+fn deletes_apply_once_a_folder_is_fixed_and_spec_changes_trigger_a_relist() {
+    let options = EnvOptions::default();
+    let mut env = start_without_mirror(&options, &["app", "doomed"].map(str::to_owned));
+    env.apply_mirror(&options).unwrap();
+    env.wait_ready("demo").unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
     let push = |path: &str, content: Option<&str>| {
         clone.pull().unwrap();
         match content {
@@ -200,20 +198,18 @@ fn a_fixed_folder_gets_its_deletes_and_spec_changes_list_again() {
     };
     let broken = format!("{FOLDER}/broken.yaml");
     push(&broken, Some("a: [\n"));
-    stage
-        .admin
+    env.admin
         .run(&["delete", "configmap", "doomed", "-n", TEAM])
         .unwrap();
-    let target = stage.conditions(TEAM, "gittarget/demo");
+    let target = env.conditions(TEAM, "gittarget/demo");
     target
         .wait_for("Ready", ["False", "UnsupportedContent", "broken.yaml"])
         .unwrap();
     // The delete is in the journal, and nothing in the cluster announces the fix.
-    stage.kill_operator();
-    stage.start_operator().unwrap();
+    env.kill_operator();
+    env.start_operator().unwrap();
     wait::until("the refusal after the restart", wait::GENEROUS, || {
-        stage
-            .operator()
+        env.operator()
             .unwrap()
             .log()
             .contains("broken.yaml")
@@ -221,55 +217,52 @@ fn a_fixed_folder_gets_its_deletes_and_spec_changes_list_again() {
     })
     .unwrap();
     push(&broken, None);
-    wait_removed(&stage, "doomed");
-    stage.wait_current("demo").unwrap();
+    wait_removed(&env, "doomed");
+    env.wait_synced("demo").unwrap();
 
     push(&path("app"), None);
     let requested = json!({"reconcile.configbutler.ai/requestedAt": "now"});
     let window = json!({"window": {"idleTimeout": "2s"}});
     patch_target(
-        &stage,
+        &env,
         &json!({"metadata": {"annotations": requested}, "spec": {"commit": window}}),
     );
-    stage
-        .wait_file("team-a/configmaps/app.yaml", |_| true)
+    env.wait_file("team-a/configmaps/app.yaml", |_| true)
         .unwrap();
 
     push(&path("orphan"), Some(&config_map("orphan").to_string()));
-    patch_target(&stage, &json!({"spec": {"prune": {"mode": "Always"}}}));
-    wait_removed(&stage, "orphan");
-    stage.stop_operator().unwrap();
+    patch_target(&env, &json!({"spec": {"prune": {"mode": "Always"}}}));
+    wait_removed(&env, "orphan");
+    env.stop_operator().unwrap();
 }
 
 #[test]
 fn deleting_the_namespace_of_a_target_removes_nothing_from_its_folder() {
-    let setting = Setting {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
         idle_timeout: "0s".to_owned(),
         prune: "Always".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
     let names: Vec<String> = (0..25).map(|number| format!("c{number}")).collect();
-    let mut stage = start_without_mirror(&setting, &names);
-    stage.apply_mirror(&setting).unwrap();
-    stage.wait_ready("demo").unwrap();
-    let files = stage.repository.files("main").unwrap();
+    let mut env = start_without_mirror(&options, &names);
+    env.apply_mirror(&options).unwrap();
+    env.wait_ready("demo").unwrap();
+    let files = env.repository.files("main").unwrap();
     assert!(names.iter().all(|name| files.contains(&path(name))));
 
-    stage
-        .admin
+    env.admin
         .run(&["delete", "namespace", TEAM, "--wait=false"])
         .unwrap();
     // The namespace controller may delete the target first, so one delete is made to come before that.
     wait::until("the target to notice or to go", wait::GENEROUS, || {
-        let ready = stage.conditions(TEAM, "gittarget/demo").get("Ready");
+        let ready = env.conditions(TEAM, "gittarget/demo").get("Ready");
         let is_unaware =
             ready.is_ok_and(|it| it.is_some_and(|it| !it.message.contains("terminating")));
         (!is_unaware).then_some(())
     })
     .unwrap();
-    stage
-        .admin
+    env.admin
         .run(&[
             "delete",
             "configmap",
@@ -288,13 +281,12 @@ fn deleting_the_namespace_of_a_target_removes_nothing_from_its_folder() {
             "-o",
             "name",
         ];
-        stage
-            .admin
+        env.admin
             .run(&left)
             .ok()
             .filter(|names| names.trim().is_empty())
     })
     .unwrap();
-    stage.stop_operator().unwrap();
-    assert_eq!(stage.repository.files("main").unwrap(), files);
+    env.stop_operator().unwrap();
+    assert_eq!(env.repository.files("main").unwrap(), files);
 }

@@ -1,4 +1,4 @@
-//! What an earlier release stored is read by this one: journal format 1, in a file and in Redis, and the SOPS fingerprint.
+//! Data stored by an earlier release stays readable: journal format 1, in a file and in Redis, and the SOPS fingerprint.
 //!
 //! `data/formats-1` was written by the binary of that release and must never be edited. For a new format, copy the
 //! constant to a new name and run the test with `RECORD_WITH` set to the binary that writes the format.
@@ -6,8 +6,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use e2e::current::Scrape;
-use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, OPERATOR_NAMESPACE, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::redis::{self, Redis};
 use testkit::wait;
@@ -50,22 +50,21 @@ fn age_key() -> (String, String) {
 
 /// Prepares a mirror with the uids and the repository URL that the journal names. The cluster never has the private
 /// key, so only the fingerprint can show that a file is up to date.
-fn prepare(setting: &Setting, redis: Option<&Redis>) -> Stage {
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(setting, control_plane).unwrap();
+fn prepare(options: &EnvOptions, redis: Option<&Redis>) -> TestEnv {
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(options, control_plane).unwrap();
     if let Some(redis) = redis {
         let address = format!("--redis-addr={}", redis.address());
         let flags = ["--journal=redis", "--redis-insecure=true", &address];
-        stage.chart.args.extend(flags.map(str::to_owned));
-        stage
-            .chart
+        env.chart.args.extend(flags.map(str::to_owned));
+        env.chart
             .env
             .insert("REDIS_PASSWORD".to_owned(), redis::PASSWORD.to_owned());
     }
     // The Git server's port differs in each run, so it acts as the proxy for a fixed name.
-    let proxy = format!("http://{}", stage.git.address());
-    stage.chart.env.insert("HTTP_PROXY".to_owned(), proxy);
-    let mirror = stage.mirror(setting, "http://git.example.test/platform.git");
+    let proxy = format!("http://{}", env.git.address());
+    env.chart.env.insert("HTTP_PROXY".to_owned(), proxy);
+    let mirror = env.mirror(options, "http://git.example.test/platform.git");
     for (number, mut object) in mirror.objects().into_iter().enumerate() {
         let kind = object["kind"].as_str().unwrap().to_owned();
         let plural = match kind.as_str() {
@@ -80,7 +79,7 @@ fn prepare(setting: &Setting, redis: Option<&Redis>) -> Stage {
                 "watchrules"
             }
             _ => {
-                stage.admin.apply(&object.to_string()).unwrap();
+                env.admin.apply(&object.to_string()).unwrap();
                 continue;
             }
         };
@@ -94,12 +93,12 @@ fn prepare(setting: &Setting, redis: Option<&Redis>) -> Stage {
         metadata["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
         let name = metadata["name"].as_str().unwrap();
         let path = format!("configbutler.ai/{plural}/{TEAM}/{name}");
-        stage.control_plane.plant(&path, &object).unwrap();
+        env.control_plane.write_to_etcd(&path, &object).unwrap();
     }
-    stage
+    env
 }
 
-fn apply(stage: &Stage, kind: &str, name: &str, value: &str) {
+fn apply(env: &TestEnv, kind: &str, name: &str, value: &str) {
     let field = if kind == "Secret" {
         "stringData"
     } else {
@@ -108,55 +107,55 @@ fn apply(stage: &Stage, kind: &str, name: &str, value: &str) {
     let metadata = json!({"name": name, "namespace": TEAM, "labels": {"mirrored": "true"}});
     let object =
         json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, field: {"value": value}});
-    stage.admin.apply(&object.to_string()).unwrap();
+    env.admin.apply(&object.to_string()).unwrap();
 }
 
 /// Lets `binary` mirror four objects, accept three changes during a Git outage, and be killed.
 fn record(binary: PathBuf, redis: Option<&Redis>) {
     let help = std::process::Command::new(&binary).arg("--help").output();
     let help = String::from_utf8(help.unwrap().stdout).unwrap();
-    let mut stage = prepare(
-        &Setting {
+    let mut env = prepare(
+        &EnvOptions {
             program: Some(binary),
             idle_timeout: "0s".to_owned(),
-            ..Setting::default()
+            ..EnvOptions::default()
         },
         redis,
     );
     let is_known = |flag: &String| help.contains(flag.split('=').next().unwrap());
-    stage.chart.args.retain(is_known);
-    apply(&stage, "ConfigMap", "settings", "first");
-    apply(&stage, "ConfigMap", "obsolete", "first");
-    apply(&stage, "Secret", "stable", "first");
-    apply(&stage, "Secret", "rotated", "first");
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
-    stage.git.stop();
-    apply(&stage, "ConfigMap", "settings", "journalled");
-    apply(&stage, "Secret", "rotated", "journalled");
+    env.chart.args.retain(is_known);
+    apply(&env, "ConfigMap", "settings", "first");
+    apply(&env, "ConfigMap", "obsolete", "first");
+    apply(&env, "Secret", "stable", "first");
+    apply(&env, "Secret", "rotated", "first");
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
+    env.git.stop();
+    apply(&env, "ConfigMap", "settings", "journalled");
+    apply(&env, "Secret", "rotated", "journalled");
     let delete = ["delete", "configmap", "obsolete", "-n", TEAM];
-    stage.admin.run(&delete).unwrap();
+    env.admin.run(&delete).unwrap();
     wait::until("three writes in the journal", wait::GENEROUS, || {
-        let scrape = Scrape::of(stage.metrics_port).ok()?;
+        let scrape = Scrape::of(env.metrics_port).ok()?;
         (scrape.sum("journal_writes_total", &["outcome=\"kept\""]) == 3.0).then_some(())
     })
     .unwrap();
-    stage.kill_operator();
+    env.kill_operator();
     let journal = match redis {
         Some(redis) => redis
             .run(&["EVAL", DUMP, "1", REDIS_KEY])
             .unwrap()
             .into_bytes(),
-        None => fs::read(stage.data_folder().join(JOURNAL)).unwrap(),
+        None => fs::read(env.data_folder().join(JOURNAL)).unwrap(),
     };
     fs::write(fixture_of(redis, "journal"), journal).unwrap();
-    let paths = stage.repository.files("main").unwrap();
+    let paths = env.repository.files("main").unwrap();
     let files = paths.into_iter().map(|path| {
-        let text = stage.repository.file("main", &path).unwrap();
+        let text = env.repository.file("main", &path).unwrap();
         (path, Value::from(text))
     });
     let get = ["get", "secret", KEY_SECRET, "-n", OPERATOR_NAMESPACE];
-    let key = stage.admin.json(&get).unwrap();
+    let key = env.admin.json(&get).unwrap();
     let state = json!({"files": files.collect::<Value>(), "fingerprintKey": key["data"]});
     fs::write(fixture_of(redis, "state.json"), format!("{state:#}\n")).unwrap();
 }
@@ -179,11 +178,11 @@ fn replay(redis: Option<&Redis>) {
         serde_json::from_slice(&fs::read(fixture_of(redis, "state.json")).unwrap()).unwrap();
     let files = state["files"].as_object().unwrap().iter();
     let seed = files.map(|(path, text)| (path.clone(), text.as_str().unwrap().to_owned()));
-    let mut stage = prepare(
-        &Setting {
+    let mut env = prepare(
+        &EnvOptions {
             seed: seed.collect(),
             idle_timeout: "0s".to_owned(),
-            ..Setting::default()
+            ..EnvOptions::default()
         },
         redis,
     );
@@ -191,11 +190,11 @@ fn replay(redis: Option<&Redis>) {
         "apiVersion": "v1", "kind": "Secret", "data": state["fingerprintKey"],
         "metadata": {"name": KEY_SECRET, "namespace": OPERATOR_NAMESPACE},
     });
-    stage.admin.apply(&key.to_string()).unwrap();
+    env.admin.apply(&key.to_string()).unwrap();
     // The cluster has moved on, so the value `journalled` and the deletion can only come from the journal.
-    apply(&stage, "ConfigMap", "settings", "latest");
-    apply(&stage, "Secret", "rotated", "latest");
-    apply(&stage, "Secret", "stable", "first");
+    apply(&env, "ConfigMap", "settings", "latest");
+    apply(&env, "Secret", "rotated", "latest");
+    apply(&env, "Secret", "stable", "first");
     if let Some(redis) = redis {
         let dump = fs::read_to_string(fixture("redis/journal")).unwrap();
         redis.run(&["FLUSHALL"]).unwrap();
@@ -203,21 +202,20 @@ fn replay(redis: Option<&Redis>) {
             .run(&["EVAL", RESTORE, "1", REDIS_KEY, &dump])
             .unwrap();
     } else {
-        let journal = stage.data_folder().join(JOURNAL);
+        let journal = env.data_folder().join(JOURNAL);
         fs::create_dir_all(journal.parent().unwrap()).unwrap();
         fs::copy(fixture("journal"), journal).unwrap();
     }
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
 
     let revisions = |file: &str| -> Vec<String> {
         let path = format!("{FOLDER}/{TEAM}/{file}");
         let log = ["log", "--reverse", "--format=%H", "main", "--", &path];
-        let commits = stage.repository.git(&log).unwrap();
+        let commits = env.repository.git(&log).unwrap();
         // Empty for the commit that removes the file.
         let text = |commit: &str| {
-            stage
-                .repository
+            env.repository
                 .git(&["show", &format!("{commit}:{path}")])
                 .unwrap_or_default()
         };
@@ -238,10 +236,10 @@ fn replay(redis: Option<&Redis>) {
         "{obsolete:?}"
     );
     let rotated = revisions("secrets/rotated.sops.yaml");
-    let plaintext = |text: &String| decrypted(&stage, text, &age_key().1)["data"]["value"].take();
+    let plaintext = |text: &String| decrypted(&env, text, &age_key().1)["data"]["value"].take();
     let values: Vec<Value> = rotated.iter().map(plaintext).collect();
     // In Base64: first, journalled, latest.
     assert_eq!(values, ["Zmlyc3Q=", "am91cm5hbGxlZA==", "bGF0ZXN0"]);
     assert_eq!(revisions("secrets/stable.sops.yaml").len(), 1);
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

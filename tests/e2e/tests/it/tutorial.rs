@@ -3,9 +3,9 @@
 use anyhow::{Result, ensure};
 use e2e::attribution::AuditSetup;
 use e2e::chart;
-use e2e::current::Scrape;
+use e2e::env::{EnvOptions, GIT_PASSWORD, REPOSITORY};
 use e2e::helm::{Helm, Release};
-use e2e::stage::{GIT_PASSWORD, REPOSITORY, Setting};
+use e2e::metrics::Scrape;
 use serde_json::json;
 use testkit::{ControlPlane, Repository, Tool, Tools, wait};
 
@@ -14,7 +14,7 @@ use crate::manual::{TUTORIAL, Terminal, blocks};
 /// The repository that the page names.
 pub(crate) const URL: &str = "https://git.example.com/acme/shop.git";
 
-/// Where the reader sleeps until a push has happened, the test waits for it, which also holds on a busy machine.
+/// Replaces `sleep` in the tutorial with a wait for the push.
 const SLEEP: &str = r#"
 sleep() {
   for _ in $(seq 400); do
@@ -59,15 +59,15 @@ pub(crate) fn follow(
 fn the_tutorial_leads_to_an_attributed_commit() {
     // The API server posts audit events from the start; the operator ignores them until the reader turns that on.
     let audit = AuditSetup::new().unwrap();
-    let mut setting = Setting {
+    let mut options = EnvOptions {
         control_plane: ControlPlane::builder(),
         values: json!({"kubeProvider": {"allowedGitTargets": null}}),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let mut stage = audit.prepare(&mut setting).unwrap();
-    // The page upgrades a release, so Helm takes over what the stage has installed.
-    let (admin, release) = (stage.control_plane.admin(), Release::default());
-    let values = chart::outside_the_cluster(stage.api_port);
+    let mut env = audit.prepare(&mut options).unwrap();
+    // The page upgrades a release, so Helm adopts the objects that are already installed.
+    let (admin, release) = (env.control_plane.admin(), Release::default());
+    let values = chart::outside_the_cluster(env.api_port);
     // Without a kubelet, the Job that upgrades the CRDs would never end.
     let adopt = [
         "--take-ownership",
@@ -78,20 +78,20 @@ fn the_tutorial_leads_to_an_attributed_commit() {
     helm.install(admin, &chart::folder(), &release, &values, &adopt)
         .unwrap();
     let without_attribution = ["--author-attribution=false".to_owned()];
-    stage.start_operator_with(&without_attribution).unwrap();
+    env.start_operator_with(&without_attribution).unwrap();
 
     let tools = Tools::ensure(&[Tool::Kubectl, Tool::Helm]).unwrap();
     let path = tools.search_path().unwrap();
-    let terminal = Terminal::new(path, stage.control_plane.admin()).unwrap();
-    let (url, repository) = (stage.git.url(REPOSITORY), stage.repository.clone());
+    let terminal = Terminal::new(path, env.control_plane.admin()).unwrap();
+    let (url, repository) = (env.git.url(REPOSITORY), env.repository.clone());
     let followed = follow(&terminal, "administrator", &url, &repository, || {
-        stage.stop_operator()?;
-        stage.start_operator()?;
+        env.stop_operator()?;
+        env.start_operator()?;
         wait::until_ok("the watch to run again", wait::GENEROUS, || {
-            let scrape = Scrape::of(stage.metrics_port)?;
+            let scrape = Scrape::of(env.metrics_port)?;
             ensure!(scrape.sum("watch_replay_duration_seconds_count", &[]) >= 1.0);
             Ok(())
         })
     });
-    followed.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.operator().unwrap().log_tail()));
+    followed.unwrap_or_else(|error| panic!("{error:#}\n{}", env.operator().unwrap().log_tail()));
 }

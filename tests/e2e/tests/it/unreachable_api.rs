@@ -1,8 +1,8 @@
 //! An extension API that the API server cannot reach must not block the rest of the cluster.
 
 use anyhow::ensure;
-use e2e::current::Scrape;
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::json;
 use testkit::{ControlPlane, Controllers, Kubectl, ports, wait};
 
@@ -31,14 +31,14 @@ fn assert_controllers_work(admin: &Kubectl, namespace: &str) {
 
 #[test]
 fn an_unreachable_api_is_reported_withdrawn_and_registered_again() {
-    let setting = Setting {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
         values: json!({"apiservice": {"unavailableTimeout": "12s"}}),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let mut stage = Stage::start(setting).unwrap();
-    let admin = stage.admin.clone();
-    let metrics_port = stage.metrics_port;
+    let mut env = TestEnv::start(options).unwrap();
+    let admin = env.admin.clone();
+    let metrics_port = env.metrics_port;
     let wait_metric = |name: &str, wanted: fn(f64) -> bool| {
         wait::until_ok(name, wait::GENEROUS, || {
             let value = Scrape::of(metrics_port)?.sum(name, &[]);
@@ -49,13 +49,13 @@ fn an_unreachable_api_is_reported_withdrawn_and_registered_again() {
     };
     wait_metric("apiservice_available", |value| value == 1.0);
     assert_controllers_work(&admin, "while-up");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
     assert_controllers_work(&admin, "while-stopped");
 
     // The operator listens on another port than the one that is registered, which looks like a firewall.
     let hidden = ports::free().unwrap();
     let elsewhere = format!("--api-bind-address=127.0.0.1:{hidden}");
-    stage.start_operator_with(&[elsewhere]).unwrap();
+    env.start_operator_with(&[elsewhere]).unwrap();
     wait_metric("apiservice_withdrawals_total", |value| value >= 1.0);
     let selector = "--field-selector=reason=APIServiceUnreachable";
     let event = wait::until("the Event", wait::GENEROUS, || {
@@ -72,19 +72,18 @@ fn an_unreachable_api_is_reported_withdrawn_and_registered_again() {
         assert!(event.contains(part), "{event}");
     }
     assert!(
-        stage
-            .operator()
+        env.operator()
             .unwrap()
             .log()
             .contains("FailedDiscoveryCheck")
     );
     assert_controllers_work(&admin, "while-unreachable");
 
-    let _open = testkit::Forwarder::between(stage.api_port, hidden).unwrap();
+    let _open = testkit::Forwarder::between(env.api_port, hidden).unwrap();
     wait_metric("apiservice_available", |value| value == 1.0);
     wait::until_ok("the views", wait::GENEROUS, || {
         admin.run(&["get", "branchstatuses", "-A"])
     })
     .unwrap();
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

@@ -1,15 +1,14 @@
-//! What `kubectl get` shows while things go wrong.
+//! The BranchStatus view: its content during an outage, and its authorization.
 
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use testkit::{Person, wait};
 
 #[test]
 fn pending_writes_and_the_retry_time_are_shown_while_the_git_host_is_down() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_ready("demo").unwrap();
-    stage.git.stop();
-    stage
-        .admin
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_ready("demo").unwrap();
+    env.git.stop();
+    env.admin
         .run(&[
             "create",
             "configmap",
@@ -19,8 +18,8 @@ fn pending_writes_and_the_retry_time_are_shown_while_the_git_host_is_down() {
             "--from-literal=a=b",
         ])
         .unwrap();
-    let row = wait::until("a row that says what is pending", wait::GENEROUS, || {
-        let text = stage
+    let row = wait::until("a row with the error", wait::GENEROUS, || {
+        let text = env
             .admin
             .run(&["get", "branchstatuses", "-A", "-o", "wide"])
             .ok()?;
@@ -31,17 +30,17 @@ fn pending_writes_and_the_retry_time_are_shown_while_the_git_host_is_down() {
     for column in ["READY", "PENDING", "NEXT RETRY", "INTAKE", "MESSAGE"] {
         assert!(header.contains(column), "{header}");
     }
-    let view = stage
+    let view = env
         .admin
         .json(&["get", "branchstatus", "main", "-n", TEAM])
         .unwrap();
     assert_eq!(view["status"]["pendingObjects"], 1, "{view}");
     assert!(view["status"]["nextRetryAt"].is_string(), "{view}");
-    // Spelled as the view spells them, so that both say the same.
+    // The target's message must match the view.
     let since = view["status"]["failingSince"].as_str().unwrap();
     let failed = view["status"]["message"].as_str().unwrap();
-    let message = wait::until("a target that says what is wrong", wait::GENEROUS, || {
-        let rows = stage
+    let message = wait::until("the target to report the error", wait::GENEROUS, || {
+        let rows = env
             .admin
             .run(&["get", "gittargets", "-n", TEAM, "-o", "wide"])
             .ok()?;
@@ -49,28 +48,27 @@ fn pending_writes_and_the_retry_time_are_shown_while_the_git_host_is_down() {
             .lines()
             .find(|row| row.starts_with("demo "))?
             .to_owned();
-        let says_when = |row: &str| {
-            let view = stage
+        let has_retry_time = |row: &str| {
+            let view = env
                 .admin
                 .json(&["get", "branchstatus", "main", "-n", TEAM])
                 .ok()?;
             let retry = view["status"]["nextRetryAt"].as_str()?;
             row.contains(retry).then_some(())
         };
-        let told = row.contains(" False ") && row.contains("Progressing");
-        (told && row.contains(failed) && row.contains(since))
-            .then(|| says_when(&row))
+        let is_failing = row.contains(" False ") && row.contains("Progressing");
+        (is_failing && row.contains(failed) && row.contains(since))
+            .then(|| has_retry_time(&row))
             .flatten()?;
         Some(row)
     });
-    let message = message.unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")));
+    let message = message.unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
     eprintln!("{row}\n{message}");
-    stage.git.resume().unwrap();
-    stage
-        .wait_file("team-a/configmaps/waits.yaml", |text| text.contains("a: b"))
+    env.git.resume().unwrap();
+    env.wait_file("team-a/configmaps/waits.yaml", |text| text.contains("a: b"))
         .unwrap();
-    stage.wait_ready("demo").unwrap();
-    let columns = stage.admin.run(&["get", "gittargets", "-n", TEAM]).unwrap();
+    env.wait_ready("demo").unwrap();
+    let columns = env.admin.run(&["get", "gittargets", "-n", TEAM]).unwrap();
     let header: Vec<&str> = columns.lines().next().unwrap().split_whitespace().collect();
     assert_eq!(
         header,
@@ -86,15 +84,15 @@ fn pending_writes_and_the_retry_time_are_shown_while_the_git_host_is_down() {
             "APPLIEDBY"
         ]
     );
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn rows_are_for_those_who_may_read_them() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_ready("demo").unwrap();
-    let person = stage.control_plane.person(&Person::named("carol")).unwrap();
-    let carol = stage.control_plane.kubectl(&person).unwrap();
+fn listing_branch_statuses_requires_rbac_permission() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_ready("demo").unwrap();
+    let person = env.control_plane.person(&Person::named("carol")).unwrap();
+    let carol = env.control_plane.kubectl(&person).unwrap();
     let refused = carol
         .refused(&["get", "branchstatuses", "-n", TEAM])
         .unwrap();
@@ -102,8 +100,7 @@ fn rows_are_for_those_who_may_read_them() {
         refused.contains("Forbidden") || refused.contains("forbidden"),
         "{refused}"
     );
-    stage
-        .admin
+    env.admin
         .apply(&format!(
             r#"
 apiVersion: rbac.authorization.k8s.io/v1
@@ -123,5 +120,5 @@ subjects: [{{kind: User, name: carol, apiGroup: rbac.authorization.k8s.io}}]
         carol.run(&["get", "branchstatuses", "-n", TEAM])
     });
     assert!(rows.unwrap().contains("main"));
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

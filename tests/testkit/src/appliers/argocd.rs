@@ -13,7 +13,7 @@ use crate::redis::{self, Redis};
 use crate::tools::{machine, module_folder};
 use crate::{ControlPlane, Kubeconfig, Kubectl, Process, Tool, Tools, Workbench, network, ports};
 
-/// What the repo server finds on its `PATH`. It runs `argocd` to hand credentials to Git.
+/// The tools on the repo server's `PATH`. It runs `argocd` to hand credentials to Git.
 const TOOLS: [Tool; 3] = [Tool::ArgoCd, Tool::Kustomize, Tool::Helm];
 
 /// Argo CD without its API server. It runs until this value is dropped.

@@ -1,4 +1,4 @@
-//! What the API server records, and where it sends it.
+//! The API server's audit policy, log and webhook.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,13 +15,13 @@ use crate::workbench::Workbench;
 pub struct AuditWebhook {
     /// The address, with scheme, host, port and path.
     pub url: String,
-    /// The authority of the receiver's certificate, as PEM, when it speaks TLS.
+    /// The CA of the receiver's certificate as PEM, if it uses TLS.
     pub server_authority: Option<String>,
-    /// The certificate with which the API server proves itself to the receiver.
+    /// The API server's client certificate.
     pub client: Option<CertifiedKey>,
 }
 
-/// What to record and where to put it.
+/// The audit configuration.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Audit {
     pub(super) policy: Option<Value>,

@@ -1,7 +1,6 @@
-//! What the API server proves itself with when it forwards a request to an extension API server.
+//! The front proxy's CA and client certificate, with which the API server authenticates to extension API servers.
 //!
-//! The API server reads these files again when they change, and tells extension API servers the
-//! new authority through a ConfigMap, so a test can rotate them while everything runs.
+//! The API server reloads these files and publishes the CA in a ConfigMap, so a test can rotate them at run time.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};

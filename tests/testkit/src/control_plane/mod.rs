@@ -1,15 +1,12 @@
-//! A real Kubernetes control plane on loopback: etcd, the API server and, where asked for, the
-//! controllers. There is no node, so Pods never run; everything else of the API is real.
+//! A real Kubernetes control plane on loopback: etcd, the API server and, optionally, the controllers. Pods never run.
 //!
-//! Authorization is RBAC, the aggregation layer is on, and every control plane has authorities of
-//! its own, so several run side by side. Read [`ControlPlane`] for what a test can do, `programs`
-//! for how the programs are started, then `people`, `front_proxy` and `audit`.
+//! RBAC and the aggregation layer are on. Each control plane has its own CAs and ports, so several can run at once.
 
 mod audit;
 mod front_proxy;
-mod people;
-mod programs;
+mod processes;
 mod store;
+mod users;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -21,9 +18,9 @@ use serde_json::Value;
 use self::audit::Audit;
 pub use self::audit::AuditWebhook;
 pub use self::front_proxy::{ALLOWED_NAME, FrontProxy};
-pub use self::people::Person;
-use self::people::Registry;
-use self::programs::{ApiServer, Etcd};
+use self::processes::{ApiServer, Etcd};
+pub use self::users::Person;
+use self::users::Registry;
 use crate::kubeconfig::{Endpoint, Kubeconfig, certificate_user, token_user};
 use crate::kubectl::Kubectl;
 use crate::pki::{self, Authority, CertifiedKey};
@@ -33,8 +30,7 @@ use crate::workbench::{Process, Workbench};
 /// Which controllers run beside the API server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Controllers {
-    /// None: nobody but the test writes. The roles `view`, `edit` and `admin` allow nothing then,
-    /// and a deleted namespace never goes away.
+    /// No controllers: the roles `view`, `edit` and `admin` are empty, and namespace deletion never finishes.
     #[default]
     None,
     /// Those of namespaces, garbage collection, quota, service accounts, endpoints and aggregated
@@ -44,7 +40,7 @@ pub enum Controllers {
     ClusterAndWorkloads,
 }
 
-/// Describes a control plane before it is started.
+/// Builder for a [`ControlPlane`].
 #[derive(Clone, Debug, Default)]
 pub struct ControlPlaneBuilder {
     controllers: Controllers,
@@ -96,7 +92,7 @@ impl ControlPlaneBuilder {
         self
     }
 
-    /// Builds the programs that are missing, starts them, and waits until the API server is ready.
+    /// Builds the binaries that are missing, starts them, and waits until the API server is ready.
     pub fn start(self) -> Result<ControlPlane> {
         let mut wanted = vec![Tool::Etcd, Tool::KubeApiserver];
         if self.kubectl.is_none() {
@@ -116,7 +112,7 @@ impl ControlPlaneBuilder {
 
         let mut flags = front_proxy.flags();
         flags.extend(self.audit.flags(&workbench)?);
-        flags.extend(people::flags(&workbench, &registry)?);
+        flags.extend(users::flags(&workbench, &registry)?);
         flags.extend(self.api_server_flags);
 
         let etcd = Etcd::start(&tools, &workbench)?;
@@ -134,7 +130,7 @@ impl ControlPlaneBuilder {
                     &pki,
                     certificate_user(&user),
                 )?;
-                Some(programs::start_controllers(
+                Some(processes::start_controllers(
                     &tools,
                     &workbench,
                     &pki,
@@ -159,11 +155,11 @@ impl ControlPlaneBuilder {
 
 /// A running control plane, which is stopped and removed when this value is dropped.
 ///
-/// When the drop happens because a test failed, the folder with the logs stays and its path is
+/// When the drop happens because a test failed, the directory with the logs stays and its path is
 /// printed; `TESTKIT_KEEP=1` keeps it always.
 #[derive(Debug)]
 pub struct ControlPlane {
-    // The order of the fields is the order in which the programs are stopped.
+    // The order of the fields is the order in which the processes are stopped.
     controller_manager: Option<Process>,
     api_server: Mutex<ApiServer>,
     etcd: Etcd,
@@ -181,7 +177,7 @@ impl ControlPlane {
         Self::builder().start()
     }
 
-    /// Describes a control plane that differs from that.
+    /// Returns a builder with those defaults.
     pub fn builder() -> ControlPlaneBuilder {
         ControlPlaneBuilder::default()
     }
@@ -201,17 +197,17 @@ impl ControlPlane {
         &self.pki.client
     }
 
-    /// Returns the files with which the API server proves itself to extension API servers.
+    /// Returns the front proxy's CA and client certificate.
     pub fn front_proxy(&self) -> &FrontProxy {
         &self.front_proxy
     }
 
-    /// Returns the kubeconfig of an administrator, whom no rule refuses anything.
+    /// Returns the kubeconfig of a member of `system:masters`.
     pub fn admin(&self) -> &Kubeconfig {
         &self.admin
     }
 
-    /// Writes a kubeconfig with a token that stands for the person, `extra` included.
+    /// Writes a kubeconfig with a token that authenticates as the person, including `extra`.
     pub fn person(&self, person: &Person) -> Result<Kubeconfig> {
         let token = self.registry.issue(person);
         self.write_kubeconfig(person.name(), token_user(&token))
@@ -262,7 +258,7 @@ impl ControlPlane {
         Ok(self.as_admin()?.run(&arguments)?.trim().to_owned())
     }
 
-    /// Returns kubectl in the hands of the user of that kubeconfig.
+    /// Returns kubectl for the user of that kubeconfig.
     pub fn kubectl(&self, kubeconfig: &Kubeconfig) -> Result<Kubectl> {
         let program = self.tools.path(Tool::Kubectl)?;
         Ok(Kubectl::new(
@@ -272,7 +268,7 @@ impl ControlPlane {
         ))
     }
 
-    /// Returns kubectl in the hands of the administrator.
+    /// Returns kubectl for the administrator.
     pub fn as_admin(&self) -> Result<Kubectl> {
         self.kubectl(&self.admin)
     }
@@ -283,11 +279,10 @@ impl ControlPlane {
         audit::read_log(&audit::log_path(&self.workbench))
     }
 
-    /// Writes an object into the store behind the API server's back: no validation, no admission, no field
-    /// managers. Reading it back shows what the API server makes of it by itself.
+    /// Writes an object directly to etcd, bypassing validation, admission and field management.
     ///
-    /// The path is the one in the store, such as `deployments/default/web`.
-    pub fn plant(&self, path: &str, object: &Value) -> Result<()> {
+    /// `path` is the key below `/registry`, such as `deployments/default/web`.
+    pub fn write_to_etcd(&self, path: &str, object: &Value) -> Result<()> {
         store::put(
             self.etcd.port(),
             &format!("/registry/{path}"),
@@ -312,17 +307,17 @@ impl ControlPlane {
         self.restart_api_server()
     }
 
-    /// Returns the folder with the logs, the keys and the kubeconfigs.
+    /// Returns the directory with the logs, the keys and the kubeconfigs.
     pub fn folder(&self) -> &Path {
         self.workbench.folder()
     }
 
-    /// Returns the folder in which kubectl keeps what it learned, for use as a home directory.
+    /// Returns kubectl's home directory, which contains its cache.
     pub fn home(&self) -> PathBuf {
         self.workbench.path("home")
     }
 
-    /// Returns the process ids of the programs.
+    /// Returns the process ids of the processes.
     pub fn process_ids(&self) -> Vec<u32> {
         let mut ids = vec![self.etcd.id(), self.lock_api_server().id()];
         ids.extend(self.controller_manager.as_ref().map(Process::id));

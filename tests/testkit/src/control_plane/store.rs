@@ -13,7 +13,7 @@ pub(super) fn put(port: u16, key: &str, value: &[u8]) -> Result<()> {
     let body = json!({"key": STANDARD.encode(key), "value": STANDARD.encode(value)}).to_string();
     let failed = || format!("cannot write {key} into etcd");
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).with_context(failed)?;
-    // The older protocol closes the connection behind the answer, which says where the answer ends.
+    // With HTTP/1.0, the response ends when the connection closes.
     let request = format!(
         "POST /v3/kv/put HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()

@@ -1,4 +1,4 @@
-//! One request to `git http-backend`, by the rules of CGI.
+//! Runs `git http-backend` as a CGI process.
 
 use std::fs::File;
 use std::io::{Seek, Write};
@@ -19,26 +19,26 @@ use super::program::{GIT, isolate};
 use crate::background::Response;
 use crate::usage;
 
-/// What the programs took that answered for a server.
+/// Total resource usage of a server's finished backend processes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Served {
-    /// How many were started, those that they started themselves not counted.
-    pub programs: u64,
-    /// Their processor time, and that of the programs that they started.
-    pub processor: Duration,
+pub struct BackendUsage {
+    /// The number of processes, excluding their children.
+    pub processes: u64,
+    /// CPU time, including their children.
+    pub cpu_time: Duration,
 }
 
-/// What every request of one server has in common.
+/// The state shared by all requests of one server.
 #[derive(Debug)]
 pub(super) struct Backend {
     pub(super) root: std::path::PathBuf,
     pub(super) home: std::path::PathBuf,
     pub(super) log_path: std::path::PathBuf,
-    pub(super) served: Mutex<Served>,
+    pub(super) backend_usage: Mutex<BackendUsage>,
 }
 
 impl Backend {
-    /// Runs the backend. When the connection goes away in the meantime, it ends as soon as it has something to say.
+    /// Runs the backend. If the client disconnects, the backend exits at its next write.
     pub(super) async fn answer(
         &self,
         request: &Parts,
@@ -46,25 +46,28 @@ impl Backend {
         body: Bytes,
     ) -> Result<Response> {
         let mut command = self.command(request, user, body.len())?;
-        let mut child = command.stdin(whole(&body)?).spawn()?;
+        let mut child = command.stdin(body_file(&body)?).spawn()?;
         let mut output = child.stdout.take().context("the backend has no output")?;
         let mut answer = Vec::new();
         let read = output.read_to_end(&mut answer).await;
-        read.context("cannot read what the backend says")?;
-        let id = child.id().context("somebody waited for the backend")?;
-        tokio::task::spawn_blocking(move || wait_for_end(id)).await?;
-        self.count(&mut child)?;
+        read.context("cannot read the backend's output")?;
+        let id = child.id().context("the backend was already reaped")?;
+        tokio::task::spawn_blocking(move || wait_for_exit(id)).await?;
+        self.reap(&mut child)?;
         parse(answer)
     }
 
-    /// Lets go of a program that has ended, and notes what it took. Alone it would be known in steps of 10 ms, which is
-    /// more than most take; what all programs of ours took until now has no more such steps than one.
-    fn count(&self, child: &mut Child) -> Result<()> {
-        let mut served = self.served.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Reaps an exited child and records its CPU time. Most take less than one 10 ms tick, so this reads the cumulative
+    /// time of all children, whose rounding errors do not add up.
+    fn reap(&self, child: &mut Child) -> Result<()> {
+        let mut backend_usage = self
+            .backend_usage
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let before = usage::of_ended_children()?;
         child.try_wait().context("cannot wait for the backend")?;
-        served.processor += usage::of_ended_children()?.saturating_sub(before);
-        served.programs += 1;
+        backend_usage.cpu_time += usage::of_ended_children()?.saturating_sub(before);
+        backend_usage.processes += 1;
         Ok(())
     }
 
@@ -107,17 +110,17 @@ impl Backend {
     }
 }
 
-/// Returns a body as an input that cannot end early. A pipe would when the connection goes away, and a backend that
-/// gets less than `CONTENT_LENGTH` reads on for ever, at full speed (git 2.39); to kill `git` does not reach it.
-fn whole(body: &[u8]) -> Result<File> {
+/// Writes the body to a file for the backend's stdin. A pipe closes early when the client disconnects, and a backend that
+/// gets less than `CONTENT_LENGTH` spins forever (git 2.39), even after `git` is killed.
+fn body_file(body: &[u8]) -> Result<File> {
     let mut file = tempfile::tempfile().context("cannot keep the body of a request")?;
     file.write_all(body)?;
     file.rewind()?;
     Ok(file)
 }
 
-/// Waits until a program of ours has ended, and leaves it to others to let go of it.
-fn wait_for_end(id: u32) {
+/// Waits for a child to exit, without reaping it.
+fn wait_for_exit(id: u32) {
     let id = i32::try_from(id).ok().and_then(Pid::from_raw);
     if let Some(id) = id {
         // An error means that there is nothing to wait for.
@@ -178,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backend_without_a_word_is_an_error() {
+    fn empty_backend_output_is_an_error() {
         assert!(parse(Vec::new()).is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! A clone in which another person works with the real git program.
+//! A clone for acting as another Git user.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 
 use super::program::Git;
 
-/// A clone with a working tree, on the branch `main` unless told otherwise.
+/// A clone with a working tree, initially on `main`.
 #[derive(Clone, Debug)]
 pub struct GitClone {
     git: Git,
@@ -32,13 +32,13 @@ impl GitClone {
         git.run(&["config", "user.name", name])?;
         let address = format!("{}@example.com", name.to_lowercase().replace(' ', "."));
         git.run(&["config", "user.email", &address])?;
-        // A clone of ten thousand files is tidied in the background otherwise, while it is removed already.
+        // Background maintenance of a large clone would race with its removal.
         git.run(&["config", "maintenance.auto", "false"])?;
         git.run(&["config", "gc.auto", "0"])?;
         Ok(Self { git })
     }
 
-    /// Returns the folder of the working tree.
+    /// Returns the directory of the working tree.
     pub fn path(&self) -> &Path {
         self.git.folder()
     }
@@ -48,12 +48,12 @@ impl GitClone {
         self.git.run(arguments)
     }
 
-    /// Runs git, expects it to fail, and returns what it complained about.
+    /// Runs git, expects it to fail, and returns its stderr.
     pub fn refused(&self, arguments: &[&str]) -> Result<String> {
         self.git.refused(arguments)
     }
 
-    /// Writes a file of the working tree, with its folders.
+    /// Writes a file of the working tree, with its directories.
     pub fn write(&self, path: &str, content: &str) -> Result<()> {
         let path = self.path().join(path);
         let failed = || format!("cannot write {}", path.display());
@@ -73,7 +73,7 @@ impl GitClone {
         fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))
     }
 
-    /// Commits whatever differs from the last commit, also nothing, and returns the commit.
+    /// Commits all changes, allowing an empty commit, and returns the commit id.
     pub fn commit(&self, message: &str) -> Result<String> {
         self.git.run(&["add", "--all"])?;
         self.git
@@ -86,12 +86,12 @@ impl GitClone {
         self.git.run(&["push", "--quiet", "origin", "HEAD"])
     }
 
-    /// Fetches, and puts the own commits on top of what came.
+    /// Pulls with rebase.
     pub fn pull(&self) -> Result<String> {
         self.git.run(&["pull", "--quiet", "--rebase", "origin"])
     }
 
-    /// Pushes; when somebody was faster, pulls and pushes again, as a person would.
+    /// Pushes; after a rejection, pulls and retries.
     pub fn pull_and_push(&self) -> Result<()> {
         const ATTEMPTS: usize = 20;
         let mut outcome = self.push();

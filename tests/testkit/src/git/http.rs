@@ -18,35 +18,23 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 
-use super::cgi::{Backend, Served};
+use super::cgi::{Backend, BackendUsage};
 use super::clone::GitClone;
 use super::repository::{ObjectFormat, Repositories, Repository};
 use crate::background::{self, Handler, HttpServer, Response};
 use crate::pki::{Authority, CertifiedKey};
 use crate::ports;
-use crate::usage::{self, Together};
+use crate::usage::{self, GroupUsage};
 
-/// Who may use the server.
+/// The authentication that the server requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// Everybody.
     Anonymous,
-    /// Whoever has this name and password.
-    Basic {
-        /// The name.
-        username: String,
-        /// The password.
-        password: String,
-    },
-    /// Whoever has this token.
-    Bearer {
-        /// The token.
-        token: String,
-    },
+    Basic { username: String, password: String },
+    Bearer { token: String },
 }
 
 impl Access {
-    /// Builds the access of a name and a password.
     pub fn basic(username: &str, password: &str) -> Self {
         Self::Basic {
             username: username.to_owned(),
@@ -54,14 +42,13 @@ impl Access {
         }
     }
 
-    /// Builds the access of a token.
     pub fn bearer(token: &str) -> Self {
         Self::Bearer {
             token: token.to_owned(),
         }
     }
 
-    /// Returns the value of the `Authorization` header that opens the door.
+    /// Returns the expected `Authorization` header.
     fn header(&self) -> Option<String> {
         match self {
             Self::Anonymous => None,
@@ -89,33 +76,28 @@ impl Access {
     }
 }
 
-/// What a server shows of itself before it speaks.
+/// The kind of TLS certificate that a server presents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shown {
-    /// A certificate for its address.
-    Good,
-    /// One that has expired.
+pub enum ServerCertificate {
+    Valid,
     Expired,
-    /// One for another address.
-    OfAnother,
+    WrongHost,
 }
 
 /// A request that the server answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The method.
     pub method: String,
-    /// The path.
     pub path: String,
     /// The query, without the question mark, or nothing.
     pub query: String,
-    /// Whether the request brought an `Authorization` header, right or wrong.
+    /// Whether the request had an `Authorization` header, valid or not.
     pub authorized: bool,
-    /// The status of the answer.
+    /// The status code of the response.
     pub status: u16,
 }
 
-/// Describes a server before it is started.
+/// Builder for a [`GitServer`].
 #[derive(Clone, Debug)]
 pub struct GitServerBuilder {
     access: Access,
@@ -123,14 +105,14 @@ pub struct GitServerBuilder {
 }
 
 impl GitServerBuilder {
-    /// Lets in only those.
+    /// Requires these credentials.
     #[must_use]
     pub fn access(mut self, access: Access) -> Self {
         self.access = access;
         self
     }
 
-    /// Speaks TLS, with a certificate of an authority that nobody else knows.
+    /// Serves TLS, with a certificate from a private CA.
     #[must_use]
     pub fn tls(mut self) -> Self {
         self.tls = true;
@@ -162,12 +144,12 @@ struct Tls {
 }
 
 impl GitServer {
-    /// Starts a server without TLS that lets everybody in.
+    /// Starts a server without TLS or authentication.
     pub fn start() -> Result<Self> {
         Self::builder().start()
     }
 
-    /// Describes a server that differs from that.
+    /// Returns a builder with those defaults.
     pub fn builder() -> GitServerBuilder {
         GitServerBuilder {
             access: Access::Anonymous,
@@ -186,7 +168,7 @@ impl GitServer {
             root: repositories.root().to_owned(),
             home: repositories.home(),
             log_path: repositories.workbench().path("http-backend.log"),
-            served: Mutex::default(),
+            backend_usage: Mutex::default(),
         };
         let rules = Rules {
             access: wanted.access,
@@ -197,7 +179,7 @@ impl GitServer {
             rules: Mutex::new(rules),
             log: Mutex::default(),
         });
-        // Whoever took the port in the meantime keeps it, and we take another one.
+        // Retry once, in case another process took the port.
         let server = listen(&host, tls.as_ref(), ports::free()?)
             .or_else(|_| listen(&host, tls.as_ref(), ports::free()?))?;
         let address = server.address();
@@ -229,44 +211,44 @@ impl GitServer {
         Ok(())
     }
 
-    /// Breaks every connection off, and shows another certificate of the same authority from now on.
-    pub fn show(&self, shown: Shown) -> Result<()> {
-        let tls = self.tls.as_ref().context("the server speaks no TLS")?;
+    /// Closes all connections, and presents another certificate from the same CA.
+    pub fn switch_certificate(&self, kind: ServerCertificate) -> Result<()> {
+        let tls = self.tls.as_ref().context("TLS is not enabled")?;
         self.stop();
-        *lock(&tls.config) = config(&tls.authority, shown)?;
+        *lock(&tls.config) = config(&tls.authority, kind)?;
         self.resume()
     }
 
     /// Presents this certificate from now on.
     pub fn serve_certificate(&self, keys: &CertifiedKey) -> Result<()> {
-        let tls = self.tls.as_ref().context("the server speaks no TLS")?;
+        let tls = self.tls.as_ref().context("TLS is not enabled")?;
         self.stop();
         *lock(&tls.config) = config_for(keys)?;
         self.resume()
     }
 
-    /// Changes who is let in from now on.
+    /// Changes the required credentials.
     pub fn set_access(&self, access: Access) {
         lock(&self.host.rules).access = access;
     }
 
-    /// Answers pushes with 403 from now on, or no longer.
+    /// Sets whether pushes are rejected with 403.
     pub fn set_read_only(&self, read_only: bool) {
         lock(&self.host.rules).read_only = read_only;
     }
 
-    /// Returns what was asked of the server so far.
+    /// Returns the requests received so far.
     pub fn requests(&self) -> Vec<Request> {
         lock(&self.host.log).clone()
     }
 
-    /// Returns what the programs took that answered so far.
-    pub fn served(&self) -> Served {
-        *lock(&self.host.backend.served)
+    /// Returns the resource usage of the finished backend processes.
+    pub fn backend_usage(&self) -> BackendUsage {
+        *lock(&self.host.backend.backend_usage)
     }
 
-    /// Returns the Git programs that work for this server now, over whatever way.
-    pub fn at_work(&self) -> Together {
+    /// Returns the resource usage of the running Git processes, for HTTP and SSH.
+    pub fn running_usage(&self) -> GroupUsage {
         usage::started_with("HOME", &self.repositories.home().to_string_lossy())
     }
 
@@ -281,7 +263,7 @@ impl GitServer {
         format!("{scheme}://{}/{repository}.git", self.address)
     }
 
-    /// Returns the authority of the server's certificate as PEM, if it speaks TLS.
+    /// Returns the CA of the server's certificate as PEM, if it uses TLS.
     pub fn authority(&self) -> Option<String> {
         self.tls.as_ref().map(|tls| tls.authority.certificate())
     }
@@ -301,7 +283,7 @@ impl GitServer {
         self.repositories.open(name)
     }
 
-    /// Clones a repository over the network, with the access that is let in now.
+    /// Clones a repository over the network, with the current credentials.
     pub fn clone(&self, repository: &str) -> Result<GitClone> {
         let access = lock(&self.host.rules).access.clone();
         self.clone_as(repository, "Second Person", &access)
@@ -314,7 +296,7 @@ impl GitServer {
         match access {
             Access::Anonymous => {}
             Access::Basic { username, password } => {
-                // In the address, so that git asks without them first, as it does for a person.
+                // In the URL, so that git first tries without credentials, as it normally does.
                 url = url.replacen("://", &format!("://{username}:{password}@"), 1);
             }
             Access::Bearer { token } => {
@@ -348,7 +330,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Tls {
     fn new(repositories: &Repositories) -> Result<Self> {
         let authority = Authority::new("git-server-ca")?;
-        let config = config(&authority, Shown::Good)?;
+        let config = config(&authority, ServerCertificate::Valid)?;
         let authority_path = repositories
             .workbench()
             .write("git-server-ca.crt", authority.certificate())?;
@@ -360,13 +342,13 @@ impl Tls {
     }
 }
 
-/// Makes what a server needs that shows such a certificate.
-fn config(authority: &Authority, shown: Shown) -> Result<Arc<ServerConfig>> {
+/// Builds a TLS configuration with that kind of certificate.
+fn config(authority: &Authority, kind: ServerCertificate) -> Result<Arc<ServerConfig>> {
     let here = ["127.0.0.1", "localhost"];
-    let keys = match shown {
-        Shown::Good => authority.issue_server(&here),
-        Shown::Expired => authority.issue_expired_server(&here),
-        Shown::OfAnother => authority.issue_server(&["git.example.com"]),
+    let keys = match kind {
+        ServerCertificate::Valid => authority.issue_server(&here),
+        ServerCertificate::Expired => authority.issue_expired_server(&here),
+        ServerCertificate::WrongHost => authority.issue_server(&["git.example.com"]),
     }?;
     config_for(&keys)
 }
@@ -378,14 +360,14 @@ fn config_for(keys: &CertifiedKey) -> Result<Arc<ServerConfig>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .context("no protocol version of TLS is left")?
+        .context("no supported TLS version")?
         .with_no_client_auth()
         .with_single_cert(vec![certificate], key)
         .context("the key does not fit the certificate")?;
     Ok(Arc::new(config))
 }
 
-/// The part of the server that answers.
+/// The request handler.
 #[derive(Debug)]
 struct Host {
     backend: Backend,
@@ -400,7 +382,7 @@ struct Rules {
 }
 
 impl Rules {
-    /// Returns the refusal of a request that is not let in.
+    /// Returns the error response for an unauthorized request.
     fn refuse(&self, request: &Parts) -> Option<Response> {
         if let Some(expected) = self.access.header()
             && request
@@ -444,7 +426,7 @@ impl Host {
         let body = body
             .collect()
             .await
-            .context("the request broke off")?
+            .context("cannot read the request body")?
             .to_bytes();
         self.backend
             .answer(request, rules.access.user(), body)

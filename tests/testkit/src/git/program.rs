@@ -1,4 +1,4 @@
-//! The installed `git`, cut off from the configuration of the machine and of its user.
+//! The installed `git`, isolated from the system's and the user's configuration.
 
 use std::env;
 use std::ffi::{OsStr, OsString};
@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use anyhow::{Context, Result, bail};
 
-/// Where git is. To look for it in an environment of its own, each start would have to copy the whole test process.
+/// The absolute path of git. A `PATH` lookup with a custom environment would make each spawn fork the test process.
 pub(super) static GIT: LazyLock<PathBuf> = LazyLock::new(|| {
     env::split_paths(&env::var_os("PATH").unwrap_or_default())
         .map(|folder| folder.join("git"))
@@ -16,7 +16,7 @@ pub(super) static GIT: LazyLock<PathBuf> = LazyLock::new(|| {
         .unwrap_or_else(|| "git".into())
 });
 
-/// Runs git in one folder.
+/// Runs git in one directory.
 #[derive(Clone, Debug)]
 pub(super) struct Git {
     folder: PathBuf,
@@ -39,7 +39,7 @@ impl Git {
         self
     }
 
-    /// Returns the same git in another folder.
+    /// Returns the same git in another directory.
     pub(super) fn in_folder(&self, folder: impl Into<PathBuf>) -> Self {
         Self {
             folder: folder.into(),
@@ -72,7 +72,7 @@ impl Git {
         if !output.status.success() {
             bail!(
                 "{} failed ({}):\n{}{}",
-                shown(arguments),
+                command_line(arguments),
                 output.status,
                 String::from_utf8_lossy(&output.stdout),
                 String::from_utf8_lossy(&output.stderr)
@@ -83,20 +83,19 @@ impl Git {
             .to_owned())
     }
 
-    /// Runs git, expects it to fail, and returns what it complained about.
+    /// Runs git, expects it to fail, and returns its stderr.
     pub(super) fn refused<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Result<String> {
         let output = self.output(arguments)?;
         if output.status.success() {
-            bail!("{} was expected to fail", shown(arguments));
+            bail!("{} was expected to fail", command_line(arguments));
         }
         Ok(String::from_utf8_lossy(&output.stderr).into_owned())
     }
 }
 
-/// Gives a command no variable of ours but `PATH`, and no configuration but what is below `home`.
+/// Clears a command's environment except `PATH`, and restricts its Git configuration to `home`.
 ///
-/// That the configuration is not simply `/dev/null` has a reason: a program that writes one, as Gitea does, would put a
-/// file in the place of the device.
+/// The configuration is not `/dev/null`, because Gitea would replace that device with a file.
 pub(super) fn isolate(command: &mut Command, home: &Path) {
     command
         .env_clear()
@@ -104,11 +103,11 @@ pub(super) fn isolate(command: &mut Command, home: &Path) {
         .env("HOME", home)
         .env("LC_ALL", "C")
         .env("GIT_CONFIG_NOSYSTEM", "1")
-        // Without an answer git fails, instead of waiting for one.
+        // Fail instead of prompting for credentials.
         .env("GIT_TERMINAL_PROMPT", "0");
 }
 
-fn shown<A: AsRef<OsStr>>(arguments: &[A]) -> String {
+fn command_line<A: AsRef<OsStr>>(arguments: &[A]) -> String {
     let words: Vec<_> = arguments
         .iter()
         .map(|argument| argument.as_ref().to_string_lossy())

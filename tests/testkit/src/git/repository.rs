@@ -36,10 +36,8 @@ fi
 /// The hash of a repository's objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ObjectFormat {
-    /// What nearly every repository has.
     #[default]
     Sha1,
-    /// What newer repositories may have.
     Sha256,
 }
 
@@ -56,7 +54,7 @@ pub struct Update {
     pub accepted: bool,
 }
 
-/// The folder that holds all repositories of a server.
+/// The directory that holds all repositories of a server.
 #[derive(Debug)]
 pub(super) struct Repositories {
     workbench: Workbench,
@@ -96,12 +94,12 @@ impl Repositories {
             .and_then(|repository| repository.object_format())
         {
             Ok(format) => git.variable("GIT_DEFAULT_HASH", format),
-            // There is no such repository, which is for the server to say.
+            // Let the server report the missing repository.
             Err(_) => git,
         }
     }
 
-    /// Returns a path at which nothing is yet, for a clone.
+    /// Returns an unused path for a clone.
     pub(super) fn new_clone_path(&self, name: &str) -> PathBuf {
         let clones = self.workbench.path("clones");
         clones.join(format!("{name}-{:08x}", rand::random::<u32>()))
@@ -152,12 +150,12 @@ pub struct Repository {
 }
 
 impl Repository {
-    /// Returns the repository in the folder of that git; `seed_path` is where nothing is yet.
+    /// Returns the repository in the directory of `git`; `seed_path` must not exist yet.
     pub(super) fn at(git: Git, seed_path: PathBuf) -> Self {
         Self { git, seed_path }
     }
 
-    /// Returns the folder of the repository.
+    /// Returns the directory of the repository.
     pub fn path(&self) -> &Path {
         self.git.folder()
     }

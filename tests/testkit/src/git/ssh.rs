@@ -21,7 +21,7 @@ use crate::usage;
 use crate::wait;
 use crate::workbench::{Process, replace_file};
 
-/// What `sshd` runs whatever the client asks for: Git, below one folder, and nothing else.
+/// The `ForceCommand` of sshd: allows only Git commands, below one directory.
 const FORCED_COMMAND: &str = r#"
 . "$PRELUDE"
 eval "set -- $SSH_ORIGINAL_COMMAND"
@@ -44,7 +44,7 @@ pub struct SshKey {
 }
 
 impl SshKey {
-    /// Returns the private key as it stands in its file.
+    /// Returns the content of the private key file.
     pub fn private(&self) -> &str {
         &self.private
     }
@@ -54,7 +54,7 @@ impl SshKey {
         &self.private_path
     }
 
-    /// Returns the public key as `known_hosts` holds it, without its comment.
+    /// Returns the public key in `known_hosts` format, without its comment.
     pub fn line(&self) -> String {
         let words: Vec<&str> = self.public().split(' ').take(2).collect();
         words.join(" ")
@@ -85,7 +85,7 @@ impl SshKey {
     }
 }
 
-/// How a server differs from the usual one.
+/// Options for an [`SshServer`].
 #[derive(Clone, Debug, Default)]
 pub struct SshSetup {
     /// The kinds of its host keys; one of `ed25519` when empty.
@@ -113,12 +113,12 @@ pub struct SshServer {
 }
 
 impl SshServer {
-    /// Starts `sshd` for the repositories of that server, with one key that is let in.
+    /// Starts `sshd` for the repositories of that server, with one authorized key.
     pub fn serving(git_server: &GitServer) -> Result<Self> {
         Self::with(git_server, &SshSetup::default())
     }
 
-    /// Starts `sshd` for the repositories of that server, set up in another way.
+    /// Starts `sshd` for the repositories of that server, with these options.
     pub fn with(git_server: &GitServer, setup: &SshSetup) -> Result<Self> {
         let repositories = Arc::clone(git_server.repositories());
         let program = find_sshd()?;
@@ -172,7 +172,7 @@ impl SshServer {
             return Ok(());
         }
         make_privilege_separation_folder()?;
-        // sshd starts itself again for each connection, so it wants to know where it is.
+        // sshd re-executes itself for each connection, so it needs an absolute path.
         let mut command = Command::new(&self.program);
         command
             .arg("-D")
@@ -185,7 +185,7 @@ impl SshServer {
             if process.ended()?.is_some() {
                 return Ok(false);
             }
-            TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).context("it is silent")?;
+            TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).context("the port is not open")?;
             Ok(true)
         })?;
         if !connected {
@@ -218,7 +218,6 @@ impl SshServer {
         format!("[127.0.0.1]:{} {}\n", self.port, key.line())
     }
 
-    /// Returns the keys by which the server proves who it is.
     pub fn host_keys(&self) -> &[SshKey] {
         &self.host_keys
     }
@@ -228,7 +227,7 @@ impl SshServer {
         &self.authority
     }
 
-    /// Runs these shell lines before every command from now on: a profile that prints, a host that refuses.
+    /// Runs these shell lines before every command, for example to print a banner or to reject it.
     pub fn before_each_command(&self, lines: &str) -> Result<()> {
         replace_file(
             &self.folder.join("prelude"),
@@ -236,17 +235,17 @@ impl SshServer {
         )
     }
 
-    /// Returns the key that is let in from the start.
+    /// Returns the initially authorized key.
     pub fn client_key(&self) -> &SshKey {
         &self.client_key
     }
 
-    /// Generates a key that nobody knows yet; the passphrase may be empty.
+    /// Generates an unauthorized key; the passphrase may be empty.
     pub fn generate_key(&self, name: &str, kind: &str, passphrase: &str) -> Result<SshKey> {
         generate_key(&self.folder, name, kind, passphrase)
     }
 
-    /// Lets in exactly these keys from now on.
+    /// Replaces the authorized keys.
     pub fn authorize(&self, keys: &[SshKey]) -> Result<()> {
         let lines: String = keys
             .iter()
@@ -255,7 +254,7 @@ impl SshServer {
         self.authorize_lines(&lines)
     }
 
-    /// Lets in exactly the keys of these lines from now on.
+    /// Replaces the content of `authorized_keys`.
     pub fn authorize_lines(&self, lines: &str) -> Result<()> {
         replace_file(&self.folder.join("authorized_keys"), lines.as_bytes())
     }
@@ -265,14 +264,14 @@ impl SshServer {
         self.lock().as_ref().map(Process::log).unwrap_or_default()
     }
 
-    /// Returns the processor time of the server and of the connections that have ended, with their programs.
-    pub fn spent(&self) -> Result<Duration> {
+    /// Returns the CPU time of the server and its finished sessions.
+    pub fn cpu_time(&self) -> Result<Duration> {
         let running = self.lock();
         let process = running.as_ref().context("sshd does not run")?;
         usage::with_children(process.id())
     }
 
-    /// Clones a repository with the key that is let in and the right host key.
+    /// Clones a repository with the authorized key and the correct host key.
     pub fn clone(&self, repository: &str) -> Result<GitClone> {
         self.clone_as(
             repository,
@@ -282,7 +281,7 @@ impl SshServer {
         )
     }
 
-    /// Clones a repository as that person, who has that key and believes those host keys.
+    /// Clones a repository as that person, with that key and those known hosts.
     pub fn clone_as(
         &self,
         repository: &str,
@@ -351,8 +350,7 @@ impl SshServer {
             forced_command = self.forced_command_path().display(),
         );
         let path = self.configuration_path();
-        // Newer servers shut out an address for a while after failed logins, and older ones do not
-        // know the word that turns this off.
+        // Newer sshd versions block an address after failed logins; older ones reject the option that disables this.
         replace_file(
             &path,
             format!("{configuration}PerSourcePenalties no\n").as_bytes(),
@@ -382,7 +380,7 @@ impl SshServer {
     }
 }
 
-/// Returns what git runs to reach a host with that key, believing only those host keys, for a clone at `path`.
+/// Returns `GIT_SSH_COMMAND` for a clone at `path`, with that key and only those known hosts.
 pub(super) fn ssh_command(key: &SshKey, known_hosts: &str, path: &Path) -> Result<OsString> {
     let known_hosts_path = path.with_extension("known_hosts");
     replace_file(&known_hosts_path, known_hosts.as_bytes())?;
@@ -396,13 +394,13 @@ pub(super) fn ssh_command(key: &SshKey, known_hosts: &str, path: &Path) -> Resul
     .into())
 }
 
-/// Finds `sshd`, which is in no person's `PATH` on many machines.
+/// Finds `sshd`, which is often not on `PATH`.
 pub fn find_sshd() -> Result<PathBuf> {
     toolchain::machine::find("sshd")
         .context("sshd is not installed: install the package openssh-server")
 }
 
-/// Creates the empty folder that a server started by root locks itself into.
+/// Creates the chroot directory that sshd needs when it runs as root.
 fn make_privilege_separation_folder() -> Result<()> {
     if rustix::process::geteuid().is_root() {
         fs::create_dir_all("/run/sshd").context("cannot create /run/sshd")?;
@@ -445,7 +443,7 @@ fn certify(authority: &SshKey, key: &SshKey, names: &str, more: &[&str]) -> Resu
     if !names.is_empty() {
         options.extend(["-n", names]);
     }
-    // A certificate is for users unless it is said to be for a host.
+    // Without `-h`, ssh-keygen issues a user certificate.
     if !more.contains(&"for-users") {
         options.push("-h");
     }
@@ -468,7 +466,7 @@ fn keygen(options: &[&str], path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Hides the names in a file of known hosts, as `ssh-keygen` does.
+/// Hashes the host names in a `known_hosts` file.
 pub fn hash_known_hosts(path: &Path) -> Result<()> {
     keygen(&["-q", "-H", "-f"], path)
 }

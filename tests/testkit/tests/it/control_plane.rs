@@ -1,4 +1,4 @@
-//! The control plane does what its description says: starts, authorizes, streams, records, ends.
+//! The control plane fixture: authentication, RBAC, watches, auditing, restarts and cleanup.
 #![allow(clippy::unwrap_used, reason = "a helper of a test fails the test too")]
 
 use std::path::Path;
@@ -13,7 +13,7 @@ fn is_running(group: u32) -> bool {
 }
 
 #[test]
-fn alice_is_refused_by_rbac_until_a_role_allows_her() {
+fn rbac_denies_a_user_until_a_role_is_bound() {
     let control_plane = ControlPlane::start().unwrap();
     let admin = control_plane.as_admin().unwrap();
     let alice = Person::named("alice").group("developers");
@@ -54,7 +54,7 @@ fn alice_is_refused_by_rbac_until_a_role_allows_her() {
 }
 
 #[test]
-fn people_bring_uid_groups_and_extra() {
+fn users_authenticate_with_uid_groups_and_extra() {
     let control_plane = ControlPlane::start().unwrap();
     let bob = Person::named("bob")
         .group("developers")
@@ -91,7 +91,7 @@ fn people_bring_uid_groups_and_extra() {
 }
 
 #[test]
-fn a_service_account_gets_tokens_of_the_wanted_lifetime() {
+fn service_account_tokens_authenticate_with_default_and_custom_lifetimes() {
     let control_plane = ControlPlane::start().unwrap();
     control_plane
         .as_admin()
@@ -157,7 +157,7 @@ fn the_audit_log_names_users_and_requests() {
 }
 
 #[test]
-fn two_control_planes_know_nothing_of_each_other() {
+fn two_control_planes_share_no_objects() {
     let one = ControlPlane::start().unwrap();
     let other = ControlPlane::start().unwrap();
     one.as_admin()
@@ -188,7 +188,7 @@ fn controllers_finish_the_removal_of_a_namespace() {
 }
 
 #[test]
-fn the_api_server_comes_back_with_its_objects() {
+fn objects_survive_an_api_server_restart() {
     let control_plane = ControlPlane::start().unwrap();
     let admin = control_plane.as_admin().unwrap();
     admin.run(&["create", "configmap", "kept"]).unwrap();
@@ -200,7 +200,7 @@ fn the_api_server_comes_back_with_its_objects() {
 }
 
 #[test]
-fn a_rotation_of_the_front_proxy_reaches_the_published_authorities() {
+fn front_proxy_rotation_updates_the_published_ca_bundle() {
     let control_plane = ControlPlane::start().unwrap();
     let admin = control_plane.as_admin().unwrap();
     let front_proxy = control_plane.front_proxy();
@@ -227,7 +227,7 @@ fn a_rotation_of_the_front_proxy_reaches_the_published_authorities() {
     assert_eq!(wait_until_published(), 2);
     front_proxy.switch_certificate().unwrap();
     front_proxy.drop_old_authority().unwrap();
-    // The API server only ever adds to what it published before, so a person has to tidy up.
+    // The API server never removes a published CA, so the ConfigMap has to be deleted.
     admin
         .run(&[
             "-n",
@@ -241,7 +241,7 @@ fn a_rotation_of_the_front_proxy_reaches_the_published_authorities() {
 }
 
 #[test]
-fn nothing_is_left_after_a_drop() {
+fn drop_stops_the_processes_and_removes_the_directory() {
     let control_plane = ControlPlane::builder()
         .controllers(Controllers::Cluster)
         .start()
@@ -256,7 +256,7 @@ fn nothing_is_left_after_a_drop() {
 }
 
 #[test]
-fn a_panic_stops_the_programs_and_keeps_the_logs() {
+fn a_panic_stops_the_processes_and_keeps_the_logs() {
     let (sender, receiver) = std::sync::mpsc::channel();
     let outcome = std::thread::spawn(move || {
         let control_plane = ControlPlane::start().unwrap();

@@ -1,4 +1,4 @@
-//! The HTTP server serves what git expects, refuses whom it should, and its hooks work.
+//! The HTTP Git server fixture: clones, pushes, authentication and hooks.
 #![allow(clippy::unwrap_used, reason = "a helper of a test fails the test too")]
 
 use testkit::{Access, GitServer, ObjectFormat};
@@ -25,7 +25,7 @@ fn push_through(server: &GitServer) {
 }
 
 #[test]
-fn anonymous_people_clone_and_push() {
+fn clone_and_push_work_anonymously() {
     let server = GitServer::start().unwrap();
     push_through(&server);
     let requests = server.requests();
@@ -42,7 +42,7 @@ fn anonymous_people_clone_and_push() {
 }
 
 #[test]
-fn a_name_and_a_password_open_the_door() {
+fn clone_and_push_work_with_basic_auth() {
     let server = GitServer::builder()
         .access(Access::basic("git", "s3cret"))
         .start()
@@ -58,7 +58,7 @@ fn a_name_and_a_password_open_the_door() {
 }
 
 #[test]
-fn a_token_opens_the_door() {
+fn clone_and_push_work_with_a_bearer_token() {
     let server = GitServer::builder()
         .access(Access::bearer("t0ken"))
         .start()
@@ -68,7 +68,7 @@ fn a_token_opens_the_door() {
 }
 
 #[test]
-fn tls_is_spoken_with_a_private_authority() {
+fn clone_and_push_work_over_tls_with_a_private_ca() {
     let server = GitServer::builder().tls().start().unwrap();
     assert!(server.url("app").starts_with("https://"));
     assert!(
@@ -81,7 +81,7 @@ fn tls_is_spoken_with_a_private_authority() {
 }
 
 #[test]
-fn wrong_credentials_are_refused_until_they_are_the_right_ones() {
+fn only_the_configured_credentials_are_accepted() {
     let server = GitServer::builder()
         .access(Access::basic("git", "right"))
         .start()
@@ -107,7 +107,7 @@ fn wrong_credentials_are_refused_until_they_are_the_right_ones() {
 }
 
 #[test]
-fn a_read_only_server_lets_nobody_push() {
+fn a_read_only_server_rejects_pushes() {
     let server = GitServer::start().unwrap();
     let repository = server.create_repository("app").unwrap();
     let clone = server.clone("app").unwrap();
@@ -121,7 +121,7 @@ fn a_read_only_server_lets_nobody_push() {
 }
 
 #[test]
-fn a_stopped_server_comes_back_at_the_same_address() {
+fn a_stopped_server_resumes_at_the_same_address() {
     let server = GitServer::start().unwrap();
     let repository = server.create_repository("app").unwrap();
     let clone = server.clone("app").unwrap();
@@ -135,7 +135,7 @@ fn a_stopped_server_comes_back_at_the_same_address() {
 }
 
 #[test]
-fn the_hook_refuses_and_records_what_is_no_fast_forward() {
+fn the_hook_rejects_and_records_non_fast_forward_updates() {
     let server = GitServer::start().unwrap();
     let repository = server.create_repository("app").unwrap();
     repository.require_fast_forwards().unwrap();
@@ -179,7 +179,7 @@ fn other_hooks_can_be_installed_and_removed() {
 }
 
 #[test]
-fn two_people_meet_in_a_linear_history() {
+fn pull_and_push_rebases_onto_a_concurrent_commit() {
     let server = GitServer::start().unwrap();
     let repository = server.create_repository("app").unwrap();
     repository.require_fast_forwards().unwrap();
@@ -207,7 +207,7 @@ fn two_people_meet_in_a_linear_history() {
 }
 
 #[test]
-fn repositories_of_both_formats_are_served_side_by_side() {
+fn sha1_and_sha256_repositories_are_served() {
     let server = GitServer::start().unwrap();
     for (name, format, digits) in [
         ("old", ObjectFormat::Sha1, 40),

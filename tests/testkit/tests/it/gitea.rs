@@ -1,11 +1,11 @@
-//! Gitea takes what it should, refuses the rest in its own words, and judges signatures.
+//! The Gitea fixture: pushes, rejections and signature verification.
 #![allow(clippy::unwrap_used, reason = "a helper of a test fails the test too")]
 
 use testkit::Gitea;
 
 #[test]
-#[ignore = "takes minutes when Gitea has to be built"]
-fn gitea_takes_pushes_both_ways_and_says_why_it_refuses_one() {
+#[ignore = "suite gitea"]
+fn gitea_accepts_http_and_ssh_pushes_and_explains_rejections() {
     let gitea = Gitea::start().unwrap();
     let maria = gitea.create_account("maria").unwrap();
     gitea.create_repository("app", &maria).unwrap();
@@ -33,6 +33,6 @@ fn gitea_takes_pushes_both_ways_and_says_why_it_refuses_one() {
     gitea.unprotect_branch("app", "main").unwrap();
     over_ssh.push().unwrap();
     assert_eq!(repository.branch("main"), Some(second.clone()));
-    let said = gitea.verification("app", &second).unwrap();
-    assert!(!said.verified, "{said:?}");
+    let result = gitea.verification("app", &second).unwrap();
+    assert!(!result.verified, "{result:?}");
 }

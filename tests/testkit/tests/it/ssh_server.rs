@@ -1,4 +1,4 @@
-//! The SSH server serves the same repositories, and both sides insist on the right key.
+//! The SSH Git server fixture: clones, pushes, and key checks on both sides.
 #![allow(clippy::unwrap_used, reason = "a helper of a test fails the test too")]
 
 use testkit::{GitServer, SshServer};
@@ -60,7 +60,7 @@ fn an_unknown_host_key_stops_the_client() {
 }
 
 #[test]
-fn only_git_is_served_and_only_what_exists() {
+fn cloning_a_missing_repository_fails() {
     let (_git_server, ssh_server) = servers();
     let error = ssh_server.clone("missing").unwrap_err();
     assert!(
@@ -70,7 +70,7 @@ fn only_git_is_served_and_only_what_exists() {
 }
 
 #[test]
-fn a_stopped_server_comes_back_at_the_same_address() {
+fn a_stopped_server_resumes_at_the_same_address() {
     let (git_server, ssh_server) = servers();
     git_server.create_repository("app").unwrap();
     let clone = ssh_server.clone("app").unwrap();

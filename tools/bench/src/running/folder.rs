@@ -1,14 +1,14 @@
-//! What is mirrored: ConfigMaps, and the documents that a person wrote for them.
+//! Generates the mirrored ConfigMaps and their documents.
 
 use anyhow::Result;
 use e2e::api::{Api, config_map};
-use e2e::stage::{FOLDER, TEAM};
+use e2e::env::{FOLDER, TEAM};
 use serde_json::{Value, json};
 
 /// How the documents are spread over files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Layout {
-    /// A file each, all in the folder that the built-in path names: the largest tree that a commit can touch.
+    /// One file each, all in the default directory: the largest tree that a commit can touch.
     Flat,
     /// A file each, a hundred in a folder.
     Split,

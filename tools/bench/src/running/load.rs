@@ -1,8 +1,7 @@
-//! What the whole operator costs under load, with its Git host on loopback HTTP.
+//! The operator's resource usage under load, with its Git host on loopback HTTP.
 //!
-//! At rest, at a first mirror of many objects, after many edits at once, and during edits while a person pushes every
-//! second. Each figure stands beside what it is meant to be. No figure is asserted; that every edit and every commit of
-//! the person arrived is.
+//! Measured at rest, during a first mirror, after a burst of edits, and while a peer pushes every second. No figure is
+//! asserted, only that every edit and every peer commit arrived.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,24 +10,24 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use e2e::api::{Api, config_map};
-use e2e::stage::{FOLDER, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{ControlPlane, GitClone, Repository};
 
-use super::{TIMEOUT, program_or_build, spent, tip, wait_idle, wait_moved};
+use super::{TIMEOUT, cpu_during, program_or_build, tip, wait_idle, wait_moved};
 
-/// How many objects are mirrored unless the caller says another number.
+/// The default number of objects.
 const OBJECTS: usize = 5_000;
-/// The share of them that is edited at once, and while a person pushes.
-const MAX_CONCURRENT_RECONCILES: usize = 10;
-const CONTENDED: usize = 25;
-/// What one object holds, in bytes.
+/// One in this many objects is edited in the burst, and during peer pushes.
+const BURST_DIVISOR: usize = 10;
+const CONTENDED_DIVISOR: usize = 25;
+/// The size of one object, in bytes.
 const CONTENT: usize = 1_024;
-/// What the chart of a target says about silence here.
+/// The target's `commit.window.idleTimeout`.
 const WINDOW: Duration = Duration::from_secs(1);
 /// How long the operator waits after a push before the next one.
 const COOLDOWN: Duration = Duration::from_millis(5_200);
-/// How long a person pushes, and how often.
+/// The duration and interval of the peer's pushes.
 const PUSHING: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -37,120 +36,120 @@ pub(crate) fn run(objects: &[usize], program: Option<&Path>) -> Result<()> {
     let objects = objects.first().copied().unwrap_or(OBJECTS);
     println!("{:<58} {:>9} {:>9}", "", "measured", "goal");
     at_rest(&program)?;
-    let (mut stage, api) = many(&program, objects)?;
-    first_mirror(&stage, &api, objects)?;
-    at_once(&stage, &api, objects)?;
-    contended(&stage, &api, objects)?;
-    let served = stage.git.served();
+    let (mut env, api) = many(&program, objects)?;
+    first_mirror(&env, &api, objects)?;
+    burst(&env, &api, objects)?;
+    contended(&env, &api, objects)?;
+    let backend_usage = env.git.backend_usage();
     println!(
         "(the Git host answered {} requests with {:.1} s of CPU)",
-        served.programs,
-        served.processor.as_secs_f64()
+        backend_usage.processes,
+        backend_usage.cpu_time.as_secs_f64()
     );
-    stage.stop_operator()
+    env.stop_operator()
 }
 
 fn line(what: &str, measured: f64, goal: f64, unit: &str) {
     println!("{what:<58} {measured:>9.2} {goal:>9.2} {unit}");
 }
 
-fn setting(program: &Path) -> Setting {
-    Setting {
+fn options(program: &Path) -> EnvOptions {
+    EnvOptions {
         control_plane: ControlPlane::builder(),
         values: serde_json::json!({"git": {"pushInterval": "5s"}}),
         idle_timeout: format!("{}s", WINDOW.as_secs()),
         program: Some(PathBuf::from(program)),
-        ..Setting::default()
+        ..EnvOptions::default()
     }
 }
 
 /// Measures the operator that has nothing to do, first without a mirror and then with a small one.
 fn at_rest(program: &Path) -> Result<()> {
-    let setting = setting(program);
-    let control_plane = setting.control_plane.clone().start()?;
-    let mut stage = Stage::prepare(&setting, control_plane)?;
-    stage.start_operator()?;
-    wait_idle(&stage)?;
+    let options = options(program);
+    let control_plane = options.control_plane.clone().start()?;
+    let mut env = TestEnv::prepare(&options, control_plane)?;
+    env.start_operator()?;
+    wait_idle(&env)?;
     line(
         "at rest, nothing mirrored: resident",
-        resident(&stage)?,
+        resident(&env)?,
         20.0,
         "MiB",
     );
-    stage.apply_mirror(&setting)?;
+    env.apply_mirror(&options)?;
     let object = object(0);
-    stage.admin.apply(&object.to_string())?;
-    stage.wait_file(&file_of(0), |_| true)?;
-    stage.wait_current("demo")?;
-    wait_idle(&stage)?;
+    env.admin.apply(&object.to_string())?;
+    env.wait_file(&file_of(0), |_| true)?;
+    env.wait_synced("demo")?;
+    wait_idle(&env)?;
     line(
         "at rest, one target: resident",
-        resident(&stage)?,
+        resident(&env)?,
         24.0,
         "MiB",
     );
-    stage.stop_operator()
+    env.stop_operator()
 }
 
-fn resident(stage: &Stage) -> Result<f64> {
-    Ok(mebibytes(stage.operator()?.usage()?.resident))
+fn resident(env: &TestEnv) -> Result<f64> {
+    Ok(mebibytes(env.operator()?.usage()?.resident))
 }
 
 fn mebibytes(kibibytes: u64) -> f64 {
     kibibytes as f64 / 1024.0
 }
 
-/// Starts an operator beside many objects that nobody mirrors yet.
-fn many(program: &Path, objects: usize) -> Result<(Stage, Api)> {
-    let setting = setting(program);
-    let control_plane = setting.control_plane.clone().start()?;
-    let mut stage = Stage::prepare(&setting, control_plane)?;
-    let api = Api::start(&stage.admin)?;
-    stage.admin.run(&["create", "namespace", TEAM])?;
-    api.at_once(objects, |index| api.create(&object(index)))?;
-    stage.start_operator()?;
-    wait_idle(&stage)?;
-    Ok((stage, api))
+/// Creates many objects and starts an operator without a mirror.
+fn many(program: &Path, objects: usize) -> Result<(TestEnv, Api)> {
+    let options = options(program);
+    let control_plane = options.control_plane.clone().start()?;
+    let mut env = TestEnv::prepare(&options, control_plane)?;
+    let api = Api::start(&env.admin)?;
+    env.admin.run(&["create", "namespace", TEAM])?;
+    api.in_parallel(objects, |index| api.create(&object(index)))?;
+    env.start_operator()?;
+    wait_idle(&env)?;
+    Ok((env, api))
 }
 
-fn first_mirror(stage: &Stage, api: &Api, objects: usize) -> Result<()> {
-    let setting = setting(Path::new(""));
-    let mirror = stage.mirror(&setting, &stage.git.url(REPOSITORY)).objects();
+fn first_mirror(env: &TestEnv, api: &Api, objects: usize) -> Result<()> {
+    let options = options(Path::new(""));
+    let mirror = env.mirror(&options, &env.git.url(REPOSITORY)).objects();
     let mut taken = Duration::ZERO;
-    let processor = spent(stage, || {
+    let cpu_time = cpu_during(env, || {
         let started = Instant::now();
         // The namespace is there.
         mirror[1..]
             .iter()
             .try_for_each(|object| api.create(object))?;
-        let is_whole = |repository: &Repository| {
+        let is_complete = |repository: &Repository| {
             let files = repository.files("main")?;
             let mirrored = files.iter().filter(|file| file.starts_with(FOLDER));
             Ok(mirrored.filter(|file| file.contains("config-")).count() >= objects)
         };
-        taken = wait_until(&stage.repository, is_whole)?.duration_since(started);
-        wait_idle(stage)
+        taken = wait_until(&env.repository, is_complete)?.duration_since(started);
+        wait_idle(env)
     })?;
     let what = format!("first mirror of {objects} ConfigMaps of 1 KiB");
     line(&format!("{what}: time"), taken.as_secs_f64(), 3.0, "s");
-    line(&format!("{what}: CPU"), processor.as_secs_f64(), 1.5, "s");
-    let peak = mebibytes(stage.operator()?.usage()?.peak);
+    line(&format!("{what}: CPU"), cpu_time.as_secs_f64(), 1.5, "s");
+    let peak = mebibytes(env.operator()?.usage()?.peak);
     line(&format!("{what}: peak"), peak, 60.0, "MiB");
     Ok(())
 }
 
-fn at_once(stage: &Stage, api: &Api, objects: usize) -> Result<()> {
-    let edits = objects / MAX_CONCURRENT_RECONCILES;
+fn burst(env: &TestEnv, api: &Api, objects: usize) -> Result<()> {
+    let edits = objects / BURST_DIVISOR;
     thread::sleep(COOLDOWN);
     let mut taken = Duration::ZERO;
-    let processor = spent(stage, || {
-        api.at_once(edits, |number| {
+    let cpu_time = cpu_during(env, || {
+        api.in_parallel(edits, |number| {
             edit(api, chosen(number, objects), "at-once")
         })?;
         let started = Instant::now();
-        let is_whole = |repository: &Repository| Ok(with_value(repository, "at-once")? == edits);
-        taken = wait_until(&stage.repository, is_whole)?.duration_since(started);
-        wait_idle(stage)
+        let is_complete = |repository: &Repository| Ok(with_value(repository, "at-once")? == edits);
+        taken = wait_until(&env.repository, is_complete)?.duration_since(started);
+        wait_idle(env)
     })?;
     let what = format!("{edits} edits at once");
     let goal = WINDOW.as_secs_f64() + 1.0;
@@ -160,18 +159,18 @@ fn at_once(stage: &Stage, api: &Api, objects: usize) -> Result<()> {
         goal,
         "s",
     );
-    line(&format!("{what}: CPU"), processor.as_secs_f64(), 0.5, "s");
+    line(&format!("{what}: CPU"), cpu_time.as_secs_f64(), 0.5, "s");
     Ok(())
 }
 
 /// Lets a person push every second during edits.
-fn contended(stage: &Stage, api: &Api, objects: usize) -> Result<()> {
-    let edits = objects / CONTENDED;
-    let person = stage.git.clone(REPOSITORY)?;
+fn contended(env: &TestEnv, api: &Api, objects: usize) -> Result<()> {
+    let edits = objects / CONTENDED_DIVISOR;
+    let person = env.git.clone(REPOSITORY)?;
     thread::sleep(COOLDOWN);
     let is_over = AtomicBool::new(false);
     let (mut pushes, mut taken) = (0, Duration::ZERO);
-    let processor = spent(stage, || {
+    let cpu_time = cpu_during(env, || {
         let published = thread::scope(|scope| {
             let person = scope.spawn(|| push_until(&is_over, &person));
             let edited = edit_steadily(api, objects, edits);
@@ -180,13 +179,14 @@ fn contended(stage: &Stage, api: &Api, objects: usize) -> Result<()> {
             pushes = pushed.map_err(|_| anyhow!("the person panicked"))??;
             edited
         })?;
-        let is_whole = |repository: &Repository| Ok(with_value(repository, "contended")? == edits);
-        taken = wait_until(&stage.repository, is_whole)?.duration_since(published);
-        wait_idle(stage)
+        let is_complete =
+            |repository: &Repository| Ok(with_value(repository, "contended")? == edits);
+        taken = wait_until(&env.repository, is_complete)?.duration_since(published);
+        wait_idle(env)
     })?;
-    check_history(stage, pushes)?;
+    check_history(env, pushes)?;
     let what = format!("{edits} edits while a person pushed {pushes} times");
-    line(&format!("{what}: CPU"), processor.as_secs_f64(), 1.0, "s");
+    line(&format!("{what}: CPU"), cpu_time.as_secs_f64(), 1.0, "s");
     println!(
         "(the last of them was pushed after {:.1} s; none is lost, and no commit of the person)",
         taken.as_secs_f64()
@@ -205,7 +205,7 @@ fn edit_steadily(api: &Api, objects: usize, edits: usize) -> Result<Instant> {
     Ok(Instant::now())
 }
 
-/// Pushes a commit every second, each on top of what is there, until that is over.
+/// Pushes a commit on top of the tip every second, until `is_over` is set.
 fn push_until(is_over: &AtomicBool, person: &GitClone) -> Result<usize> {
     let mut pushed = 0;
     while !is_over.load(Ordering::SeqCst) {
@@ -225,9 +225,9 @@ fn push_until(is_over: &AtomicBool, person: &GitClone) -> Result<usize> {
     Ok(pushed)
 }
 
-/// Fails unless the history is one line that only went forward, with each commit of the person once.
-fn check_history(stage: &Stage, pushes: usize) -> Result<()> {
-    let clone = stage.git.clone(REPOSITORY)?;
+/// Checks that the history is linear, no push was forced, and each peer commit appears once.
+fn check_history(env: &TestEnv, pushes: usize) -> Result<()> {
+    let clone = env.git.clone(REPOSITORY)?;
     clone.fsck()?;
     let merges = clone.git(&["rev-list", "--merges", "--count", "HEAD"])?;
     ensure!(merges == "0", "{merges} merges");
@@ -240,7 +240,7 @@ fn check_history(stage: &Stage, pushes: usize) -> Result<()> {
             .count();
         ensure!(found == 1, "{wanted}: {found} commits");
     }
-    let updates = stage.repository.updates()?;
+    let updates = env.repository.updates()?;
     ensure!(
         updates.iter().all(|update| update.accepted),
         "an update was forced"
@@ -251,16 +251,16 @@ fn check_history(stage: &Stage, pushes: usize) -> Result<()> {
 /// Waits until the branch is as wanted, and returns when it moved there.
 fn wait_until(
     repository: &Repository,
-    is_whole: impl Fn(&Repository) -> Result<bool>,
+    is_complete: impl Fn(&Repository) -> Result<bool>,
 ) -> Result<Instant> {
     let started = Instant::now();
     let mut arrived = started;
     loop {
         let seen = tip(repository)?;
-        if is_whole(repository)? {
+        if is_complete(repository)? {
             return Ok(arrived);
         }
-        ensure!(started.elapsed() < TIMEOUT, "the branch does not get there");
+        ensure!(started.elapsed() < TIMEOUT, "the edits were not pushed");
         wait_moved(repository, &seen)?;
         arrived = Instant::now();
     }
@@ -278,13 +278,13 @@ fn with_value(repository: &Repository, value: &str) -> Result<usize> {
         "--",
         FOLDER,
     ];
-    // It fails when there is none.
+    // `git grep` fails when nothing matches.
     Ok(repository
         .git(&grep)
         .map_or(0, |found| found.lines().count()))
 }
 
-/// Returns the object of an edit: somewhere else each time.
+/// Returns the index of the object to edit, scattered over the folder.
 fn chosen(number: usize, objects: usize) -> usize {
     number * 7_919 % objects
 }

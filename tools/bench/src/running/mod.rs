@@ -12,16 +12,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::stage::Stage;
+use e2e::env::TestEnv;
 use testkit::Repository;
 use toolchain::repository::{cargo, root};
 
-/// How often it is looked whether a branch has moved.
-const GLANCE: Duration = Duration::from_micros(500);
-/// How long anything may take.
+/// The interval between checks of a branch tip.
+const POLL_INTERVAL: Duration = Duration::from_micros(500);
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// How long the operator may go on with what it has begun.
-const LONGEST_WORK: Duration = Duration::from_secs(60);
+/// The longest wait for the operator to become idle.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn program_or_build(program: Option<&Path>, name: &str) -> Result<PathBuf> {
     match program {
@@ -30,9 +29,9 @@ pub(crate) fn program_or_build(program: Option<&Path>, name: &str) -> Result<Pat
     }
 }
 
-/// Builds a program as it is shipped.
+/// Builds a release binary.
 fn build(name: &str) -> Result<PathBuf> {
-    // For the workspace, because cargo builds a part of it with other features, and so all anew.
+    // With `--workspace`, because a single package gets other features and rebuilds everything.
     let status = cargo()
         .args(["build", "--release", "--workspace", "--bin", name])
         .status()
@@ -41,30 +40,30 @@ fn build(name: &str) -> Result<PathBuf> {
     Ok(root().join("target/release").join(name))
 }
 
-/// Waits until the operator has used no processor time for a while.
-fn wait_idle(stage: &Stage) -> Result<()> {
+/// Waits until the operator has used no CPU time for a while.
+fn wait_idle(env: &TestEnv) -> Result<()> {
     let started = Instant::now();
     let mut last = None;
-    while started.elapsed() < LONGEST_WORK {
-        let processor = stage.operator()?.usage()?.processor;
-        if last == Some(processor) && started.elapsed() > Duration::from_secs(3) {
+    while started.elapsed() < IDLE_TIMEOUT {
+        let cpu_time = env.operator()?.usage()?.cpu_time;
+        if last == Some(cpu_time) && started.elapsed() > Duration::from_secs(3) {
             return Ok(());
         }
-        last = Some(processor);
+        last = Some(cpu_time);
         thread::sleep(Duration::from_millis(500));
     }
     Ok(())
 }
 
-/// Returns the processor time that the operator takes meanwhile.
-fn spent(stage: &Stage, meanwhile: impl FnOnce() -> Result<()>) -> Result<Duration> {
-    let before = stage.operator()?.usage()?.processor;
+/// Returns the operator's CPU time during the call.
+fn cpu_during(env: &TestEnv, meanwhile: impl FnOnce() -> Result<()>) -> Result<Duration> {
+    let before = env.operator()?.usage()?.cpu_time;
     meanwhile()?;
-    let after = stage.operator()?.usage()?.processor;
+    let after = env.operator()?.usage()?.cpu_time;
     Ok(after.saturating_sub(before))
 }
 
-/// Returns what the file of the branch says, which costs the server nothing.
+/// Reads the branch's ref file directly, which puts no load on the server.
 fn tip(repository: &Repository) -> Result<String> {
     fs::read_to_string(repository.path().join("refs/heads/main")).context("no branch main")
 }
@@ -73,7 +72,7 @@ fn wait_moved(repository: &Repository, before: &str) -> Result<()> {
     let started = Instant::now();
     while tip(repository)? == before {
         ensure!(started.elapsed() < TIMEOUT, "the branch does not move");
-        thread::sleep(GLANCE);
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(())
 }

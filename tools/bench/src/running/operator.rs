@@ -1,8 +1,7 @@
-//! What the whole operator costs, in folders of growing size.
+//! The operator's resource usage in folders of growing size.
 //!
-//! A folder that agrees with the cluster is adopted; then single objects are edited, without a window. Each
-//! edit is set against a plain `git push` of an equal commit, to a second repository of the same server, so
-//! that the two do not get into each other's way. Nothing is asserted.
+//! A folder that matches the cluster is adopted; then single objects are edited, without a commit window. Each edit is
+//! compared with a plain `git push` of an equal commit to a second repository. No figure is asserted.
 
 use std::fs;
 use std::path::Path;
@@ -13,25 +12,23 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum as _;
 use e2e::api::Api;
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use testkit::{ControlPlane, GitClone, Repository};
 
 use super::folder::{self, Layout, round_line};
-use super::{median, milliseconds, program_or_build, spent, tip, wait_idle, wait_moved};
+use super::{cpu_during, median, milliseconds, program_or_build, tip, wait_idle, wait_moved};
 
 const SIZES: [usize; 3] = [100, 1_000, 10_000];
 const EDITS: usize = 10;
-/// After a push the operator waits before the next one, whatever the window. An edit is made when that is over,
-/// so that it can be set against a plain push.
+/// Just over the push interval, so that an edit is pushed immediately and is comparable with a plain push.
 const COOLDOWN: Duration = Duration::from_millis(5_200);
-/// How long the operator is watched doing nothing, which is taken off what edits cost: as long as the edits take,
-/// because what it does by itself it does at intervals of half a minute.
+/// How long idle CPU usage is measured, to subtract it from the edits. Periodic work runs every 30 seconds.
 const IDLE: Duration = Duration::from_secs(60);
 const ANALYSES: usize = 5;
-/// More than a file may be: a larger one is refused.
-const LARGEST_FILE: usize = 1 << 20;
-/// How often it is looked how much a program holds.
-const GLANCE: Duration = Duration::from_micros(500);
+/// The operator refuses larger files.
+const MAX_FILE_SIZE: usize = 1 << 20;
+/// The interval between memory samples.
+const POLL_INTERVAL: Duration = Duration::from_micros(500);
 
 pub(crate) fn run(sizes: &[usize], layouts: &[Layout], program: Option<&Path>) -> Result<()> {
     let program = program_or_build(program, "gitops-reverser")?;
@@ -65,33 +62,33 @@ pub(crate) fn run(sizes: &[usize], layouts: &[Layout], program: Option<&Path>) -
 
 fn measure(program: &Path, layout: Layout, documents: usize) -> Result<()> {
     let files = layout.files(documents);
-    if files.iter().any(|(_, text)| text.len() > LARGEST_FILE) {
+    if files.iter().any(|(_, text)| text.len() > MAX_FILE_SIZE) {
         return Ok(());
     }
-    let setting = Setting {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder(),
         values: serde_json::json!({"git": {"pushInterval": "5s"}}),
         seed: files.clone(),
         idle_timeout: "0s".to_owned(),
         program: Some(program.to_owned()),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let control_plane = setting.control_plane.clone().start()?;
-    let mut stage = Stage::prepare(&setting, control_plane)?;
-    let plain = plain_repository(&stage, &files)?;
-    let api = Api::start(&stage.admin)?;
-    stage.admin.run(&["create", "namespace", TEAM])?;
-    api.at_once(documents, |index| api.create(&folder::object(index)))?;
-    stage.start_operator()?;
+    let control_plane = options.control_plane.clone().start()?;
+    let mut env = TestEnv::prepare(&options, control_plane)?;
+    let plain = plain_repository(&env, &files)?;
+    let api = Api::start(&env.admin)?;
+    env.admin.run(&["create", "namespace", TEAM])?;
+    api.in_parallel(documents, |index| api.create(&folder::object(index)))?;
+    env.start_operator()?;
 
-    let adoption = adopt(&stage, &setting)?;
-    let edits = edit(&stage, &api, layout, documents)?;
+    let adoption = adopt(&env, &options)?;
+    let edits = edit(&env, &api, layout, documents)?;
     let pushes = push_plainly(&plain, layout, documents)?;
     let analysis = analyze(program, plain.0.path())?;
     println!(
         "{:<9} {documents:>9} | {:>10.2} s {:>6.1} | {:>11.1} {:>8.1} {:>13.1} {pushes:>11.1} {:>6.2} | {:>10.0} {:>6.1}",
         layout.name(),
-        adoption.processor.as_secs_f64(),
+        adoption.cpu_time.as_secs_f64(),
         adoption.resident,
         edits.processor_ms,
         edits.requests,
@@ -100,42 +97,42 @@ fn measure(program: &Path, layout: Layout, documents: usize) -> Result<()> {
         analysis.ms,
         analysis.resident,
     );
-    stage.stop_operator()
+    env.stop_operator()
 }
 
 /// Makes a repository with the same files, and a clone of it.
-fn plain_repository(stage: &Stage, files: &[(String, String)]) -> Result<(GitClone, Repository)> {
-    let repository = stage.git.create_repository("plain")?;
+fn plain_repository(env: &TestEnv, files: &[(String, String)]) -> Result<(GitClone, Repository)> {
+    let repository = env.git.create_repository("plain")?;
     repository.require_fast_forwards()?;
     let files: Vec<_> = files
         .iter()
         .map(|(path, text)| (path.as_str(), text.as_str()))
         .collect();
     repository.seed(&files)?;
-    Ok((stage.git.clone("plain")?, repository))
+    Ok((env.git.clone("plain")?, repository))
 }
 
 struct Adoption {
-    processor: Duration,
+    cpu_time: Duration,
     resident: f64,
 }
 
 /// Lets the running operator, which has nothing to do so far, adopt the folder.
-fn adopt(stage: &Stage, setting: &Setting) -> Result<Adoption> {
+fn adopt(env: &TestEnv, options: &EnvOptions) -> Result<Adoption> {
     let before = {
-        wait_idle(stage)?;
-        stage.operator()?.usage()?
+        wait_idle(env)?;
+        env.operator()?.usage()?
     };
-    stage.apply_mirror(setting)?;
-    stage.wait_ready("demo")?;
-    let after = stage.operator()?.usage()?;
-    stage.wait_current("demo")?;
+    env.apply_mirror(options)?;
+    env.wait_ready("demo")?;
+    let after = env.operator()?.usage()?;
+    env.wait_synced("demo")?;
     ensure!(
-        stage.repository.commits("main")?.len() == 1,
-        "adopting a folder that agrees makes no commit"
+        env.repository.commits("main")?.len() == 1,
+        "adopting a matching folder must not commit"
     );
     Ok(Adoption {
-        processor: after.processor.saturating_sub(before.processor),
+        cpu_time: after.cpu_time.saturating_sub(before.cpu_time),
         resident: after.resident as f64 / 1024.0,
     })
 }
@@ -147,47 +144,47 @@ struct Edits {
 }
 
 /// Edits objects one after the other.
-fn edit(stage: &Stage, api: &Api, layout: Layout, documents: usize) -> Result<Edits> {
+fn edit(env: &TestEnv, api: &Api, layout: Layout, documents: usize) -> Result<Edits> {
     // The first edit opens connections and fills caches.
-    edit_one(stage, api, layout, documents, 0)?;
+    edit_one(env, api, layout, documents, 0)?;
     thread::sleep(COOLDOWN);
-    let idle = spent(stage, || {
+    let idle = cpu_during(env, || {
         thread::sleep(IDLE);
         Ok(())
     })?;
-    let requests = stage.git.requests().len();
+    let requests = env.git.requests().len();
     let mut published = Vec::new();
     let started = Instant::now();
-    let processor = spent(stage, || {
+    let cpu_time = cpu_during(env, || {
         for edit in 1..=EDITS {
-            published.push(edit_one(stage, api, layout, documents, edit)?);
+            published.push(edit_one(env, api, layout, documents, edit)?);
             thread::sleep(COOLDOWN);
         }
         Ok(())
     })?;
     let idle = idle.as_secs_f64() / IDLE.as_secs_f64() * started.elapsed().as_secs_f64();
-    let requests = stage.git.requests().len() - requests;
+    let requests = env.git.requests().len() - requests;
     Ok(Edits {
-        processor_ms: (processor.as_secs_f64() - idle) * 1000.0 / EDITS as f64,
+        processor_ms: (cpu_time.as_secs_f64() - idle) * 1000.0 / EDITS as f64,
         requests: requests as f64 / EDITS as f64,
         published_ms: milliseconds(median(published)),
     })
 }
 
 fn edit_one(
-    stage: &Stage,
+    env: &TestEnv,
     api: &Api,
     layout: Layout,
     documents: usize,
     edit: usize,
 ) -> Result<Duration> {
     let index = chosen(edit, documents);
-    let before = tip(&stage.repository)?;
+    let before = tip(&env.repository)?;
     folder::edit(api, index, edit + 1)?;
     let started = Instant::now();
-    wait_moved(&stage.repository, &before)?;
+    wait_moved(&env.repository, &before)?;
     let taken = started.elapsed();
-    let text = stage.repository.file("main", &layout.path(index))?;
+    let text = env.repository.file("main", &layout.path(index))?;
     ensure!(
         text.contains(&round_line(index, edit + 1)),
         "the edit is not in the commit:\n{text}"
@@ -195,7 +192,7 @@ fn edit_one(
     Ok(taken)
 }
 
-/// Returns the document of an edit: somewhere else each time.
+/// Returns the index of the document to edit, scattered over the folder.
 fn chosen(edit: usize, documents: usize) -> usize {
     edit * 7_919 % documents
 }
@@ -235,7 +232,7 @@ struct Analysis {
     resident: f64,
 }
 
-/// Analyses the working tree: once to see what that holds, and several times unwatched, because to watch takes a core.
+/// Runs `analyze` once to sample its memory, then times it separately, because sampling takes a core.
 fn analyze(program: &Path, folder: &Path) -> Result<Analysis> {
     let mut command = Command::new(program);
     command.arg("analyze").arg(folder).stdout(Stdio::null());
@@ -245,7 +242,7 @@ fn analyze(program: &Path, folder: &Path) -> Result<Analysis> {
     while child.try_wait()?.is_none() {
         let text = fs::read_to_string(&status).unwrap_or_default();
         resident = resident.max(peak_mib(&text));
-        thread::sleep(GLANCE);
+        thread::sleep(POLL_INTERVAL);
     }
     let mut taken = Vec::new();
     for _ in 0..ANALYSES {

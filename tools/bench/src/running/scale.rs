@@ -1,4 +1,4 @@
-//! What the operator costs in a large installation, at two sizes.
+//! Resource usage of the operator in a large installation, at two sizes.
 //!
 //! Each target mirrors one namespace and watches every type. Everything exists before the operator starts, so the time
 //! to Ready includes the first mirror. No figure is asserted; that every object and every edit reached Git is.
@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::api::Api;
-use e2e::current::Scrape;
-use e2e::stage::{OPERATOR_NAMESPACE, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, REPOSITORY, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::ControlPlane;
 
-use super::{milliseconds, program_or_build, spent};
+use super::{cpu_during, milliseconds, program_or_build};
 
 const SIZES: [usize; 2] = [5_000, 50_000];
 const TYPES: usize = 40;
@@ -27,7 +27,7 @@ const BRANCHES: usize = 50;
 const GROUP: &str = "scale.example.org";
 /// Long enough for the allocator to return what is free.
 const REST: Duration = Duration::from_secs(30);
-const PATIENCE: Duration = Duration::from_secs(1_200);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(1_200);
 
 /// The edits that follow the start.
 #[derive(Debug, Clone, Copy)]
@@ -92,42 +92,42 @@ fn line(what: &str, measured: f64, unit: &str) {
 }
 
 fn measure(program: &Path, size: Size, smallest: usize, edits: Edits) -> Result<Costs> {
-    let (mut stage, api) = prepare(program, size)?;
+    let (mut env, api) = prepare(program, size)?;
     let started = Instant::now();
-    stage.start_operator()?;
-    wait_for(&mut stage, "Ready targets", size.targets, |_| ready(&api))?;
+    env.start_operator()?;
+    wait_for(&mut env, "Ready targets", size.targets, |_| ready(&api))?;
     line("time to Ready", started.elapsed().as_secs_f64(), "s");
-    let start = stage.operator()?.usage()?.processor;
+    let start = env.operator()?.usage()?.cpu_time;
     line("CPU to Ready", start.as_secs_f64(), "s");
-    wait_for(&mut stage, "documents", size.objects, |stage| {
-        Ok(lines_in_git(stage, size, "kind: Thing"))
+    wait_for(&mut env, "documents", size.objects, |env| {
+        Ok(lines_in_git(env, size, "kind: Thing"))
     })?;
-    line("API requests to Ready", requests(&stage)? as f64, "");
+    line("API requests to Ready", requests(&env)? as f64, "");
 
-    let same_edit = measure_edits(&mut stage, &api, size, smallest, edits)?;
+    let same_edit = measure_edits(&mut env, &api, size, smallest, edits)?;
     let spread_edit = if size.objects > smallest {
-        measure_edits(&mut stage, &api, size, size.objects, edits)?
+        measure_edits(&mut env, &api, size, size.objects, edits)?
     } else {
         same_edit
     };
 
-    let resting = spent(&stage, || {
+    let resting = cpu_during(&env, || {
         thread::sleep(REST);
         Ok(())
     })?;
     let share = resting.div_duration_f64(REST) * 100.0;
     line("CPU at rest", share, "% of a core");
-    let usage = stage.operator()?.usage()?;
+    let usage = env.operator()?.usage()?;
     let resting_mib = usage.resident as f64 / 1024.0;
     line("peak memory", usage.peak as f64 / 1024.0, "MiB");
     line("resting memory", resting_mib, "MiB");
     line("open files and sockets", usage.descriptors as f64, "");
-    line("API requests in all", requests(&stage)? as f64, "");
-    stage.stop_operator()?;
-    measure_restart(&mut stage, size, "after a stop")?;
-    stage.kill_operator();
-    measure_restart(&mut stage, size, "after a kill")?;
-    stage.stop_operator()?;
+    line("API requests in all", requests(&env)? as f64, "");
+    env.stop_operator()?;
+    measure_restart(&mut env, size, "after a stop")?;
+    env.kill_operator();
+    measure_restart(&mut env, size, "after a kill")?;
+    env.stop_operator()?;
     Ok(Costs {
         objects: size.objects,
         start,
@@ -139,61 +139,61 @@ fn measure(program: &Path, size: Size, smallest: usize, edits: Edits) -> Result<
 
 /// Edits the first `objects` of the cluster, waits for the pushes, and returns the CPU time for each edit.
 fn measure_edits(
-    stage: &mut Stage,
+    env: &mut TestEnv,
     api: &Api,
     size: Size,
     objects: usize,
     edits: Edits,
 ) -> Result<Duration> {
-    let earlier = lines_in_git(stage, size, "edit-");
-    let (commits_before, requests_before) = (commits(stage)?, requests(stage)?);
-    let before = stage.operator()?.usage()?.processor;
+    let earlier = lines_in_git(env, size, "edit-");
+    let (commits_before, requests_before) = (commits(env)?, requests(env)?);
+    let before = env.operator()?.usage()?.cpu_time;
     let count = edit(api, objects, earlier, edits)?;
     let edited = Instant::now();
-    wait_for(stage, "edits", earlier + count, |stage| {
-        Ok(lines_in_git(stage, size, "edit-"))
+    wait_for(env, "edits", earlier + count, |env| {
+        Ok(lines_in_git(env, size, "edit-"))
     })?;
     let delay = edited.elapsed().as_secs_f64();
     line("  last edit to last push, at most", delay, "s");
-    let editing = stage.operator()?.usage()?.processor.saturating_sub(before);
+    let editing = env.operator()?.usage()?.cpu_time.saturating_sub(before);
     let cost = editing.div_f64(count as f64);
     line("  CPU per edit", milliseconds(cost), "ms");
-    let per_commit = count as f64 / (commits(stage)? - commits_before) as f64;
+    let per_commit = count as f64 / (commits(env)? - commits_before) as f64;
     line("  edits per commit", per_commit, "");
-    let per_edit = (requests(stage)? - requests_before) as f64 / count as f64;
+    let per_edit = (requests(env)? - requests_before) as f64 / count as f64;
     line("  API requests per edit", per_edit, "");
     Ok(cost)
 }
 
 /// Creates the types, the objects and the configuration. The audit log records the operator's requests only.
-fn prepare(program: &Path, size: Size) -> Result<(Stage, Api)> {
+fn prepare(program: &Path, size: Size) -> Result<(TestEnv, Api)> {
     let operator = format!("system:serviceaccount:{OPERATOR_NAMESPACE}:{OPERATOR_NAMESPACE}");
     let policy = json!({
         "apiVersion": "audit.k8s.io/v1", "kind": "Policy",
         "omitStages": ["ResponseStarted", "ResponseComplete"],
         "rules": [{"level": "Metadata", "users": [operator]}],
     });
-    let setting = Setting {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder().audit_log().audit_policy(policy),
         values: json!({"git": {"pushInterval": "5s"}}),
         program: Some(program.to_owned()),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let stage = Stage::prepare(&setting, setting.control_plane.clone().start()?)?;
-    let admin = &stage.admin;
+    let env = TestEnv::prepare(&options, options.control_plane.clone().start()?)?;
+    let admin = &env.admin;
     admin.apply_all(&Vec::from_iter((0..TYPES).map(crd)))?;
     admin.run(&["wait", "--for=condition=Established", "crd", "--all"])?;
     let api = Api::start(admin)?;
-    let mirror = stage.mirror(&setting, &stage.git.url(REPOSITORY)).objects();
+    let mirror = env.mirror(&options, &env.git.url(REPOSITORY)).objects();
     // The namespace, the credential and the GitProvider, which all branches share.
     admin.apply_all(&mirror[..3])?;
-    api.at_once(size.branches, |number| api.create(&branch(number)))?;
-    api.at_once(size.targets, |number| {
+    api.in_parallel(size.branches, |number| api.create(&branch(number)))?;
+    api.in_parallel(size.targets, |number| {
         let objects = target(number, size);
         objects.iter().try_for_each(|object| api.create(object))
     })?;
-    api.at_once(size.objects, |index| api.create(&object(index)))?;
-    Ok((stage, api))
+    api.in_parallel(size.objects, |index| api.create(&object(index)))?;
+    Ok((env, api))
 }
 
 fn crd(number: usize) -> Value {
@@ -254,7 +254,7 @@ fn place(index: usize) -> (String, usize) {
 
 fn object(index: usize) -> Value {
     let (namespace, type_) = place(index);
-    let setting = |number| {
+    let entry = |number| {
         (
             format!("setting{number}"),
             json!(format!("value {number} of {index}")),
@@ -263,7 +263,7 @@ fn object(index: usize) -> Value {
     json!({
         "apiVersion": format!("{GROUP}/v1"), "kind": format!("Thing{type_}"),
         "metadata": {"name": format!("object-{index}"), "namespace": namespace},
-        "spec": Value::Object((0..20).map(setting).collect()),
+        "spec": Value::Object((0..20).map(entry).collect()),
     })
 }
 
@@ -271,7 +271,7 @@ fn object(index: usize) -> Value {
 fn edit(api: &Api, objects: usize, earlier: usize, edits: Edits) -> Result<usize> {
     let count = edits.per_second as usize * edits.seconds as usize;
     let started = Instant::now();
-    api.at_once(count, |number| {
+    api.in_parallel(count, |number| {
         let due = Duration::from_secs_f64(number as f64 / f64::from(edits.per_second));
         thread::sleep(due.saturating_sub(started.elapsed()));
         let index = number * 7_919 % objects;
@@ -290,22 +290,22 @@ fn edit(api: &Api, objects: usize, earlier: usize, edits: Edits) -> Result<usize
 }
 
 fn wait_for(
-    stage: &mut Stage,
+    env: &mut TestEnv,
     what: &str,
     wanted: usize,
-    count: impl Fn(&Stage) -> Result<usize>,
+    count: impl Fn(&TestEnv) -> Result<usize>,
 ) -> Result<()> {
     let started = Instant::now();
     loop {
-        stage.check_operator()?;
+        env.check_operator()?;
         let asked = Instant::now();
-        let found = count(stage)?;
+        let found = count(env)?;
         if found >= wanted {
             return Ok(());
         }
-        let log = stage.operator()?.log_tail();
+        let log = env.operator()?.log_tail();
         ensure!(
-            started.elapsed() < PATIENCE,
+            started.elapsed() < WAIT_TIMEOUT,
             "{found} of {wanted} {what}\n{log}"
         );
         // Counting shares the machine with the operator.
@@ -316,23 +316,23 @@ fn wait_for(
 }
 
 /// Counts the requests of a new process until every collection is listed. Nothing was deleted in between.
-fn measure_restart(stage: &mut Stage, size: Size, after: &str) -> Result<()> {
-    let before = requests(stage)?;
-    stage.start_operator()?;
-    let sum = |stage: &Stage, family: &str, labels: &[&str]| {
-        Scrape::of(stage.metrics_port).map_or(0.0, |it| it.sum(family, labels))
+fn measure_restart(env: &mut TestEnv, size: Size, after: &str) -> Result<()> {
+    let before = requests(env)?;
+    env.start_operator()?;
+    let sum = |env: &TestEnv, family: &str, labels: &[&str]| {
+        Scrape::of(env.metrics_port).map_or(0.0, |it| it.sum(family, labels))
     };
-    wait_for(stage, "snapshots", size.targets * TYPES, |stage| {
-        Ok(sum(stage, "watch_replay_duration_seconds_count", &[]) as usize)
+    wait_for(env, "snapshots", size.targets * TYPES, |env| {
+        Ok(sum(env, "watch_replay_duration_seconds_count", &[]) as usize)
     })?;
     line(
         &format!("API requests of a start {after}"),
-        (requests(stage)? - before) as f64,
+        (requests(env)? - before) as f64,
         "",
     );
     line(
         "  of which read history",
-        sum(stage, "watch_recovery_total", &["history"]),
+        sum(env, "watch_recovery_total", &["history"]),
         "",
     );
     Ok(())
@@ -350,22 +350,22 @@ fn ready(api: &Api) -> Result<usize> {
 }
 
 /// Counts the lines with a text in the manifests of all branches.
-fn lines_in_git(stage: &Stage, size: Size, text: &str) -> usize {
+fn lines_in_git(env: &TestEnv, size: Size, text: &str) -> usize {
     let on_branch = |number: usize| {
         let branch = format!("branch-{number}");
         let grep = ["grep", "-h", "-F", text, &branch, "--", "*.yaml"];
         // It fails while the branch or the text is missing.
-        let found = stage.repository.git(&grep);
+        let found = env.repository.git(&grep);
         found.map_or(0, |lines| lines.lines().count())
     };
     (0..size.branches).map(on_branch).sum()
 }
 
-fn commits(stage: &Stage) -> Result<usize> {
-    let count = stage.repository.git(&["rev-list", "--all", "--count"])?;
+fn commits(env: &TestEnv) -> Result<usize> {
+    let count = env.repository.git(&["rev-list", "--all", "--count"])?;
     Ok(count.trim().parse()?)
 }
 
-fn requests(stage: &Stage) -> Result<usize> {
-    Ok(stage.control_plane.audit_events()?.len())
+fn requests(env: &TestEnv) -> Result<usize> {
+    Ok(env.control_plane.audit_events()?.len())
 }

@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
 
     let watched: Vec<Result<Vec<Value>>> = thread::scope(|scope| {
         let cluster = &cluster;
-        let start = |scenario| scope.spawn(move || play(cluster, scenario));
+        let start = |scenario| scope.spawn(move || run_scenario(cluster, scenario));
         let running: Vec<_> = ALL.iter().map(start).collect();
         let finish = |one: thread::ScopedJoinHandle<'_, _>| {
             one.join()
@@ -95,7 +95,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     Ok(ExitCode::from(u8::from(differs && arguments.check)))
 }
 
-/// Installs a validating webhook that allows everything and keeps what it is asked.
+/// Installs a validating webhook that allows and records every request.
 fn record_admission(
     cluster: &ControlPlane,
     requests: &Arc<Mutex<Vec<Value>>>,
@@ -135,7 +135,7 @@ fn record_admission(
 }
 
 /// Runs the steps of a scenario and returns its watch events.
-fn play(cluster: &ControlPlane, scenario: &Scenario) -> Result<Vec<Value>> {
+fn run_scenario(cluster: &ControlPlane, scenario: &Scenario) -> Result<Vec<Value>> {
     let namespace = scenario.name;
     let admin = cluster.as_admin()?;
     let created = admin.json(&["create", "namespace", namespace])?;

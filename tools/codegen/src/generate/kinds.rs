@@ -1,4 +1,4 @@
-//! Records which kinds a real API server brings along, each in the version that it prefers.
+//! Records the built-in kinds of a real API server, each in its preferred version.
 
 use anyhow::{Context, Result};
 use serde::Serialize;
@@ -18,8 +18,7 @@ struct Line<'a> {
     namespaced: bool,
 }
 
-/// Asks an API server and returns the text of the record. What cannot be watched is an answer or an order and no
-/// stored object.
+/// Returns the file content from discovery. Kinds that cannot be watched are virtual and skipped.
 pub(super) fn record(control_plane: &ControlPlane) -> Result<String> {
     let kubectl = control_plane.as_admin()?;
     let mut versions = vec![(String::new(), "v1".to_owned())];
@@ -80,12 +79,12 @@ mod tests {
     use crate::repository::root;
 
     #[test]
-    fn the_kinds_are_those_of_the_api_server() {
+    fn recorded_kinds_match_the_api_server() {
         let recorded = record(&ControlPlane::start().unwrap()).unwrap();
         let committed = std::fs::read_to_string(root().join(PATH)).unwrap();
         assert_eq!(
             recorded, committed,
-            "run `cargo xtask generate` and look at what it changes"
+            "run `cargo xtask generate` and review the diff"
         );
     }
 }

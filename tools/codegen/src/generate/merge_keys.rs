@@ -1,4 +1,4 @@
-//! Records which lists kustomize merges by key, from the OpenAPI that its library carries with it.
+//! Records which lists kustomize merges by key, from its embedded OpenAPI schema.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use testkit::{Tool, Tools};
 /// The generated file.
 pub(super) const PATH: &str = "controllers/files/kustomize/data/merge_keys.jsonl";
 
-/// Asks the library of the kustomize that we follow and returns the text of the record.
+/// Returns the file content from the pinned kustomize library.
 pub(super) fn record() -> Result<String> {
     let tools = Tools::ensure(&[Tool::KustomizeOracle])?;
     let output = Command::new(tools.path(Tool::KustomizeOracle)?)
@@ -20,7 +20,7 @@ pub(super) fn record() -> Result<String> {
         "kustomize's library does not give its schema: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    String::from_utf8(output.stdout).context("the schema of kustomize's library is no text")
+    String::from_utf8(output.stdout).context("the schema of kustomize's library is not UTF-8")
 }
 
 #[cfg(test)]
@@ -29,12 +29,12 @@ mod tests {
     use crate::repository::root;
 
     #[test]
-    fn the_merge_keys_are_those_of_kustomize() {
+    fn recorded_merge_keys_match_kustomize() {
         let committed = std::fs::read_to_string(root().join(PATH)).unwrap();
         assert_eq!(
             record().unwrap(),
             committed,
-            "run `cargo xtask generate` and look at what it changes"
+            "run `cargo xtask generate` and review the diff"
         );
     }
 }

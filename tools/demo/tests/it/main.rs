@@ -1,4 +1,4 @@
-//! The demo as a person runs it: alone, and in somebody else's cluster until Ctrl-C.
+//! Runs the demo binary, with its own cluster and with an existing one.
 
 #![allow(
     clippy::unwrap_used,
@@ -13,7 +13,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use testkit::{ControlPlane, Controllers, Kubectl, wait};
 
-/// Returns the demo, which puts whatever it makes into that folder.
+/// Returns the demo command, with that directory as `TMPDIR`.
 fn demo(folder: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_demo"));
     command.env("TMPDIR", folder).stdin(Stdio::null());
@@ -29,12 +29,12 @@ fn assert_empty(folder: &Path) {
 }
 
 #[test]
-fn it_checks_itself_and_leaves_nothing() {
+fn the_demo_passes_its_checks_and_removes_its_files() {
     let folder = tempfile::tempdir().unwrap();
     let output = demo(folder.path()).arg("--once").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{text}\n{complaint}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{text}\n{stderr}");
     let shown = [
         "-  logLevel: info",
         "+  logLevel: debug",
@@ -57,12 +57,12 @@ fn inventory(admin: &Kubectl) -> String {
     let mut names = admin.run(&["get", kinds, "-o", "name"]).unwrap();
     let kinds = "rolebindings,roles,configmaps,secrets,leases,events";
     names.push_str(&admin.run(&["get", kinds, "-A", "-o", "name"]).unwrap());
-    // The controllers make these whenever they like to.
+    // Controllers create these asynchronously.
     let ours = |line: &&str| !line.contains("kube-root-ca.crt");
     names.lines().filter(ours).collect::<Vec<_>>().join("\n")
 }
 
-/// A demo that does not outlive a test that fails.
+/// Kills the demo on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -72,8 +72,7 @@ impl Drop for Running {
     }
 }
 
-/// Runs the demo in the cluster until it prints `line`, lets `act` happen, and returns how it ended and
-/// what it printed.
+/// Runs the demo in the cluster until it prints `line`, calls `act`, and returns its exit status and output.
 fn in_cluster(
     cluster: &ControlPlane,
     line: &str,
@@ -122,7 +121,7 @@ fn kill_operator(folder: &Path, _: i32) {
 }
 
 #[test]
-fn a_cluster_of_somebody_else_is_left_as_it_was() {
+fn the_demo_leaves_an_existing_cluster_unchanged() {
     let cluster = ControlPlane::builder()
         .controllers(Controllers::Cluster)
         .start()
@@ -141,7 +140,7 @@ fn a_cluster_of_somebody_else_is_left_as_it_was() {
     assert_eq!(inventory(&admin), before, "{text}");
 }
 
-/// Makes a namespace that the demo would make, and looks whether that keeps the demo away.
+/// Checks that the demo refuses a cluster that already has its namespace.
 fn assert_refused_beside_a_namespace(cluster: &ControlPlane, admin: &Kubectl) {
     admin.run(&["create", "namespace", "team-a"]).unwrap();
     let before = inventory(admin);
@@ -151,17 +150,17 @@ fn assert_refused_beside_a_namespace(cluster: &ControlPlane, admin: &Kubectl) {
         .arg(cluster.admin().path())
         .output()
         .unwrap();
-    let complaint = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success());
-    assert!(complaint.contains("namespace team-a exists"), "{complaint}");
-    assert_eq!(complaint.lines().count(), 1, "{complaint}");
+    assert!(stderr.contains("namespace team-a exists"), "{stderr}");
+    assert_eq!(stderr.lines().count(), 1, "{stderr}");
     assert_eq!(inventory(admin), before);
     assert_empty(folder.path());
     admin.run(&["delete", "namespace", "team-a"]).unwrap();
 }
 
 #[test]
-fn what_is_missing_is_told_in_one_line() {
+fn a_missing_prerequisite_gives_a_one_line_error() {
     let folder = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
@@ -177,10 +176,10 @@ fn what_is_missing_is_told_in_one_line() {
             command.env("PATH", path);
         }
         let output = command.output().unwrap();
-        let complaint = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success());
-        assert_eq!(complaint.lines().count(), 1, "{complaint}");
-        assert!(complaint.contains(wanted), "{complaint}");
+        assert_eq!(stderr.lines().count(), 1, "{stderr}");
+        assert!(stderr.contains(wanted), "{stderr}");
         assert!(output.stdout.is_empty());
     }
     assert_empty(folder.path());

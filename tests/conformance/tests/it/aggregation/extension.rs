@@ -1,5 +1,4 @@
-//! Runs the demo group in this process, the way a real operator would: with the rights of its own
-//! account, its own certificate, and a registration that it makes and removes.
+//! Runs the demo API group in this process, with its own ServiceAccount, certificate and APIService.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,8 +32,8 @@ pub(crate) const APISERVICE: &str = "v1.example.test";
 pub(crate) const WIDGETS: &str = "/apis/example.test/v1/widgets";
 const ROLE: &str = "widget-server";
 
-/// What the account needs, and nothing else.
-const RIGHTS: &str = "
+/// The minimal RBAC for the server.
+const RBAC: &str = "
 apiVersion: v1
 kind: Namespace
 metadata: {name: demo-system}
@@ -107,15 +106,14 @@ impl Extension {
         Self::start_registered_by(control_plane, RegistrationMode::SelfManaged)
     }
 
-    /// Starts the server beside a registration that a chart rendered and a certificate that is only
-    /// read, from the Secret that an earlier start left.
+    /// Starts the server with a chart-managed APIService, and the certificate Secret of an earlier start.
     pub(crate) fn start_under_a_chart(control_plane: &ControlPlane) -> Result<Self> {
         Self::start_registered_by(control_plane, RegistrationMode::Chart)
     }
 
     fn start_registered_by(control_plane: &ControlPlane, mode: RegistrationMode) -> Result<Self> {
         let admin = control_plane.as_admin()?;
-        admin.apply(RIGHTS)?;
+        admin.apply(RBAC)?;
         let account = control_plane.service_account(NAMESPACE, ROLE, None)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
@@ -149,7 +147,7 @@ impl Extension {
         Ok(this)
     }
 
-    /// Stops in the right order: not registered any more, then not ready, then gone.
+    /// Shuts down in order: deregisters, fails readiness, then stops serving.
     pub(crate) fn stop(mut self) -> Result<()> {
         self.deregister()?;
         self.leaving.cancel();
@@ -171,22 +169,22 @@ impl Extension {
         Ok(self.runtime.block_on(self.registration.remove(within))?)
     }
 
-    /// Lets everything fall, as a killed process does.
+    /// Stops without cleanup, like a killed process.
     pub(crate) fn kill(self) {
         self.runtime.shutdown_background();
     }
 
-    /// Asks the server's own port, past the aggregation layer.
-    pub(crate) fn ask_directly(
+    /// Sends a request directly to the server's port, bypassing the aggregation layer.
+    pub(crate) fn get_directly(
         &self,
-        who: Option<&CertifiedKey>,
+        identity: Option<&CertifiedKey>,
         path: &str,
         headers: &[(&str, &str)],
     ) -> Result<(u16, String)> {
         let roots = reqwest::Certificate::from_pem_bundle(self.ca_bundle.as_bytes())?;
         let mut builder = reqwest::Client::builder().tls_certs_only(roots).no_proxy();
-        if let Some(who) = who {
-            let pem = format!("{}{}", who.certificate, who.key);
+        if let Some(identity) = identity {
+            let pem = format!("{}{}", identity.certificate, identity.key);
             builder = builder.identity(reqwest::Identity::from_pem(pem.as_bytes())?);
         }
         let mut request = builder
@@ -220,7 +218,7 @@ struct Running {
 
 impl Running {
     async fn start(admin: &Kubectl, account: &Kubeconfig, mode: RegistrationMode) -> Result<Self> {
-        // The first caller installs it; that somebody already did is no failure.
+        // Another test may have installed it already.
         let _already = rustls::crypto::ring::default_provider().install_default();
         let client = client(account).await?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
@@ -360,7 +358,7 @@ spec: {{type: ExternalName, externalName: localhost, ports: [{{port: {port}}}]}}
     )
 }
 
-/// What a chart renders: everything but the bundle.
+/// The APIService as a chart renders it, without a CA bundle.
 fn registration_manifest(port: u16) -> String {
     format!(
         "

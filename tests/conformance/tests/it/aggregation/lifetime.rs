@@ -1,4 +1,4 @@
-//! The registration: repaired while the server runs, gone when it is, and no burden for the cluster.
+//! The APIService is repaired while the server runs, removed when it stops, and never blocks namespace deletion.
 
 use anyhow::{Result, ensure};
 use testkit::{ControlPlane, Controllers, Kubectl, wait};
@@ -6,7 +6,7 @@ use testkit::{ControlPlane, Controllers, Kubectl, wait};
 use crate::aggregation::extension::{APISERVICE, Extension, WIDGETS, registration};
 
 #[test]
-fn the_registration_lives_and_ends_with_the_server() -> Result<()> {
+fn the_api_service_is_registered_repaired_and_removed() -> Result<()> {
     let control_plane = ControlPlane::builder()
         .controllers(Controllers::Cluster)
         .start()?;
@@ -30,7 +30,7 @@ fn the_registration_lives_and_ends_with_the_server() -> Result<()> {
     let bundle = registration(&admin)?["spec"]["caBundle"].clone();
     assert!(bundle.is_string());
     extension.kill();
-    // Killed, it leaves the registration; whoever removes its role removes that too.
+    // A killed server leaves its APIService, which is garbage-collected with its ClusterRole.
     registration(&admin)?;
     admin.run(&["delete", "clusterrole", "widget-server"])?;
     wait::until_ok(
@@ -39,10 +39,10 @@ fn the_registration_lives_and_ends_with_the_server() -> Result<()> {
         || admin.refused(&["get", "apiservice", APISERVICE]),
     )?;
     delete_a_namespace(&admin, "after-the-kill")?;
-    a_registration_of_somebody_else(&control_plane, &admin)
+    chart_registration_is_kept(&control_plane, &admin)
 }
 
-fn a_registration_of_somebody_else(control_plane: &ControlPlane, admin: &Kubectl) -> Result<()> {
+fn chart_registration_is_kept(control_plane: &ControlPlane, admin: &Kubectl) -> Result<()> {
     let mut extension = Extension::start_under_a_chart(control_plane)?;
     admin.get_raw(WIDGETS)?;
     let spec = registration(admin)?["spec"].clone();

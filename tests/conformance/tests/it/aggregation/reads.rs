@@ -1,4 +1,4 @@
-//! What people and programs see of the group through the aggregation layer.
+//! Reading the API group with kubectl, through the aggregation layer.
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
@@ -31,7 +31,7 @@ subjects: [{kind: User, name: bob, apiGroup: rbac.authorization.k8s.io}]
 ";
 
 #[test]
-fn people_read_the_group_with_the_tools_they_know() -> Result<()> {
+fn kubectl_can_discover_explain_and_read_the_api_group() -> Result<()> {
     let control_plane = ControlPlane::start()?;
     let extension = Extension::start(&control_plane)?;
     let admin = &extension.admin;
@@ -41,19 +41,19 @@ fn people_read_the_group_with_the_tools_they_know() -> Result<()> {
     writes(admin)?;
     discovery(admin)?;
     openapi(admin)?;
-    people(&control_plane, admin)?;
-    no_complaints(&control_plane)?;
+    authorization(&control_plane, admin)?;
+    check_api_server_log(&control_plane)?;
     extension.stop()
 }
 
 /// The API server asks for discovery and OpenAPI every minute and logs each answer it cannot use.
-fn no_complaints(control_plane: &ControlPlane) -> Result<()> {
+fn check_api_server_log(control_plane: &ControlPlane) -> Result<()> {
     let log = std::fs::read_to_string(control_plane.folder().join("kube-apiserver.log"))?;
-    let complaints: Vec<&str> = log
+    let warnings: Vec<&str> = log
         .lines()
         .filter(|line| line.starts_with(['W', 'E']) && line.contains("example.test"))
         .collect();
-    assert!(complaints.is_empty(), "{complaints:#?}");
+    assert!(warnings.is_empty(), "{warnings:#?}");
     Ok(())
 }
 
@@ -108,14 +108,14 @@ fn tables(admin: &Kubectl) -> Result<()> {
     assert_eq!(admin.run(&field)?.trim(), "widget.example.test/first");
 
     let empty = admin.output(&["get", "widgets", "-n", "default"])?;
-    let said = String::from_utf8(empty.stderr)?;
+    let stderr = String::from_utf8(empty.stderr)?;
     assert!(
-        said.contains("No resources found in default namespace."),
-        "{said}"
+        stderr.contains("No resources found in default namespace."),
+        "{stderr}"
     );
     assert!(
-        said.contains("Warning: widgets are only a demonstration"),
-        "{said}"
+        stderr.contains("Warning: widgets are only a demonstration"),
+        "{stderr}"
     );
     Ok(())
 }
@@ -244,7 +244,7 @@ fn openapi(admin: &Kubectl) -> Result<()> {
     )
 }
 
-fn people(control_plane: &ControlPlane, admin: &Kubectl) -> Result<()> {
+fn authorization(control_plane: &ControlPlane, admin: &Kubectl) -> Result<()> {
     let alice = control_plane.kubectl(&control_plane.person(&Person::named("alice"))?)?;
     let bob = control_plane.kubectl(&control_plane.person(&Person::named("bob"))?)?;
     let refused = alice.refused(&["get", "widgets", "-n", "red"])?;

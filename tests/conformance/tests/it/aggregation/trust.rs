@@ -1,5 +1,4 @@
-//! Who is believed on the server's own port, and that nobody notices when the front proxy's
-//! certificates are replaced.
+//! Authentication on the server's own port, and rotation of the front proxy's CA.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
@@ -12,7 +11,7 @@ use crate::aggregation::extension::{Extension, NAMESPACE, WIDGETS};
 const CONFIG_MAP: &str = "extension-apiserver-authentication";
 
 #[test]
-fn only_the_front_proxy_may_say_who_asks_and_its_certificates_may_change() -> Result<()> {
+fn identity_headers_are_trusted_only_from_the_front_proxy_across_ca_rotation() -> Result<()> {
     let control_plane = ControlPlane::start()?;
     let extension = Extension::start(&control_plane)?;
     forged_requests(&control_plane, &extension)?;
@@ -21,11 +20,10 @@ fn only_the_front_proxy_may_say_who_asks_and_its_certificates_may_change() -> Re
         .front_proxy()
         .issue_client("front-proxy-client")?;
     rotation(&control_plane, &extension)?;
-    // The API server adds authorities to the ConfigMap and never takes one out, so the old one is
-    // believed until somebody deletes the object.
-    assert_eq!(extension.ask_directly(Some(&old), WIDGETS, FORGED)?.0, 200);
+    // The API server never removes a CA from the ConfigMap, so the old one is trusted until that is deleted.
+    assert_eq!(extension.get_directly(Some(&old), WIDGETS, FORGED)?.0, 200);
     revocation(&control_plane, &extension)?;
-    assert_eq!(extension.ask_directly(Some(&old), WIDGETS, FORGED)?.0, 401);
+    assert_eq!(extension.get_directly(Some(&old), WIDGETS, FORGED)?.0, 401);
     extension.stop()
 }
 
@@ -36,29 +34,29 @@ const FORGED: &[(&str, &str)] = &[
 
 fn forged_requests(control_plane: &ControlPlane, extension: &Extension) -> Result<()> {
     let front_proxy = control_plane.front_proxy();
-    assert_eq!(extension.ask_directly(None, WIDGETS, FORGED)?.0, 401);
+    assert_eq!(extension.get_directly(None, WIDGETS, FORGED)?.0, 401);
     assert_eq!(
         extension
-            .ask_directly(None, "/apis/example.test/v1", &[])?
+            .get_directly(None, "/apis/example.test/v1", &[])?
             .0,
         401
     );
     let wrong_name = front_proxy.issue_client("somebody-else")?;
-    let (code, body) = extension.ask_directly(Some(&wrong_name), WIDGETS, FORGED)?;
+    let (code, body) = extension.get_directly(Some(&wrong_name), WIDGETS, FORGED)?;
     assert_eq!(code, 401, "{body}");
     let evil = Authority::new("evil")?.issue_client("front-proxy-client", None)?;
-    assert_eq!(extension.ask_directly(Some(&evil), WIDGETS, FORGED)?.0, 401);
+    assert_eq!(extension.get_directly(Some(&evil), WIDGETS, FORGED)?.0, 401);
     let right = front_proxy.issue_client("front-proxy-client")?;
-    let (code, body) = extension.ask_directly(Some(&right), WIDGETS, FORGED)?;
+    let (code, body) = extension.get_directly(Some(&right), WIDGETS, FORGED)?;
     assert_eq!(code, 200, "{body}");
     let nobody = [("X-Remote-User", "nobody-in-particular")];
-    let (code, body) = extension.ask_directly(Some(&right), WIDGETS, &nobody)?;
+    let (code, body) = extension.get_directly(Some(&right), WIDGETS, &nobody)?;
     assert!(
         code == 403 && body.contains("nobody-in-particular"),
         "{code} {body}"
     );
     assert_eq!(
-        extension.ask_directly(None, "/readyz", &[])?,
+        extension.get_directly(None, "/readyz", &[])?,
         (200, "ok".to_owned())
     );
     Ok(())
@@ -67,7 +65,7 @@ fn forged_requests(control_plane: &ControlPlane, extension: &Extension) -> Resul
 fn own_credentials(control_plane: &ControlPlane, extension: &Extension) -> Result<()> {
     let clients = control_plane.client_authority();
     let carol = clients.issue_client("carol", Some("staff"))?;
-    let (code, body) = extension.ask_directly(Some(&carol), WIDGETS, FORGED)?;
+    let (code, body) = extension.get_directly(Some(&carol), WIDGETS, FORGED)?;
     assert!(
         code == 403 && body.contains(r#"User \"carol\""#),
         "{code} {body}"
@@ -75,7 +73,7 @@ fn own_credentials(control_plane: &ControlPlane, extension: &Extension) -> Resul
     let administrator = clients.issue_client("root", Some("system:masters"))?;
     assert_eq!(
         extension
-            .ask_directly(Some(&administrator), WIDGETS, &[])?
+            .get_directly(Some(&administrator), WIDGETS, &[])?
             .0,
         200
     );
@@ -83,13 +81,13 @@ fn own_credentials(control_plane: &ControlPlane, extension: &Extension) -> Resul
     let token = control_plane.service_account_token(NAMESPACE, "widget-server", None)?;
     let bearer = format!("Bearer {token}");
     let (code, body) =
-        extension.ask_directly(None, WIDGETS, &[("Authorization", bearer.as_str())])?;
+        extension.get_directly(None, WIDGETS, &[("Authorization", bearer.as_str())])?;
     assert!(
         code == 403 && body.contains("system:serviceaccount:demo-system:widget-server"),
         "{code} {body}"
     );
     let garbage = [("Authorization", "Bearer garbage")];
-    assert_eq!(extension.ask_directly(None, WIDGETS, &garbage)?.0, 401);
+    assert_eq!(extension.get_directly(None, WIDGETS, &garbage)?.0, 401);
     Ok(())
 }
 
@@ -116,8 +114,8 @@ fn rotation(control_plane: &ControlPlane, extension: &Extension) -> Result<()> {
             some_reads()?;
             front_proxy.drop_old_authority()?;
             let new = front_proxy.issue_client("front-proxy-client")?;
-            wait::until_ok("the new certificate to be believed", wait::GENEROUS, || {
-                let (code, body) = extension.ask_directly(Some(&new), WIDGETS, FORGED)?;
+            wait::until_ok("the new certificate to be trusted", wait::GENEROUS, || {
+                let (code, body) = extension.get_directly(Some(&new), WIDGETS, FORGED)?;
                 ensure!(code == 200, "{code} {body}");
                 Ok(())
             })?;
@@ -163,10 +161,10 @@ fn revocation(control_plane: &ControlPlane, extension: &Extension) -> Result<()>
     admin.run(&["delete", "configmap", CONFIG_MAP, "-n", "kube-system"])?;
     wait_for_authorities(admin, 1)?;
     wait::until_ok(
-        "the new authority to be believed again",
+        "the new authority to be trusted again",
         wait::GENEROUS,
         || {
-            let (code, body) = extension.ask_directly(Some(&new), WIDGETS, FORGED)?;
+            let (code, body) = extension.get_directly(Some(&new), WIDGETS, FORGED)?;
             ensure!(code == 200, "{code} {body}");
             Ok(())
         },

@@ -18,7 +18,7 @@ pub(crate) const VERSION: &str = "v1";
 #[derive(JsonSchema)]
 #[allow(dead_code)]
 struct WidgetBody {
-    /// What the widget shall be.
+    /// The desired state.
     spec: WidgetSpec,
 }
 

@@ -1,4 +1,4 @@
-//! A control plane with the ten CRDs, and kubectl's answers as data.
+//! A control plane with the ten CRDs, and a parser for kubectl's validation errors.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -15,8 +15,7 @@ pub(crate) struct Cluster {
     _control_plane: ControlPlane,
 }
 
-/// The cluster that the tests running at this moment share. Nobody keeps it longer: a static value would
-/// never be dropped, and its programs never stopped.
+/// The cluster shared by the running tests. Weak, because a static is never dropped and would leak its processes.
 static SHARED: Mutex<Weak<Cluster>> = Mutex::new(Weak::new());
 
 impl Cluster {
@@ -76,7 +75,7 @@ impl Cluster {
         for object in objects {
             writeln!(file, "{object}")?;
         }
-        let path = file.path().to_str().context("the path is UTF-8")?;
+        let path = file.path().to_str().context("non-UTF-8 path")?;
         let mut all = arguments.to_vec();
         all.extend(["-f", path]);
         let output = self.kubectl.output(&all)?;
@@ -93,7 +92,7 @@ impl Cluster {
     }
 }
 
-/// Finds the object's name and the API server's words in a line of kubectl's.
+/// Parses the object name and the validation message from a line of kubectl's stderr.
 fn refusal(line: &str) -> Option<(String, String)> {
     const BEFORE_NAME: &str = ".configbutler.ai \"";
     let (_, rest) = line.split_once(BEFORE_NAME)?;

@@ -52,7 +52,9 @@ fn every_documented_field_is_explained_and_its_misspelling_refused() -> Result<(
         defaults += list.iter().filter(|field| field.default.is_some()).count();
     }
     assert_eq!(refused, fields);
-    println!("{fields} fields explained, {enums} with their words, {defaults} with their default");
+    println!(
+        "{fields} fields explained, {enums} with their enum values, {defaults} with their default"
+    );
     println!("{refused} misspelt siblings refused");
     Ok(())
 }
@@ -121,7 +123,7 @@ fn recursive(explained: &str) -> Result<BTreeMap<String, Explained>> {
     Ok(shown)
 }
 
-/// The explanation of one field names every word of its enum and its default.
+/// Checks that `kubectl explain` shows a field's enum values and default.
 fn explain_one(cluster: &Cluster, kind: &str, field: &Field) -> Result<()> {
     let place = format!("{}.{}", resource(kind), field.path.replace("[]", ""));
     let explained = cluster.kubectl.run(&["explain", &place])?;

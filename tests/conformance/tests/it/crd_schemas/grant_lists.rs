@@ -56,7 +56,7 @@ fn an_omitted_and_an_empty_grant_list_stay_different() -> Result<()> {
         let empty = stored(&cluster, kind, &spec_with_empty)?;
         assert_eq!(empty["spec"][list], json!([]), "{kind} {list} empty");
 
-        // What our types write back opens nothing that was closed.
+        // A round trip through our types must keep the empty list, which denies everything.
         let written = through_the_types(kind, &empty)?;
         assert_eq!(
             written["spec"][list],

@@ -1,4 +1,4 @@
-//! Every validation rule accepts what it should and refuses the rest in exactly the words of the table.
+//! Each validation rule accepts valid values, and rejects invalid ones with the message in `rules.yaml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ struct Case {
     says: Vec<String>,
 }
 
-/// One case at one of its places.
+/// One case applied to one field.
 struct Trial<'a> {
     case: &'a Case,
     kind: &'a str,
@@ -31,12 +31,12 @@ struct Trial<'a> {
     name: String,
 }
 
-/// What the API server adds when one problem kept it from looking for others.
+/// The message that the API server adds when an error stops further validation.
 const UNCHECKED: &str = "<nil>: Invalid value: null: some validation rules were not checked because the object \
                          was invalid; correct the existing errors to complete validation";
 
 #[test]
-fn every_rule_accepts_and_refuses() -> Result<()> {
+fn every_validation_rule_accepts_valid_and_rejects_invalid_values() -> Result<()> {
     let rules: Rules = cluster::data(include_str!("../../../data/rules.yaml"))?;
     let trials = trials(&rules)?;
     let cluster = Cluster::shared()?;
@@ -82,7 +82,7 @@ fn trials(rules: &Rules) -> Result<Vec<Trial<'_>>> {
         for (place, at) in case.at.iter().enumerate() {
             let (kind, path) = at
                 .split_once(' ')
-                .with_context(|| format!("{at} is no place"))?;
+                .with_context(|| format!("{at} is not KIND PATH"))?;
             trials.push(Trial {
                 case,
                 kind,
@@ -168,12 +168,12 @@ fn expand(value: &Value) -> Result<Value> {
     let numbered = |form: &Value, number: u64| -> Result<String> {
         Ok(form
             .as_str()
-            .context("the form is text")?
+            .context("the pattern is not a string")?
             .replace('%', &number.to_string()))
     };
     let form = |name: &str| map.get(name);
     Ok(if let Some(text) = form("text") {
-        let text = text.as_str().context("the text is text")?;
+        let text = text.as_str().context("`text` is not a string")?;
         Value::String(text.repeat(usize::try_from(times)?))
     } else if let Some(list) = form("list") {
         (0..times)
@@ -186,7 +186,7 @@ fn expand(value: &Value) -> Result<Value> {
     } else if let Some(repeat) = form("repeat") {
         (0..times).map(|_| repeat.clone()).collect()
     } else {
-        bail!("{value} is no short form")
+        bail!("{value} is not a known shorthand")
     })
 }
 
@@ -231,7 +231,7 @@ fn says(trial: &Trial) -> Vec<String> {
         .collect()
 }
 
-/// A rule of a schema: the kind, the path of the value it judges, and the keyword or CEL message.
+/// A schema rule: the kind, the field path, and the keyword or CEL message.
 type Rule = (String, String, String);
 
 #[test]
@@ -261,11 +261,11 @@ fn the_table_has_a_case_for_every_rule() -> Result<()> {
 
 const UNKNOWN_VARIABLE: &str = "references unknown variable";
 
-/// Tells from a refusal which rule spoke.
+/// Identifies the rule that produced a validation message.
 fn rule_of(kind: &str, sentence: &str) -> Result<Rule> {
     let (place, words) = sentence
         .split_once(": ")
-        .context("a refusal names its place")?;
+        .context("the message has no field path")?;
     let path = without_indices(place);
     let keywords = [
         ("Required value", "required"),

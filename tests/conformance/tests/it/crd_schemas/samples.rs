@@ -12,7 +12,7 @@ fn every_sample_is_accepted() -> Result<()> {
     let cluster = Cluster::shared()?;
     cluster.namespace("orchard")?;
     for folder in [samples.clone(), samples.join("complete")] {
-        let folder_name = folder.to_str().context("the path is UTF-8")?;
+        let folder_name = folder.to_str().context("non-UTF-8 path")?;
         let printed = cluster.kubectl.run(&[
             "apply",
             "--dry-run=server",
@@ -27,12 +27,10 @@ fn every_sample_is_accepted() -> Result<()> {
         println!("{accepted} samples of {folder_name} accepted");
         assert!(accepted >= 10, "{printed}");
     }
-    // Not a dry run: the small set has to work together, and prints the columns that people ask for.
-    cluster.kubectl.run(&[
-        "apply",
-        "-f",
-        samples.to_str().context("the path is UTF-8")?,
-    ])?;
+    // Not a dry run, so that the printer columns can be checked.
+    cluster
+        .kubectl
+        .run(&["apply", "-f", samples.to_str().context("non-UTF-8 path")?])?;
     let columns = cluster
         .kubectl
         .run(&["get", "gittargets", "-n", "orchard"])?;
@@ -67,7 +65,7 @@ fn every_sample_is_accepted() -> Result<()> {
 }
 
 #[test]
-fn commit_request_stands_alone() -> Result<()> {
+fn the_commit_request_crd_installs_without_the_others() -> Result<()> {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crds/yaml/commitrequest-crd.yaml");
     let control_plane = testkit::ControlPlane::start()?;
     let kubectl = control_plane.as_admin()?;
@@ -75,7 +73,7 @@ fn commit_request_stands_alone() -> Result<()> {
         "apply",
         "--server-side",
         "-f",
-        file.to_str().context("the path is UTF-8")?,
+        file.to_str().context("non-UTF-8 path")?,
     ])?;
     kubectl.run(&[
         "wait",

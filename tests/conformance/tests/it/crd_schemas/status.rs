@@ -1,4 +1,4 @@
-//! The status of a real object: its bounds, and the words that it may hold.
+//! Validation of status fields.
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use crate::crd_schemas::cluster::Cluster;
 const NAME: &str = "status";
 
 #[test]
-fn conditions_keep_to_the_bounds_of_kubernetes() -> Result<()> {
+fn invalid_conditions_and_status_fields_are_rejected() -> Result<()> {
     let cluster = Cluster::shared()?;
     cluster.namespace(NAME)?;
     let object = json!({

@@ -14,7 +14,7 @@ pub(super) fn a_mirror_into_another_repository_gets_every_write_of_the_applier(
     folder.apply(PATH, &[Override::NamePrefix("prod-")]);
     let name = format!("{}-backup", folder.name);
     let (backup, url) = {
-        let git = &suite.stage().git;
+        let git = &suite.env().git;
         (git.create_repository(&name).unwrap(), git.url(&name))
     };
     backup.seed(&[("README.md", "# Backup\n")]).unwrap();

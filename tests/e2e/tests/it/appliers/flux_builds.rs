@@ -1,4 +1,4 @@
-//! What Flux adds to a folder's build, and what it needs of the folder.
+//! Flux builds: patches in the Kustomization, and emptied folders.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use super::folder::{Folder, Options};
 use super::suite::Suite;
 use super::tree::PATH;
 
-pub(super) fn previews_and_reviews_know_what_the_applier_supplies(suite: &'static Suite) {
+pub(super) fn previews_and_reviews_account_for_the_appliers_patches(suite: &'static Suite) {
     let folder = Folder::applied(suite, Options::default());
     let (client, name) = (&suite.client, &folder.name);
     let patch = json!([{"op": "replace", "path": "/data/color", "value": "patched"}]).to_string();

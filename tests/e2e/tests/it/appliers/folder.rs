@@ -10,7 +10,7 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use e2e::chart::overlay;
-use e2e::stage::{GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE};
+use e2e::env::{GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE};
 use serde_json::{Map, Value, json};
 use testkit::admission::Pause;
 use testkit::{ControlPlane, GitClone, Kubeconfig, Process, Repository, Workbench, appliers, wait};
@@ -19,7 +19,7 @@ use super::client::{
     self, BRANCH_STATUS, CONFIG_MAP, Client, GIT_BRANCH, GIT_PROVIDER, GIT_TARGET, KUBE_PROVIDER,
     Resource, SECRET, WATCH_RULE, condition,
 };
-use super::suite::{Suite, Turn};
+use super::suite::{Permit, Suite};
 use super::tree::{PATH, SUPPLIED_LABEL, Tree};
 
 /// The author of foreign commits.
@@ -36,9 +36,9 @@ pub(super) struct Options {
     pub(super) kustomize: bool,
     /// The cluster that is mirrored and applied to, if it is not the applier's own.
     pub(super) workload: Option<ControlPlane>,
-    /// Laid over the spec of the claim.
+    /// Overrides for the claim's spec.
     pub(super) claim: Map<String, Value>,
-    /// Laid over the spec of the target.
+    /// Overrides for the target's spec.
     pub(super) target: Map<String, Value>,
 }
 
@@ -90,7 +90,7 @@ pub(super) struct Folder {
     watches: [Process; 2],
     /// Kept when the test fails.
     pub(super) workbench: Workbench,
-    _turn: Turn,
+    _permit: Permit,
 }
 
 /// Setting up.
@@ -113,10 +113,10 @@ impl Folder {
     /// Returns a folder that exists only in Git.
     pub(super) fn committed(suite: &'static Suite, options: Options) -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
-        let turn = suite.turn(options.alone);
+        let permit = suite.permit(options.alone);
         let name = format!("shop-{:02}", COUNT.fetch_add(1, Ordering::SeqCst));
         let (repository, colleague, url) = {
-            let git = &suite.stage().git;
+            let git = &suite.env().git;
             let repository = git.create_repository(&name).unwrap();
             (repository, git.clone(&name).unwrap(), git.url(&name))
         };
@@ -152,7 +152,7 @@ impl Folder {
             watches,
             workbench,
             name,
-            _turn: turn,
+            _permit: permit,
         }
     }
 
@@ -491,7 +491,7 @@ impl Folder {
         });
     }
 
-    /// Fails if the next moments bring a commit or an apply.
+    /// Fails if a commit or an apply happens within [`QUIET`].
     pub(super) fn stay_quiet(&self) {
         self.check_quiet(QUIET).unwrap();
     }

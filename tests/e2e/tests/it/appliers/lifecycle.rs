@@ -104,15 +104,15 @@ fn hand_back_with_an_open_window(folder: &Folder, release: impl FnOnce()) {
     assert_eq!(folder.values_in_git("web", "color"), ["blue", "red"]);
 }
 
-pub(super) fn deleting_the_claim_restores_the_switch_and_loses_no_edit(suite: &'static Suite) {
+pub(super) fn deleting_the_claim_resumes_the_applier_and_loses_no_edit(suite: &'static Suite) {
     let folder = Folder::claimed(suite, Options::default().long_window());
     hand_back_with_an_open_window(&folder, || delete_claim(&folder, &folder.claim_path()));
 }
 
-pub(super) fn revoking_the_grant_restores_the_switch_and_loses_no_edit(suite: &'static Suite) {
+pub(super) fn revoking_the_grant_resumes_the_applier_and_loses_no_edit(suite: &'static Suite) {
     let options = Options::default().claim("kubeProviderRef", own_provider("appliers"));
     let folder = Folder::applied(suite, options.long_window());
-    let kubeconfig = suite.stage().operator_kubeconfig().clone();
+    let kubeconfig = suite.env().operator_kubeconfig().clone();
     folder.create_kube_provider("appliers", &kubeconfig);
     folder.hold();
     hand_back_with_an_open_window(&folder, || {
@@ -151,7 +151,7 @@ pub(super) fn an_applier_that_was_switched_off_stays_off_until_a_person_resumes_
     assert!(!wait_handed_back(&folder));
 }
 
-pub(super) fn an_applier_in_a_management_cluster_is_held_and_asked(suite: &'static Suite) {
+pub(super) fn a_claim_controls_an_applier_in_a_management_cluster(suite: &'static Suite) {
     let options = Options {
         workload: Some(ControlPlane::start().unwrap()),
         kustomize: true,
@@ -161,7 +161,7 @@ pub(super) fn an_applier_in_a_management_cluster_is_held_and_asked(suite: &'stat
         .claim("kubeProviderRef", own_provider("management"))
         .target("kubeProviderRef", own_provider("workload"));
     let folder = Folder::applied(suite, options);
-    let management = suite.stage().operator_kubeconfig().clone();
+    let management = suite.env().operator_kubeconfig().clone();
     folder.create_kube_provider("management", &management);
     let workload = folder.options.workload.as_ref().unwrap();
     folder.create_kube_provider("workload", workload.admin());

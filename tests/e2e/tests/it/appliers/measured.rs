@@ -111,7 +111,7 @@ pub(super) fn minutes_of_edits_pushes_and_kills_lose_nothing(suite: &'static Sui
         // Once shortly after a push, and once between two.
         for millis in [pushes / 3 * 10_000 + 1500, pushes * 2 / 3 * 10_000 + 6500] {
             sleep_until(start + Duration::from_millis(millis));
-            suite.stage().kill_operator();
+            suite.env().kill_operator();
             suite.start_operator(false).unwrap();
         }
     };
@@ -145,7 +145,7 @@ pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &
     let restart = |start: Instant| {
         sleep_until(start + Duration::from_millis(pushes / 2 * 10_000 + 1500));
         let stopped = start.elapsed().as_secs();
-        suite.stage().stop_operator().unwrap();
+        suite.env().stop_operator().unwrap();
         folder.start_operator(false);
         stopped + 1..start.elapsed().as_secs() + 1
     };

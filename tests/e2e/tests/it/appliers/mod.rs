@@ -33,7 +33,7 @@ use serde_json::Value;
 use self::client::Resource;
 use self::folder::Folder;
 
-/// What differs between Flux and Argo CD. "The applier" of a folder is its Kustomization or Application.
+/// The operations that differ between Flux and Argo CD. A folder's applier is its Kustomization or Application.
 trait Applier: Send + Sync {
     fn kinds(&self) -> &'static Kinds;
 
@@ -114,7 +114,7 @@ macro_rules! tests {
     };
 }
 
-/// Declares the tests that hold for every applier.
+/// Declares the tests common to all appliers.
 macro_rules! common_tests {
     ($ignored:meta) => {
         use super::{edits, lifecycle, overwrites, triggers};
@@ -123,10 +123,10 @@ macro_rules! common_tests {
             lifecycle::an_unreferenced_claim_is_ready_and_leaves_the_applier_alone,
             lifecycle::naming_a_claim_holds_the_applier_and_converges_once,
             lifecycle::a_second_claim_waits_and_then_inherits_the_hold,
-            lifecycle::deleting_the_claim_restores_the_switch_and_loses_no_edit,
-            lifecycle::revoking_the_grant_restores_the_switch_and_loses_no_edit,
+            lifecycle::deleting_the_claim_resumes_the_applier_and_loses_no_edit,
+            lifecycle::revoking_the_grant_resumes_the_applier_and_loses_no_edit,
             lifecycle::an_applier_that_was_switched_off_stays_off_until_a_person_resumes_it,
-            lifecycle::an_applier_in_a_management_cluster_is_held_and_asked,
+            lifecycle::a_claim_controls_an_applier_in_a_management_cluster,
             edits::a_foreign_commit_is_applied_once_and_causes_no_commit,
             edits::a_live_edit_gives_one_commit_and_one_later_catch_up,
             edits::an_open_commit_window_and_a_foreign_commit_survive_one_apply,
@@ -184,7 +184,7 @@ macro_rules! common_tests {
                 overwrites::an_undone_edit_stays_undone_without_attribution,
                 restarts::a_push_and_an_edit_during_downtime_both_survive,
                 restarts::an_object_deleted_during_downtime_is_not_applied_again,
-                restarts::a_kill_at_each_step_of_an_apply_ends_held_and_equal,
+                restarts::cluster_and_git_converge_after_a_kill_at_each_apply_step,
                 restarts::an_applier_can_be_resumed_by_hand_when_the_operator_is_gone,
                 measured::minutes_of_edits_pushes_and_kills_lose_nothing,
                 measured::benchmark_from_push_to_applied,

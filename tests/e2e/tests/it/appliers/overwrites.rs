@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use e2e::stage::OPERATOR_NAMESPACE;
+use e2e::env::OPERATOR_NAMESPACE;
 use serde_json::json;
 use testkit::watch_proxy::WatchProxy;
 
@@ -77,8 +77,8 @@ fn watched_through_a_proxy(suite: &'static Suite) -> (Folder, WatchProxy) {
     let options = Options::default().target("kubeProviderRef", own_provider("proxied"));
     let folder = Folder::applied(suite, options);
     let proxy = {
-        let stage = suite.stage();
-        let (cluster, account) = (&stage.control_plane, &stage.chart.service_account);
+        let env = suite.env();
+        let (cluster, account) = (&env.control_plane, &env.chart.service_account);
         let lifetime = Some(Duration::from_secs(7200));
         let token = cluster.service_account_token(OPERATOR_NAMESPACE, account, lifetime);
         WatchProxy::start(cluster, &token.unwrap()).unwrap()

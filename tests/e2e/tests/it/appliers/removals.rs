@@ -78,7 +78,7 @@ fn assert_documents_stay(suite: &'static Suite, leave: impl Fn(&Folder), resume:
     leave();
     folder.wait_warning("RemovalWithheld", &[]);
     folder.assert_no_commits();
-    suite.stage().kill_operator();
+    suite.env().kill_operator();
     start_operator();
 
     resume(&folder);
@@ -87,7 +87,7 @@ fn assert_documents_stay(suite: &'static Suite, leave: impl Fn(&Folder), resume:
     }
     folder.assert_no_commits();
     // A killed operator leaves its APIService unavailable, which holds up the deletion of namespaces.
-    suite.stage().stop_operator().unwrap();
+    suite.env().stop_operator().unwrap();
     leave();
     start_operator();
 }

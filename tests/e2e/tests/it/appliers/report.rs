@@ -1,4 +1,4 @@
-//! What a failed scenario leaves in its directory, beside the histories of the claim and the applier.
+//! Diagnostics for a failed scenario.
 
 use std::fs;
 use std::path::Path;
@@ -27,7 +27,7 @@ pub(super) fn write(folder: &Folder) {
     report += &folder.repository.git(&log).unwrap_or_default();
     folder.workbench.write("report.txt", report).ok();
     let to = folder.workbench.folder();
-    copy_logs(folder.suite.stage().logs(), to);
+    copy_logs(folder.suite.env().logs(), to);
     copy_logs(folder.suite.applier.logs(), to);
 }
 

@@ -12,8 +12,8 @@ pub(super) fn a_push_and_an_edit_during_downtime_both_survive(suite: &'static Su
     for how in ["stopped", "killed"] {
         folder.settle();
         match how {
-            "stopped" => suite.stage().stop_operator().unwrap(),
-            _ => suite.stage().kill_operator(),
+            "stopped" => suite.env().stop_operator().unwrap(),
+            _ => suite.env().kill_operator(),
         }
         folder.push_unnoticed(|documents| {
             documents["web"]["data"]["size"] = json!(how);
@@ -34,7 +34,7 @@ pub(super) fn a_push_and_an_edit_during_downtime_both_survive(suite: &'static Su
 pub(super) fn an_object_deleted_during_downtime_is_not_applied_again(suite: &'static Suite) {
     let folder = Folder::claimed(suite, Options::alone());
     folder.settle();
-    suite.stage().kill_operator();
+    suite.env().kill_operator();
     suite.client.delete(&folder.config_map("db")).unwrap();
     folder.push_unnoticed(|documents| documents["web"]["data"]["size"] = json!("large"));
     suite.start_operator(true).unwrap();
@@ -46,7 +46,7 @@ pub(super) fn an_object_deleted_during_downtime_is_not_applied_again(suite: &'st
 
 /// The steps are the operator's writes to the claim's operation, the source and the applier. Each round lets one more
 /// of them pass and kills the operator at the next, until an apply ends before that.
-pub(super) fn a_kill_at_each_step_of_an_apply_ends_held_and_equal(suite: &'static Suite) {
+pub(super) fn cluster_and_git_converge_after_a_kill_at_each_apply_step(suite: &'static Suite) {
     let folder = Folder::claimed(suite, Options::alone());
     for passed in 0.. {
         let (name, operator) = (folder.name.clone(), suite.operator_user.clone());
@@ -67,7 +67,7 @@ pub(super) fn a_kill_at_each_step_of_an_apply_ends_held_and_equal(suite: &'stati
             ensure!(has_ended || step.is_reached(), "{operation}");
             Ok(!has_ended)
         });
-        suite.stage().kill_operator();
+        suite.env().kill_operator();
         drop(step);
         suite.start_operator(true).unwrap();
         folder.wait_live("db", "size", &size);
@@ -83,7 +83,7 @@ pub(super) fn a_kill_at_each_step_of_an_apply_ends_held_and_equal(suite: &'stati
 
 pub(super) fn an_applier_can_be_resumed_by_hand_when_the_operator_is_gone(suite: &'static Suite) {
     let folder = Folder::claimed(suite, Options::alone());
-    suite.stage().stop_operator().unwrap();
+    suite.env().stop_operator().unwrap();
     let (applier, claim) = (folder.applier(), folder.claim_path());
     let note = held_by(&applier).unwrap();
     assert!(note.contains(suite.applier.kinds().claim.kind), "{note}");

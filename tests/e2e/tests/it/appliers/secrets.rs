@@ -13,7 +13,7 @@ use super::client::{BRANCH_STATUS, SECRET, USER, WATCH_RULE};
 use super::folder::{Folder, Options};
 use super::suite::Suite;
 use crate::encrypted::decrypted;
-use crate::needles::Needles;
+use crate::leak_scanner::LeakScanner;
 
 const FIRST_USER: &str = "marigold-user-41c7";
 const NEXT_USER: &str = "larkspur-user-93b1";
@@ -64,22 +64,22 @@ pub(super) fn edits_of_a_secret_on_both_sides_survive_and_leak_nowhere(suite: &'
         json!({"user": STANDARD.encode(NEXT_USER), "password": STANDARD.encode(NEXT_PASSWORD)});
     assert_eq!(client.get(&path).unwrap()["data"], data);
     let text = folder.repository.file("main", &file).unwrap();
-    let in_git = decrypted(&suite.stage(), &text, &key);
+    let in_git = decrypted(&suite.env(), &text, &key);
     assert_eq!(in_git["data"], data);
     assert_eq!(folder.our_commits(), [USER, USER]);
 
-    let mut needles = Needles::default();
+    let mut scanner = LeakScanner::default();
     for secret in [FIRST_USER, NEXT_USER, FIRST_PASSWORD, NEXT_PASSWORD] {
-        needles.add(secret);
+        scanner.add(secret);
     }
     let events = format!("/api/v1/namespaces/{name}/events");
     for path in [events, folder.target_path(), folder.path(BRANCH_STATUS)] {
-        needles.check(&path, client.get(&path).unwrap().to_string().as_bytes());
+        scanner.check(&path, client.get(&path).unwrap().to_string().as_bytes());
     }
     let claims = Value::from(folder.claim_history()).to_string();
-    needles.check("the claim", claims.as_bytes());
-    needles.check_objects(folder.repository.path());
-    needles.check_folder(suite.stage().logs());
+    scanner.check("the claim", claims.as_bytes());
+    scanner.check_objects(folder.repository.path());
+    scanner.check_folder(suite.env().logs());
 }
 
 /// Lets the Kustomization decrypt with the key that the operator made, and returns that key.

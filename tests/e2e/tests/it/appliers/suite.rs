@@ -1,4 +1,4 @@
-//! What the tests of one suite share: control plane, Git server, applier and operator.
+//! The fixtures shared by one suite: control plane, Git server, applier and operator.
 //!
 //! A suite lives in a `static` and is never dropped; its processes are killed when the test process ends.
 
@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockW
 
 use anyhow::{Result, ensure};
 use e2e::attribution::AuditSetup;
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TestEnv};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde_json::json;
 use testkit::admission::Admission;
@@ -35,15 +35,15 @@ pub(super) struct Suite {
     pub(super) admission: Admission,
     /// The user name of the operator.
     pub(super) operator_user: String,
-    stage: Mutex<Stage>,
-    turns: RwLock<()>,
+    env: Mutex<TestEnv>,
+    permits: RwLock<()>,
     receiver_port: u16,
     receiver_path: String,
     _audit: AuditSetup,
 }
 
-/// A test's permission to run: beside others, or alone.
-pub(super) enum Turn {
+/// A test's shared or exclusive lock on the suite.
+pub(super) enum Permit {
     Shared {
         _guard: RwLockReadGuard<'static, ()>,
     },
@@ -54,12 +54,12 @@ pub(super) enum Turn {
 
 impl Suite {
     /// Starts everything. `access` is the applier's key in the chart's `applierAccess`.
-    pub(super) fn start(access: &str, install: impl FnOnce(&Stage) -> Box<dyn Applier>) -> Self {
+    pub(super) fn start(access: &str, install: impl FnOnce(&TestEnv) -> Box<dyn Applier>) -> Self {
         let receiver_port = ports::free().unwrap();
         let address = format!("127.0.0.1:{receiver_port}");
         let grant = json!({"consumerNamespaces": {"from": "All"}, "applierNamespaces": ["*"]});
         let sources = json!({"consumerNamespaces": {"from": "All"}, "sourceNamespaces": ["*"]});
-        let mut setting = Setting {
+        let mut options = EnvOptions {
             // Argo CD prunes in the foreground, which needs the garbage collector.
             control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
             values: json!({
@@ -67,42 +67,42 @@ impl Suite {
                 "kubeProvider": {"allowedApplierClaims": [grant], "allowedGitTargets": [sources]},
                 "servers": {"receiver": {"enabled": true, "bindAddress": address, "port": receiver_port}},
             }),
-            ..Setting::default()
+            ..EnvOptions::default()
         };
         let audit = AuditSetup::new().unwrap();
-        let mut stage = audit.prepare(&mut setting).unwrap();
+        let mut env = audit.prepare(&mut options).unwrap();
         // After a kill, the next process would wait for the Lease to expire.
-        stage.chart.args.push("--leader-elect=false".to_owned());
-        let applier = install(&stage);
-        let admission = Admission::start(&stage.admin, &PAUSABLE).unwrap();
-        stage.start_operator().unwrap();
-        push_receiver::apply_token(&stage, &json!({"token": push_receiver::TOKEN}));
-        push_receiver::apply_receiver(&stage, RECEIVER);
-        let account = &stage.chart.service_account;
+        env.chart.args.push("--leader-elect=false".to_owned());
+        let applier = install(&env);
+        let admission = Admission::start(&env.admin, &PAUSABLE).unwrap();
+        env.start_operator().unwrap();
+        push_receiver::apply_token(&env, &json!({"token": push_receiver::TOKEN}));
+        push_receiver::apply_receiver(&env, RECEIVER);
+        let account = &env.chart.service_account;
         Self {
             applier,
             admission,
-            client: Client::start(&stage.control_plane),
+            client: Client::start(&env.control_plane),
             operator_user: format!("system:serviceaccount:{OPERATOR_NAMESPACE}:{account}"),
             receiver_port,
-            receiver_path: push_receiver::wait_path(&stage, RECEIVER, ""),
-            stage: Mutex::new(stage),
-            turns: RwLock::default(),
+            receiver_path: push_receiver::wait_path(&env, RECEIVER, ""),
+            env: Mutex::new(env),
+            permits: RwLock::default(),
             _audit: audit,
         }
     }
 
-    pub(super) fn stage(&self) -> MutexGuard<'_, Stage> {
-        self.stage.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn env(&self) -> MutexGuard<'_, TestEnv> {
+        self.env.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn turn(&'static self, alone: bool) -> Turn {
+    pub(super) fn permit(&'static self, alone: bool) -> Permit {
         match alone {
-            true => Turn::Alone {
-                _guard: self.turns.write().unwrap_or_else(PoisonError::into_inner),
+            true => Permit::Alone {
+                _guard: self.permits.write().unwrap_or_else(PoisonError::into_inner),
             },
-            false => Turn::Shared {
-                _guard: self.turns.read().unwrap_or_else(PoisonError::into_inner),
+            false => Permit::Shared {
+                _guard: self.permits.read().unwrap_or_else(PoisonError::into_inner),
             },
         }
     }
@@ -110,12 +110,12 @@ impl Suite {
     /// Replaces the operator's process, if there is one, and waits until the new one reconciles.
     pub(super) fn start_operator(&self, attribution: bool) -> Result<()> {
         let flag = format!("--author-attribution={attribution}");
-        self.stage().start_operator_with(&[flag])?;
+        self.env().start_operator_with(&[flag])?;
         let path = Resource::ours("GitReceiver", "gitreceivers").path("default", RECEIVER);
         let annotation = "reconcile.configbutler.ai/requestedAt";
         self.client.request(&path, annotation);
         wait::until_ok("the operator to start", wait::GENEROUS, || {
-            self.stage().check_operator()?;
+            self.env().check_operator()?;
             let receiver = self.client.get(&path)?;
             let requested = &receiver["metadata"]["annotations"][annotation];
             ensure!(receiver["status"]["lastHandledReconcileAt"] == *requested);

@@ -8,7 +8,7 @@ use anyhow::ensure;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use e2e::chart::overlay;
-use e2e::stage::{GIT_PASSWORD, GIT_USER};
+use e2e::env::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
 use testkit::appliers::ArgoCd;
 use testkit::{Person, Tool, Tools, network, wait};
@@ -39,22 +39,22 @@ static SUITE: LazyLock<Suite> = LazyLock::new(|| {
     Tools::ensure(&[Etcd, KubeApiserver, KubeControllerManager, Kubectl]).unwrap();
     ArgoCd::prepare().unwrap();
     network::isolate().unwrap();
-    Suite::start("argocd", |stage| {
-        let argocd = ARGO_CD.get_or_init(|| ArgoCd::start(&stage.control_plane).unwrap());
-        let url = format!("http://{}", stage.git.address());
+    Suite::start("argocd", |env| {
+        let argocd = ARGO_CD.get_or_init(|| ArgoCd::start(&env.control_plane).unwrap());
+        let url = format!("http://{}", env.git.address());
         let data =
             json!({"type": "git", "url": url, "username": GIT_USER, "password": GIT_PASSWORD});
         let credential = SECRET.object(NAMESPACE, "git", secret("repo-creds", data));
-        stage.admin.apply_all(&[credential]).unwrap();
+        env.admin.apply_all(&[credential]).unwrap();
         Box::new(argocd)
     })
 });
 
 super::common_tests!(ignore = "suite argocd");
 super::tests! { ignore = "suite argocd";
-    tracking::a_self_heal_under_the_name_of_kubectl_causes_no_commit,
-    tracking::a_rollback_under_the_name_of_kubectl_is_repaired_under_a_claim,
-    tracking::a_copied_tracking_annotation_marks_nothing,
+    tracking::a_self_heal_with_kubectls_field_manager_causes_no_commit,
+    tracking::a_claim_repairs_a_rollback_with_kubectls_field_manager,
+    tracking::an_object_with_a_copied_tracking_annotation_is_mirrored,
     tracking::applications_of_one_name_in_two_namespaces_keep_their_own_objects,
 }
 
@@ -181,7 +181,7 @@ impl Applier for &'static ArgoCd {
 /// Takes more than five minutes, after which an operation counts as unresolved.
 #[test]
 #[ignore = "suite argocd"]
-fn somebody_elses_stuck_sync_is_followed_and_never_replaced() {
+fn a_stuck_foreign_sync_is_reported_and_never_replaced() {
     const POD: Resource = Resource::new("v1", "Pod", "pods");
     let folder = Folder::claimed(&SUITE, Options::default());
     let client = &SUITE.client;

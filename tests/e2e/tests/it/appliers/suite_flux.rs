@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use anyhow::ensure;
 use e2e::chart::overlay;
-use e2e::stage::{GIT_PASSWORD, GIT_USER};
+use e2e::env::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
 use testkit::appliers::Flux;
 
@@ -37,15 +37,15 @@ const KINDS: Kinds = Kinds {
 };
 
 static SUITE: LazyLock<Suite> = LazyLock::new(|| {
-    Suite::start("flux", |stage| {
-        Box::new(Flux::start(&stage.control_plane).unwrap())
+    Suite::start("flux", |env| {
+        Box::new(Flux::start(&env.control_plane).unwrap())
     })
 });
 
 super::common_tests!(ignore = "suite flux");
 super::tests! { ignore = "suite flux";
     secrets::edits_of_a_secret_on_both_sides_survive_and_leak_nowhere,
-    flux_builds::previews_and_reviews_know_what_the_applier_supplies,
+    flux_builds::previews_and_reviews_account_for_the_appliers_patches,
     flux_builds::a_folder_builds_without_its_last_document,
     triggers::a_changed_spec_or_variable_is_applied,
     triggers::a_dependency_is_awaited_and_the_interval_applies_again,

@@ -1,4 +1,4 @@
-//! How Argo CD signs its work: the field manager of its writes, and the tracking annotation.
+//! Recognizing Argo CD's writes by their field manager and tracking annotation.
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use super::tree::PATH;
 const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
 const SERVER_SIDE: [&str; 1] = ["ServerSideApply=true"];
 
-pub(super) fn a_self_heal_under_the_name_of_kubectl_causes_no_commit(suite: &'static Suite) {
+pub(super) fn a_self_heal_with_kubectls_field_manager_causes_no_commit(suite: &'static Suite) {
     let folder = Folder::committed(suite, Options::default());
     apply_server_side(&folder);
     folder.observe();
@@ -23,9 +23,7 @@ pub(super) fn a_self_heal_under_the_name_of_kubectl_causes_no_commit(suite: &'st
     assert_edit_survived(&folder);
 }
 
-pub(super) fn a_rollback_under_the_name_of_kubectl_is_repaired_under_a_claim(
-    suite: &'static Suite,
-) {
+pub(super) fn a_claim_repairs_a_rollback_with_kubectls_field_manager(suite: &'static Suite) {
     let folder = Folder::committed(suite, Options::default());
     apply_server_side(&folder);
     folder.hold();
@@ -42,7 +40,7 @@ pub(super) fn a_rollback_under_the_name_of_kubectl_is_repaired_under_a_claim(
     assert_edit_survived(&folder);
 }
 
-pub(super) fn a_copied_tracking_annotation_marks_nothing(suite: &'static Suite) {
+pub(super) fn an_object_with_a_copied_tracking_annotation_is_mirrored(suite: &'static Suite) {
     let folder = Folder::unclaimed(suite, Options::default());
     let own = folder.live("web").unwrap()["metadata"]["annotations"][TRACKING_ID].take();
     let other = json!("staging:/ConfigMap:staging/limits");

@@ -1,5 +1,4 @@
-//! An applier makes something else of a folder than its documents say. That causes no commit, and an edit of what the
-//! folder does not supply is refused.
+//! An applier's transformations cause no commit, and edits of the values that it supplies are refused.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -9,7 +8,7 @@ use super::client::{CONFIG_MAP, DEPLOYMENT, REFUSAL, SECRET, USER, condition};
 use super::folder::{Folder, Options};
 use super::suite::Suite;
 use super::tree::PATH;
-use crate::needles::Needles;
+use crate::leak_scanner::LeakScanner;
 
 const APPLIED_ELSEWHERE: &str = "AppliedElsewhere";
 const SUPPLIED_BY_APPLIER: &str = "SuppliedByApplier";
@@ -203,12 +202,12 @@ pub(super) fn substituted_values_and_chart_output_stay_out_of_git(suite: &'stati
     folder.fetch_and_apply();
     folder.wait_quiet();
     assert_eq!(folder.our_commits(), [USER]);
-    let mut needles = Needles::default();
-    needles.add(PASSWORD);
-    needles.check_objects(folder.repository.path());
+    let mut scanner = LeakScanner::default();
+    scanner.add(PASSWORD);
+    scanner.check_objects(folder.repository.path());
     let warnings = folder.warnings().unwrap().concat();
-    needles.check("the Events", warnings.as_bytes());
-    needles.check("the target", folder.target().to_string().as_bytes());
+    scanner.check("the Events", warnings.as_bytes());
+    scanner.check("the target", folder.target().to_string().as_bytes());
 }
 
 fn assert_renamed_objects_are_left_out(folder: &Folder, [web, db]: [&str; 2]) {

@@ -1,7 +1,7 @@
 //! Setting up and observing a shared folder without a claim. The operator gets no push notices.
 
 use anyhow::{Context, Result, ensure};
-use e2e::current::Scrape;
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 
 use super::Override;
@@ -109,7 +109,7 @@ impl Folder {
     /// Starts the operator again, and waits until the target's watches run.
     pub(super) fn start_operator(&self, attribution: bool) {
         self.suite.start_operator(attribution).unwrap();
-        let port = self.suite.stage().metrics_port;
+        let port = self.suite.env().metrics_port;
         let label = format!("gittarget_namespace=\"{}\"", self.name);
         // The status may be that of the process before.
         self.wait("the watches of the new process", || {
@@ -171,7 +171,7 @@ impl Folder {
         });
     }
 
-    /// Fails if the next moments bring a commit, or leave something to be pushed.
+    /// Fails if a commit happens within [`QUIET`], or if something is still unpublished then.
     fn check_no_commit(&self) -> Result<()> {
         let tip = self.tip();
         std::thread::sleep(QUIET);

@@ -1,4 +1,4 @@
-//! The chart on a real control plane: it comes, gives exactly its rights, and goes.
+//! The chart on a real control plane: installation, RBAC and uninstallation.
 
 use std::collections::BTreeSet;
 
@@ -51,8 +51,8 @@ impl Cluster {
 }
 
 /// Every object of the cluster that can be listed, but for the cluster's own bookkeeping.
-fn everything(kubectl: &Kubectl) -> anyhow::Result<BTreeSet<String>> {
-    const PASSING: [&str; 4] = [
+fn inventory(kubectl: &Kubectl) -> anyhow::Result<BTreeSet<String>> {
+    const TRANSIENT: [&str; 4] = [
         "events",
         "events.events.k8s.io",
         "componentstatuses",
@@ -61,7 +61,7 @@ fn everything(kubectl: &Kubectl) -> anyhow::Result<BTreeSet<String>> {
     let listed = kubectl.run(&["api-resources", "--verbs=list", "-o", "name"])?;
     let types: Vec<&str> = listed
         .lines()
-        .filter(|name| !PASSING.contains(name))
+        .filter(|name| !TRANSIENT.contains(name))
         .collect();
     let columns = "-o=custom-columns=K:.kind,NS:.metadata.namespace,N:.metadata.name";
     let lines = kubectl.run(&["get", &types.join(","), "-A", "--no-headers", columns])?;
@@ -70,10 +70,10 @@ fn everything(kubectl: &Kubectl) -> anyhow::Result<BTreeSet<String>> {
 }
 
 #[test]
-fn it_installs_and_leaves_nothing_behind() {
+fn the_chart_installs_and_uninstalls_without_leftovers() {
     let cluster = Cluster::start();
     let kubectl = cluster.admin();
-    let before = everything(&kubectl).unwrap();
+    let before = inventory(&kubectl).unwrap();
     // From a package, with the kind of version that Flux gives a chart from a Git repository.
     let workbench = testkit::Workbench::new("package").unwrap();
     let version = "0.1.0+0123abcd";
@@ -96,7 +96,7 @@ fn it_installs_and_leaves_nothing_behind() {
     let without_comment = |line: &str| format!("  {}\n", line.split('#').next().unwrap().trim());
     let steps: String = steps.map(without_comment).collect();
     assert!(notes.contains(&steps), "no\n{steps}in\n{notes}");
-    let installed = everything(&kubectl).unwrap();
+    let installed = inventory(&kubectl).unwrap();
     for object in [
         "Deployment gitops-reverser gitops-reverser",
         "ServiceAccount gitops-reverser gitops-reverser",
@@ -112,8 +112,8 @@ fn it_installs_and_leaves_nothing_behind() {
         );
     }
     cluster.uninstall();
-    // Helm never removes kinds, because every object of theirs would go too; a person does, at the end.
-    let kinds: Vec<String> = everything(&kubectl)
+    // Helm never removes CRDs, because that would delete their objects.
+    let kinds: Vec<String> = inventory(&kubectl)
         .unwrap()
         .iter()
         .filter_map(|object| object.strip_prefix("CustomResourceDefinition <none> "))
@@ -125,7 +125,7 @@ fn it_installs_and_leaves_nothing_behind() {
         .collect();
     kubectl.run(&delete).unwrap();
     wait::until_ok("only what was there before is left", wait::GENEROUS, || {
-        let left = everything(&kubectl)?;
+        let left = inventory(&kubectl)?;
         let differ: Vec<_> = left.symmetric_difference(&before).collect();
         anyhow::ensure!(differ.is_empty(), "{differ:?}");
         Ok(())
@@ -137,7 +137,7 @@ fn it_installs_and_leaves_nothing_behind() {
 fn the_api_server_accepts_every_object_and_creates_none_in_a_dry_run() {
     let cluster = Cluster::start();
     let kubectl = cluster.admin();
-    // A dry run does not install kinds, so it can look at their objects only where they exist.
+    // A dry run does not install CRDs, but needs them to validate custom resources.
     let bundle = folder().join("../../deploy");
     let kinds = bundle.join("crds.yaml");
     kubectl
@@ -154,7 +154,7 @@ fn the_api_server_accepts_every_object_and_creates_none_in_a_dry_run() {
     kubectl
         .run(&["create", "namespace", "gitops-reverser-quickstart-demo"])
         .unwrap();
-    let before = everything(&kubectl).unwrap();
+    let before = inventory(&kubectl).unwrap();
     let url = "https://git.example.org/demo.git";
     let claims = json!([{
         "consumerNamespaces": {"from": "All"},
@@ -199,11 +199,11 @@ fn the_api_server_accepts_every_object_and_creates_none_in_a_dry_run() {
         let list = json!({"apiVersion": "v1", "kind": "List", "items": chart.manifests});
         kubectl.run_with_input(&dry, &list.to_string()).unwrap();
     }
-    assert_eq!(everything(&kubectl).unwrap(), before);
+    assert_eq!(inventory(&kubectl).unwrap(), before);
 }
 
 #[test]
-fn the_claim_of_the_journal_outlives_the_release_and_the_next_one_adopts_it() {
+fn the_journal_pvc_survives_uninstall_and_is_reused() {
     let cluster = Cluster::start();
     let values = json!({"persistence": {"enabled": true}});
     let claim = || {
@@ -240,7 +240,7 @@ fn an_installation_runs_the_crd_job_only_over_the_crds_of_another_version() {
 }
 
 #[test]
-fn absent_empty_and_written_grants_are_three_different_things() {
+fn null_empty_and_explicit_grant_values_stay_distinct() {
     let cluster = Cluster::start();
     let grants = |value: Value| {
         cluster.install(&json!({"kubeProvider": {"allowedGitTargets": value}}), &[]);
@@ -260,7 +260,7 @@ fn absent_empty_and_written_grants_are_three_different_things() {
 }
 
 #[test]
-fn the_operator_may_do_what_it_must_and_no_more() {
+fn the_service_account_has_only_the_required_permissions() {
     let cluster = Cluster::start();
     let selected = json!([{"apiGroups": [""], "resources": ["configmaps"]}]);
     let watch = json!({"mode": "selected", "selected": selected});

@@ -9,7 +9,7 @@ use operator::flags::{self, Parsed};
 use serde_json::{Value, json};
 
 /// A value, other than the default where the rest allows that, and the argument that it must become.
-const REACHES: &[(&str, &str, &str)] = &[
+const VALUE_TO_FLAG: &[(&str, &str, &str)] = &[
     (
         "controllerManager.inClusterKubeProviders",
         r#"["team-a/own"]"#,
@@ -333,7 +333,7 @@ fn parsed(chart: &RenderedChart) -> Parsed {
 fn every_value() -> Value {
     // The table has two replicas and a volume.
     let mut tree = json!({"persistence": {"accessModes": ["ReadWriteMany"]}});
-    for &(path, value, _) in REACHES {
+    for &(path, value, _) in VALUE_TO_FLAG {
         let mut place = &mut tree;
         for part in path.split('.') {
             place = &mut place[part];
@@ -369,7 +369,7 @@ fn the_operator_accepts_the_default_values() {
 #[test]
 fn every_value_reaches_its_flag_and_the_operator_reads_it() {
     let chart = rendered(&every_value());
-    for &(path, _, argument) in REACHES {
+    for &(path, _, argument) in VALUE_TO_FLAG {
         assert!(
             chart.args.iter().any(|found| found == argument),
             "{path}: {:#?}",
@@ -384,7 +384,7 @@ fn every_value_reaches_its_flag_and_the_operator_reads_it() {
 }
 
 #[test]
-fn no_value_is_forgotten_by_the_table_or_by_the_documentation() {
+fn every_value_is_documented_and_mapped_to_a_flag_or_exempt() {
     let text = std::fs::read_to_string(folder().join("values.yaml")).unwrap();
     let documentation = std::fs::read_to_string(folder().join("README.md")).unwrap();
     let mut all = Vec::new();
@@ -392,7 +392,7 @@ fn no_value_is_forgotten_by_the_table_or_by_the_documentation() {
     assert!(all.len() > 100, "{all:?}");
     for path in all {
         let lies_in = |group: &str| path == group || path.starts_with(&format!("{group}."));
-        let listed = REACHES.iter().any(|(reaches, _, _)| path == *reaches);
+        let listed = VALUE_TO_FLAG.iter().any(|(reaches, _, _)| path == *reaches);
         let known = listed || NO_FLAGS.iter().any(|group| lies_in(group));
         assert!(
             known,
@@ -408,7 +408,7 @@ fn no_value_is_forgotten_by_the_table_or_by_the_documentation() {
 }
 
 #[test]
-fn no_flag_is_forgotten_by_the_chart() {
+fn the_chart_passes_every_flag_exactly_once() {
     let chart = rendered(&every_value());
     let passed: BTreeSet<&str> = chart
         .args
@@ -433,7 +433,7 @@ fn no_flag_is_forgotten_by_the_chart() {
 }
 
 #[test]
-fn a_provider_that_is_not_the_own_cluster_gets_no_right_to_its_identity() {
+fn only_the_local_kube_provider_may_use_the_in_cluster_identity() {
     let list = |values: Value| {
         let flag = "--in-cluster-kube-providers=";
         let args = rendered(&values).args;

@@ -1,4 +1,4 @@
-//! An installation with the operator running: it has the rights that it needs, and it goes without a trace.
+//! The chart with a running operator: its RBAC suffices, and uninstalling removes the APIService.
 
 use e2e::chart::{folder, outside_the_cluster, overlay, render};
 use e2e::helm::{Helm, Release};
@@ -97,7 +97,7 @@ impl Installation {
 }
 
 #[test]
-fn it_needs_no_right_that_it_lacks_and_takes_its_registration_along() {
+fn the_operator_runs_with_minimal_rbac_and_removes_its_api_service_on_exit() {
     let mut installation = Installation::running();
     let kubectl = installation.admin();
     kubectl
@@ -130,7 +130,7 @@ fn it_needs_no_right_that_it_lacks_and_takes_its_registration_along() {
 }
 
 #[test]
-fn the_registration_of_a_killed_operator_goes_with_the_release() {
+fn uninstall_removes_the_api_service_of_a_killed_operator() {
     let mut installation = Installation::running();
     let kubectl = installation.admin();
     installation.operator.kill();

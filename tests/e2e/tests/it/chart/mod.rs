@@ -1,4 +1,4 @@
-//! The chart: what it renders, that the operator understands it, and that it comes and goes cleanly.
+//! Tests of the Helm chart.
 
 #![allow(
     clippy::unwrap_used,

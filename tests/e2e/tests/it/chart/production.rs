@@ -1,4 +1,4 @@
-//! What the chart renders for replicas, restricted networks, OpenShift and certificates.
+//! The rendered chart for replicas, restricted networks, OpenShift and certificates.
 
 use e2e::chart::{RenderedChart, render};
 use e2e::helm::{Helm, Release};

@@ -9,9 +9,9 @@ use std::thread;
 
 use anyhow::{Result, ensure};
 use e2e::chart::{RenderedChart, folder, outside_the_cluster, overlay, render};
+use e2e::env::{FOLDER, GIT_PASSWORD, GIT_USER, TEAM};
 use e2e::helm::{Helm, Release};
 use e2e::mirror::Mirror;
-use e2e::stage::{FOLDER, GIT_PASSWORD, GIT_USER, TEAM};
 use e2e::{installation, operator};
 use serde_json::{Value, json};
 use testkit::{

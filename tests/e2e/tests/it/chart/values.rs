@@ -1,4 +1,4 @@
-//! What values the chart takes, and what it renders besides the arguments.
+//! Validation of the chart's values, and the rendered objects.
 
 use e2e::chart::{folder, render};
 use e2e::helm::{Helm, Release};
@@ -13,7 +13,7 @@ fn refusal(values: &Value) -> String {
 }
 
 #[test]
-fn the_chart_is_clean() {
+fn the_chart_passes_helm_lint() {
     let helm = Helm::new().unwrap();
     let folder = folder();
     helm.run(
@@ -103,7 +103,7 @@ fn a_misspelt_or_malformed_value_is_refused() {
 }
 
 #[test]
-fn every_group_of_the_schema_is_closed() {
+fn the_values_schema_forbids_additional_properties() {
     fn check(schema: &Value, path: &str) {
         if let Some(properties) = schema["properties"].as_object() {
             assert_eq!(schema["additionalProperties"], json!(false), "{path}");
@@ -126,7 +126,7 @@ fn every_group_of_the_schema_is_closed() {
 }
 
 #[test]
-fn the_pod_may_write_only_where_it_must_and_has_time_to_drain() {
+fn the_pod_has_a_restricted_security_context_probes_and_a_grace_period() {
     let chart = render(&Helm::new().unwrap(), &Release::default(), &json!({})).unwrap();
     let deployment = chart.object("Deployment", "gitops-reverser").unwrap();
     let pod = &deployment["spec"]["template"]["spec"];
@@ -172,7 +172,7 @@ fn appliers_can_be_read_by_default_and_changed_only_on_request() {
 }
 
 #[test]
-fn a_claim_replaces_the_empty_folder() {
+fn persistence_replaces_the_empty_dir_with_a_pvc() {
     let helm = Helm::new().unwrap();
     let claim = |persistence: Value| {
         let values = json!({ "persistence": persistence });
@@ -194,7 +194,7 @@ fn a_claim_replaces_the_empty_folder() {
 }
 
 #[test]
-fn nothing_is_listened_for_where_a_server_is_off() {
+fn disabled_servers_get_no_service_port_or_probe() {
     let off = json!({"bindAddress": "0"});
     let values = json!({"servers": {"api": off, "metrics": off, "healthProbe": off}});
     let chart = render(&Helm::new().unwrap(), &Release::default(), &values).unwrap();
@@ -211,7 +211,7 @@ fn nothing_is_listened_for_where_a_server_is_off() {
 }
 
 #[test]
-fn attribution_needs_a_transport_and_gets_certificates_from_whom_the_values_name() {
+fn attribution_needs_a_transport_and_renders_certificates_by_tls_mode() {
     let refused = refusal(&json!({"attribution": {"enabled": true}}));
     assert!(refused.contains("needs queue.redis.addr"), "{refused}");
     for (mode, expected) in [

@@ -1,50 +1,48 @@
-//! How hosts fail, between the built operator and an unmodified `git http-backend` or `sshd`; a fresh clone by the real git
-//! judges what became of it.
+//! Git host failures, with the operator binary and an unmodified `git http-backend` or `sshd`.
 //!
-//! Cases that can share an operator run side by side, each with a repository and a namespace of its own, because most of
-//! their time is waiting. The tests of the crate `repository` cover the rest, such as a report about another branch,
-//! shallow servers, proxies and very many refs. Push options are not tested: nothing configures any.
+//! Cases mostly wait, so they share an operator and run concurrently, each with its own repository and namespace. The
+//! crate `repository` tests protocol details such as shallow servers, proxies and very many refs.
 
-mod absent;
-mod callers;
-mod claims;
+mod access;
+mod branch_conflicts;
+mod broken_connections;
 mod evictions;
-mod offsets;
+mod missing_refs;
 mod races;
 mod refusals;
 mod shutdown;
-mod silence;
 mod stores;
+mod timeouts;
 
 use std::thread;
 use std::time::Instant;
 
 use anyhow::ensure;
+use e2e::env::{EnvOptions, FOLDER, TestEnv};
 use e2e::mirror::Mirror;
 use e2e::oracle::Oracle;
-use e2e::stage::{FOLDER, Setting, Stage};
 use serde_json::json;
 use testkit::relay::Relay;
 use testkit::{GitClone, GitServer, Repository, wait};
 
-/// Lets a hook change refs while the objects of a push are not taken in yet.
+/// Lets a hook update refs while the pushed objects are still quarantined.
 const OUT_OF_QUARANTINE: &str =
     "unset GIT_QUARANTINE_PATH GIT_OBJECT_DIRECTORY GIT_ALTERNATE_OBJECT_DIRECTORIES
 export GIT_AUTHOR_NAME=x GIT_AUTHOR_EMAIL=x GIT_COMMITTER_NAME=x GIT_COMMITTER_EMAIL=x
 ";
 
-/// Starts a stage on which nothing is mirrored yet.
-fn stage(flags: &[&str]) -> Stage {
-    let setting = Setting::default();
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
+/// Starts an environment without a mirror.
+fn start_env(flags: &[&str]) -> TestEnv {
+    let options = EnvOptions::default();
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
     let flags: Vec<String> = flags.iter().map(|&flag| flag.to_owned()).collect();
-    stage.start_operator_with(&flags).unwrap();
-    stage
+    env.start_operator_with(&flags).unwrap();
+    env
 }
 
-/// What a case does on the stage, in a place of its own that has its name.
-type Case<'a> = (&'static str, &'a (dyn Fn(&Stage, &str) + Sync));
+/// A case's name and function. The name also identifies its [`Tenant`].
+type Case<'a> = (&'static str, &'a (dyn Fn(&TestEnv, &str) + Sync));
 
 /// Lists functions with their names.
 macro_rules! cases {
@@ -55,7 +53,7 @@ macro_rules! cases {
 use cases;
 
 /// Runs cases side by side and names those that failed.
-fn together(stage: &Stage, cases: &[Case<'_>]) {
+fn run_concurrently(env: &TestEnv, cases: &[Case<'_>]) {
     let failed: Vec<&str> = thread::scope(|scope| {
         let running: Vec<_> = cases
             .iter()
@@ -63,7 +61,7 @@ fn together(stage: &Stage, cases: &[Case<'_>]) {
                 let thread = thread::Builder::new().name(name.to_owned());
                 let running = thread.spawn_scoped(scope, move || {
                     let started = Instant::now();
-                    case(stage, name);
+                    case(env, name);
                     eprintln!("{name}: {} ms", started.elapsed().as_millis());
                 });
                 (name, running.unwrap())
@@ -80,7 +78,7 @@ fn together(stage: &Stage, cases: &[Case<'_>]) {
     assert!(failed.is_empty(), "failed: {failed:?}");
 }
 
-/// Names the place of a case: a function may have a longer name than a namespace.
+/// Converts a case name to a valid namespace name.
 fn name_of(case: &str) -> String {
     let name: String = case.replace('_', "-").chars().take(50).collect();
     name.trim_end_matches('-').to_owned()
@@ -88,53 +86,56 @@ fn name_of(case: &str) -> String {
 
 /// A repository and the namespace that is mirrored into it.
 struct Tenant<'a> {
-    stage: &'a Stage,
+    env: &'a TestEnv,
     host: &'a GitServer,
     name: String,
     repository: Repository,
 }
 
 impl<'a> Tenant<'a> {
-    /// Makes an empty repository that takes nothing but fast-forwards.
-    fn empty(stage: &'a Stage, case: &str) -> Self {
-        Self::empty_at(&stage.git, stage, case)
+    /// Creates an empty repository that accepts only fast-forwards.
+    fn empty(env: &'a TestEnv, case: &str) -> Self {
+        Self::empty_at(&env.git, env, case)
     }
 
-    /// Makes such a repository at a host of the case's own.
-    fn empty_at(host: &'a GitServer, stage: &'a Stage, case: &str) -> Self {
+    /// Like [`Self::empty`], on another Git server.
+    fn empty_at(host: &'a GitServer, env: &'a TestEnv, case: &str) -> Self {
         let name = name_of(case);
         let repository = host.create_repository(&name).unwrap();
         repository.require_fast_forwards().unwrap();
         Self {
-            stage,
+            env,
             host,
             name,
             repository,
         }
     }
 
-    /// Returns to the place of a case.
-    fn again(stage: &'a Stage, case: &str) -> Self {
+    /// Opens the existing tenant of a case.
+    fn existing(env: &'a TestEnv, case: &str) -> Self {
         let name = name_of(case);
-        let repository = stage.git.repository(&name).unwrap();
+        let repository = env.git.repository(&name).unwrap();
         Self {
-            stage,
-            host: &stage.git,
+            env,
+            host: &env.git,
             name,
             repository,
         }
     }
 
-    /// Makes a repository with a file of a person on `main`.
-    fn seeded(stage: &'a Stage, case: &str) -> Self {
-        Self::seeded_at(&stage.git, stage, case)
+    /// Creates a repository with one commit on `main`.
+    fn seeded(env: &'a TestEnv, case: &str) -> Self {
+        Self::seeded_at(&env.git, env, case)
     }
 
-    /// Makes such a repository at a host of the case's own.
-    fn seeded_at(host: &'a GitServer, stage: &'a Stage, case: &str) -> Self {
-        let place = Self::empty_at(host, stage, case);
-        place.repository.seed(&[("README.md", "# Ours\n")]).unwrap();
-        place
+    /// Like [`Self::seeded`], on another Git server.
+    fn seeded_at(host: &'a GitServer, env: &'a TestEnv, case: &str) -> Self {
+        let tenant = Self::empty_at(host, env, case);
+        tenant
+            .repository
+            .seed(&[("README.md", "# Ours\n")])
+            .unwrap();
+        tenant
     }
 
     /// Describes the mirror of the namespace on `main`.
@@ -156,13 +157,13 @@ impl<'a> Tenant<'a> {
 
     /// Starts a mirror and waits until it runs.
     fn start(&self, mirror: &Mirror) {
-        self.stage.start_mirror(mirror).unwrap();
+        self.env.start_mirror(mirror).unwrap();
         self.wait_ready();
     }
 
     fn wait_ready(&self) {
         for object in ["gittarget/demo", "gitbranch/main"] {
-            let conditions = self.stage.conditions(&self.name, object);
+            let conditions = self.env.conditions(&self.name, object);
             conditions
                 .wait("Ready", |found| found.status == "True")
                 .unwrap_or_else(|error| panic!("{error:#}"));
@@ -174,26 +175,26 @@ impl<'a> Tenant<'a> {
     fn wait_nothing_pending(&self) {
         let get = ["get", "branchstatus", "main", "-n", &self.name];
         wait::until_ok("nothing to be pending", wait::GENEROUS, || {
-            let view = self.stage.admin.json(&get)?;
+            let view = self.env.admin.json(&get)?;
             ensure!(view["status"]["pendingObjects"] == 0, "{view}");
             Ok(())
         })
         .unwrap();
     }
 
-    /// Waits until the branch says this about itself, and returns its message.
+    /// Waits until the GitBranch's Ready condition matches, and returns its message.
     fn wait_branch(&self, wanted: [&str; 3]) -> String {
-        let conditions = self.stage.conditions(&self.name, "gitbranch/main");
+        let conditions = self.env.conditions(&self.name, "gitbranch/main");
         let found = conditions.wait_for("Ready", wanted);
         found.unwrap_or_else(|error| panic!("{error:#}")).message
     }
 
-    /// Gives an object of the namespace a value.
+    /// Sets the key `is` of a ConfigMap.
     fn edit(&self, object: &str, value: &str) {
         self.edit_with(object, value, &json!({}));
     }
 
-    /// Gives an object of the namespace a value, and more data beside it.
+    /// Like [`Self::edit`], with additional data.
     fn edit_with(&self, object: &str, value: &str, more: &serde_json::Value) {
         let mut data = more.clone();
         data["is"] = json!(value);
@@ -202,8 +203,8 @@ impl<'a> Tenant<'a> {
             "metadata": {"name": object, "namespace": self.name}, "data": data,
         });
         let apply = ["apply", "--server-side", "--validate=false", "-f", "-"];
-        let admin = &self.stage.admin;
-        // An API server that is starved of processor time breaks connections off.
+        let admin = &self.env.admin;
+        // An API server that is starved of CPU time breaks connections off.
         wait::until_ok("the edit", wait::GENEROUS, || {
             admin.run_with_input(&apply, &object.to_string())
         })
@@ -241,21 +242,21 @@ impl<'a> Tenant<'a> {
         tip.unwrap_or_else(|| panic!("there is no {branch}"))
     }
 
-    /// Returns a clone of somebody else.
-    fn person(&self) -> GitClone {
+    /// Returns a clone for a peer.
+    fn peer(&self) -> GitClone {
         self.host.clone(&self.name).unwrap()
     }
 
-    /// Lets somebody else push a file to `main`, and returns the commit.
-    fn push_of_a_person(&self, file: &str) -> String {
-        let person = self.person();
-        person.write(file, "theirs\n").unwrap();
-        person.commit(file).unwrap();
-        person.pull_and_push().unwrap();
-        person.head().unwrap()
+    /// Pushes a file to `main` as a peer, and returns the commit.
+    fn push_as_peer(&self, file: &str) -> String {
+        let peer = self.peer();
+        peer.write(file, "theirs\n").unwrap();
+        peer.commit(file).unwrap();
+        peer.pull_and_push().unwrap();
+        peer.head().unwrap()
     }
 
-    /// Returns how many requests with that method and the end of that path came for the repository.
+    /// Counts the repository's requests with that method and path suffix.
     fn requests(&self, method: &str, end: &str) -> usize {
         let path = format!("/{}.git/{end}", self.name);
         let requests = self.host.requests().into_iter();
@@ -268,20 +269,19 @@ impl<'a> Tenant<'a> {
         self.requests("POST", "git-receive-pack")
     }
 
-    /// Waits until the repository was looked at so many times more.
-    fn wait_looks(&self, count: usize) {
-        let looks = || self.requests("GET", "info/refs");
-        let wanted = looks() + count;
-        let what = format!("{count} looks at {}", self.name);
-        wait::until(what, wait::GENEROUS, || (looks() >= wanted).then_some(())).unwrap();
+    /// Waits for `count` more ref advertisements.
+    fn wait_polls(&self, count: usize) {
+        let polls = || self.requests("GET", "info/refs");
+        let wanted = polls() + count;
+        let what = format!("{count} polls of {}", self.name);
+        wait::until(what, wait::GENEROUS, || (polls() >= wanted).then_some(())).unwrap();
     }
 
-    /// Waits until all is well, and returns the judge of the branch. What was there before has to be there still, and no
-    /// update may have gone back.
+    /// Waits until everything is published, checks that `kept` remains and no push was forced, and returns an oracle.
     fn oracle(&self, branch: &str, kept: &[&str]) -> Oracle {
         self.wait_nothing_pending();
         self.wait_ready();
-        let oracle = Oracle::of(self.person(), branch).unwrap();
+        let oracle = Oracle::of(self.peer(), branch).unwrap();
         oracle.check_kept(kept.iter().copied()).unwrap();
         let updates = self.repository.updates().unwrap();
         assert!(updates.iter().all(|update| update.accepted), "{updates:?}");
@@ -302,8 +302,8 @@ impl<'a> Tenant<'a> {
             "-o",
             "yaml",
         ];
-        let objects = self.stage.admin.run(&arguments);
-        let log = self.stage.operator().map(|operator| operator.log_tail());
+        let objects = self.env.admin.run(&arguments);
+        let log = self.env.operator().map(|operator| operator.log_tail());
         format!("{objects:?}\n{log:?}")
     }
 }

@@ -1,14 +1,14 @@
-//! Others who are faster, before a session and within it, and who take back what was there.
+//! Concurrent pushes before and during a push session, and rewritten history.
 
-use e2e::stage::{FOLDER, Stage};
+use e2e::env::{FOLDER, TestEnv};
 
-use super::{OUT_OF_QUARANTINE, Tenant, cases, stage, together};
+use super::{OUT_OF_QUARANTINE, Tenant, cases, run_concurrently, start_env};
 
 #[test]
-fn whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
-    let mut stage = stage(&[]);
-    together(
-        &stage,
+fn edits_are_replayed_on_concurrent_commits_without_overwriting_them() {
+    let mut env = start_env(&[]);
+    run_concurrently(
+        &env,
         cases![
             somebody_pushes_between_two_edits,
             the_branch_moves_within_the_session,
@@ -17,158 +17,155 @@ fn whoever_was_faster_is_built_on_and_nobody_is_overwritten() {
             the_branch_is_set_back,
             the_branch_is_rewritten_from_another_root,
             somebody_commits_the_same_bytes_first,
-            whatever_is_beside_the_folder_stays,
+            pruning_keeps_unmanaged_files,
         ],
     );
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
-/// Does this once, on the server, when the next push has been compared and its objects have come.
-fn within_the_next_push(place: &Tenant<'_>, script: &str) {
+/// Runs the script once on the server, after the next push's objects arrive and before its ref update.
+fn during_next_push(tenant: &Tenant<'_>, script: &str) {
     let script = format!("#!/bin/sh\nset -e\nrm \"$0\"\n{OUT_OF_QUARANTINE}{script}\n");
-    place
+    tenant
         .repository
         .install_hook("pre-receive", &script)
         .unwrap();
 }
 
-fn somebody_pushes_between_two_edits(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    place.start(&place.mirror());
-    let mut kept = vec![place.tip("main")];
+fn somebody_pushes_between_two_edits(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    tenant.start(&tenant.mirror());
+    let mut kept = vec![tenant.tip("main")];
     for value in ["first", "second", "third"] {
-        place.publish("settings", value);
-        kept.push(place.push_of_a_person(&format!("{value}.txt")));
+        tenant.publish("settings", value);
+        kept.push(tenant.push_as_peer(&format!("{value}.txt")));
     }
     let kept: Vec<&str> = kept.iter().map(String::as_str).collect();
-    let oracle = place.oracle("main", &kept);
+    let oracle = tenant.oracle("main", &kept);
     assert_eq!(oracle.commits().unwrap().len(), 7);
-    place.check_edits(&oracle, "settings", &["first", "second", "third"]);
+    tenant.check_edits(&oracle, "settings", &["first", "second", "third"]);
 }
 
-fn the_branch_moves_within_the_session(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    place.start(&place.mirror());
-    within_the_next_push(
-        &place,
+fn the_branch_moves_within_the_session(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    tenant.start(&tenant.mirror());
+    during_next_push(
+        &tenant,
         "git update-ref refs/heads/main \"$(git commit-tree -p main -m theirs 'main^{tree}')\"",
     );
-    place.publish("settings", "first");
-    let oracle = place.oracle("main", &[]);
+    tenant.publish("settings", "first");
+    let oracle = tenant.oracle("main", &[]);
     let subjects = oracle.subjects().unwrap();
     assert_eq!(subjects[..2], ["Seed the repository", "theirs"]);
     assert_eq!(subjects.len(), 3, "{subjects:?}");
-    place.check_edits(&oracle, "settings", &["first"]);
-    assert_eq!(place.pushes(), 2, "one replay");
+    tenant.check_edits(&oracle, "settings", &["first"]);
+    assert_eq!(tenant.pushes(), 2, "one replay");
 }
 
-fn somebody_creates_the_branch_first(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    let mut mirror = place.mirror();
+fn somebody_creates_the_branch_first(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    let mut mirror = tenant.mirror();
     "live".clone_into(&mut mirror.branch);
-    place.start(&mirror);
-    within_the_next_push(
-        &place,
+    tenant.start(&mirror);
+    during_next_push(
+        &tenant,
         "git update-ref refs/heads/live \"$(git commit-tree -p main -m theirs 'main^{tree}')\"",
     );
-    place.edit("settings", "first");
-    place.wait_on("live", "settings", "first");
-    let oracle = place.oracle("live", &[]);
+    tenant.edit("settings", "first");
+    tenant.wait_on("live", "settings", "first");
+    let oracle = tenant.oracle("live", &[]);
     let subjects = oracle.subjects().unwrap();
     assert_eq!(subjects[..2], ["Seed the repository", "theirs"]);
     assert_eq!(subjects.len(), 3, "{subjects:?}");
 }
 
-fn the_parent_moves_before_the_branch_is_created(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    let mut mirror = place.mirror();
+fn the_parent_moves_before_the_branch_is_created(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    let mut mirror = tenant.mirror();
     "live".clone_into(&mut mirror.branch);
-    place.start(&mirror);
-    // Nobody looks again before the push session does.
-    let theirs = place.push_of_a_person("theirs.txt");
-    place.edit("settings", "first");
-    place.wait_on("live", "settings", "first");
-    let oracle = place.oracle("live", &[&theirs]);
+    tenant.start(&mirror);
+    // The operator first sees this commit in its push session.
+    let theirs = tenant.push_as_peer("theirs.txt");
+    tenant.edit("settings", "first");
+    tenant.wait_on("live", "settings", "first");
+    let oracle = tenant.oracle("live", &[&theirs]);
     assert_eq!(oracle.commits().unwrap().len(), 3);
-    assert_eq!(place.tip("live~1"), theirs);
+    assert_eq!(tenant.tip("live~1"), theirs);
 }
 
-fn the_branch_is_set_back(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    place.start(&place.mirror());
-    place.publish("settings", "first");
-    let back = place.tip("main");
-    place.publish("settings", "second");
-    place.wait_ready();
+fn the_branch_is_set_back(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    tenant.start(&tenant.mirror());
+    tenant.publish("settings", "first");
+    let back = tenant.tip("main");
+    tenant.publish("settings", "second");
+    tenant.wait_ready();
     let set = ["update-ref", "refs/heads/main", &back];
-    place.repository.git(&set).unwrap();
-    place.publish("settings", "third");
-    let oracle = place.oracle("main", &[&back]);
-    let values = oracle.values(&place.path("settings"), "is").unwrap();
+    tenant.repository.git(&set).unwrap();
+    tenant.publish("settings", "third");
+    let oracle = tenant.oracle("main", &[&back]);
+    let values = oracle.values(&tenant.path("settings"), "is").unwrap();
     assert_eq!(values.first().unwrap(), "first");
     assert_eq!(values.last().unwrap(), "third");
 }
 
-fn the_branch_is_rewritten_from_another_root(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    place.start(&place.mirror());
-    place.publish("settings", "first");
-    let person = place.person();
+fn the_branch_is_rewritten_from_another_root(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    tenant.start(&tenant.mirror());
+    tenant.publish("settings", "first");
+    let peer = tenant.peer();
     let orphan = ["checkout", "--quiet", "--orphan", "anew"];
-    person.git(&orphan).unwrap();
-    person
-        .git(&["rm", "-r", "--quiet", "--cached", "."])
-        .unwrap();
-    person.write("theirs.txt", "theirs\n").unwrap();
-    let theirs = person.commit("another root").unwrap();
-    person.push().unwrap();
+    peer.git(&orphan).unwrap();
+    peer.git(&["rm", "-r", "--quiet", "--cached", "."]).unwrap();
+    peer.write("theirs.txt", "theirs\n").unwrap();
+    let theirs = peer.commit("another root").unwrap();
+    peer.push().unwrap();
     let set = ["update-ref", "refs/heads/main", &theirs];
-    place.repository.git(&set).unwrap();
-    place.publish("settings", "second");
-    let oracle = place.oracle("main", &[&theirs]);
+    tenant.repository.git(&set).unwrap();
+    tenant.publish("settings", "second");
+    let oracle = tenant.oracle("main", &[&theirs]);
     assert_eq!(oracle.commits().unwrap()[0], theirs);
 }
 
-fn somebody_commits_the_same_bytes_first(stage: &Stage, case: &str) {
-    let place = Tenant::seeded(stage, case);
-    place.start(&place.mirror());
-    place.publish("settings", "first");
-    let person = place.person();
-    let path = place.path("settings");
-    let text = person.read(&path).unwrap();
-    person
-        .write(&path, &text.replace("is: first", "is: second"))
+fn somebody_commits_the_same_bytes_first(env: &TestEnv, case: &str) {
+    let tenant = Tenant::seeded(env, case);
+    tenant.start(&tenant.mirror());
+    tenant.publish("settings", "first");
+    let peer = tenant.peer();
+    let path = tenant.path("settings");
+    let text = peer.read(&path).unwrap();
+    peer.write(&path, &text.replace("is: first", "is: second"))
         .unwrap();
-    let theirs = person.commit("the same").unwrap();
-    person.push().unwrap();
-    place.edit("settings", "second");
-    // By then the edit before was decided.
-    place.publish("other", "marker");
-    let oracle = place.oracle("main", &[&theirs]);
-    place.check_edits(&oracle, "settings", &["first", "second"]);
+    let theirs = peer.commit("the same").unwrap();
+    peer.push().unwrap();
+    tenant.edit("settings", "second");
+    // Once this is published, the previous edit has been planned.
+    tenant.publish("other", "marker");
+    let oracle = tenant.oracle("main", &[&theirs]);
+    tenant.check_edits(&oracle, "settings", &["first", "second"]);
     assert_eq!(oracle.commits().unwrap().len(), 4);
 }
 
-fn whatever_is_beside_the_folder_stays(stage: &Stage, case: &str) {
-    let place = Tenant::empty(stage, case);
+fn pruning_keeps_unmanaged_files(env: &TestEnv, case: &str) {
+    let tenant = Tenant::empty(env, case);
     let foreign = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: keep}\n";
     let notes = format!("{FOLDER}/NOTES.md");
-    let stale = place.path("stale");
+    let stale = tenant.path("stale");
     let document = foreign.replace(
         "name: keep",
-        &format!("name: stale, namespace: {}", place.name),
+        &format!("name: stale, namespace: {}", tenant.name),
     );
     let seed = [
         ("infra/keep.yaml", foreign),
         (&notes, "# Notes\n"),
         (&stale, &document),
     ];
-    let before = place.repository.seed(&seed).unwrap();
-    let mut mirror = place.mirror();
+    let before = tenant.repository.seed(&seed).unwrap();
+    let mut mirror = tenant.mirror();
     "Always".clone_into(&mut mirror.prune);
-    place.start(&mirror);
-    place.publish("settings", "first");
-    let oracle = place.oracle("main", &[&before]);
+    tenant.start(&mirror);
+    tenant.publish("settings", "first");
+    let oracle = tenant.oracle("main", &[&before]);
     let files = oracle.files().unwrap();
     for kept in ["infra/keep.yaml", &notes] {
         assert!(files.iter().any(|file| file == kept), "{kept}: {files:?}");
@@ -182,5 +179,5 @@ fn whatever_is_beside_the_folder_stays(stage: &Stage, case: &str) {
         "--",
         ":!clusters/demo",
     ];
-    assert_eq!(place.repository.git(&outside).unwrap(), "");
+    assert_eq!(tenant.repository.git(&outside).unwrap(), "");
 }

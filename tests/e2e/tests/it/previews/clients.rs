@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use e2e::api::Api;
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use futures::StreamExt as _;
 use kube::ResourceExt as _;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, WatchParams};
@@ -20,16 +20,16 @@ use super::{
     text, wait_served, while_listing, words,
 };
 
-fn create_secret(stage: &Stage, name: &str) -> Result<()> {
+fn create_secret(env: &TestEnv, name: &str) -> Result<()> {
     let metadata = json!({"name": name, "namespace": TEAM, "labels": {"mirrored": "true"}});
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
-    stage.admin.apply(&secret.to_string()).map(drop)
+    env.admin.apply(&secret.to_string()).map(drop)
 }
 
 /// Waits until the refusals are those of these Secrets, and each store holds what a fresh list does.
-fn wait_in_sync(stage: &Stage, stores: &[Store<DynamicObject>], secrets: &[&str]) -> Result<()> {
+fn wait_in_sync(env: &TestEnv, stores: &[Store<DynamicObject>], secrets: &[&str]) -> Result<()> {
     wait::until_ok(format!("watchers of {secrets:?}"), wait::GENEROUS, || {
-        let list = get(&stage.admin, "refusal")?;
+        let list = get(&env.admin, "refusal")?;
         let refused = items(&list).iter();
         let refused = refused.map(|one| text(&one["spec"]["object"]["name"]));
         ensure!(refused.eq(secrets.iter().copied()), "{list}");
@@ -50,13 +50,13 @@ fn wait_in_sync(stage: &Stage, stores: &[Store<DynamicObject>], secrets: &[&str]
 
 #[test]
 fn watchers_stay_in_sync_through_lost_connections_and_a_restart() -> Result<()> {
-    let mut stage = start(&Setting::default(), &json!({}))?;
-    stage.admin.apply(SECRETS)?;
-    create_secret(&stage, "a")?;
-    create_secret(&stage, "b")?;
-    let forwarder = Forwarder::to(&stage.control_plane.url())?;
-    let kubeconfig = stage.control_plane.admin().text()?;
-    let kubeconfig = kubeconfig.replace(&stage.control_plane.url(), &forwarder.url());
+    let mut env = start(&EnvOptions::default(), &json!({}))?;
+    env.admin.apply(SECRETS)?;
+    create_secret(&env, "a")?;
+    create_secret(&env, "b")?;
+    let forwarder = Forwarder::to(&env.control_plane.url())?;
+    let kubeconfig = env.control_plane.admin().text()?;
+    let kubeconfig = kubeconfig.replace(&env.control_plane.url(), &forwarder.url());
     let runtime = Runtime::new()?;
     let (kind, plural) = ("RefusalExplanation", "refusalexplanations");
     let api = runtime.block_on(kube_api(&kubeconfig, kind, plural))?;
@@ -76,46 +76,46 @@ fn watchers_stay_in_sync_through_lost_connections_and_a_restart() -> Result<()> 
         }));
         store
     });
-    wait_in_sync(&stage, &stores, &["a", "b"])?;
+    wait_in_sync(&env, &stores, &["a", "b"])?;
 
     assert!(forwarder.cut() > 0);
-    run(&stage.admin, "delete secret a")?;
-    create_secret(&stage, "c")?;
-    wait_in_sync(&stage, &[], &["b", "c"])?;
+    run(&env.admin, "delete secret a")?;
+    create_secret(&env, "c")?;
+    wait_in_sync(&env, &[], &["b", "c"])?;
     forwarder.repair();
-    wait_in_sync(&stage, &stores, &["b", "c"])?;
+    wait_in_sync(&env, &stores, &["b", "c"])?;
 
     // Open watches must not keep the process from ending.
-    stage.stop_operator()?;
-    run(&stage.admin, "delete secret b")?;
-    create_secret(&stage, "d")?;
-    stage.start_operator()?;
-    wait_served(&stage)?;
-    wait_in_sync(&stage, &stores, &["c", "d"])?;
+    env.stop_operator()?;
+    run(&env.admin, "delete secret b")?;
+    create_secret(&env, "d")?;
+    env.start_operator()?;
+    wait_served(&env)?;
+    wait_in_sync(&env, &stores, &["c", "d"])?;
 
     for watch_list in ["true", "false"] {
-        let mut command = stage.admin.command();
+        let mut command = env.admin.command();
         command.env("KUBE_FEATURE_WatchListClient", watch_list);
         let wait = "wait refusal/demo.secrets.team-a.c --for=jsonpath={.status.scope}=object";
         let output = command.args(words(wait)).output()?;
         assert!(output.status.success(), "{output:?}");
     }
-    stage.stop_operator()
+    env.stop_operator()
 }
 
 #[test]
-fn readers_do_not_hold_up_commits_and_get_the_protocol_that_they_expect() -> Result<()> {
-    let mut stage = start(&Setting::default(), &json!({}))?;
-    let (admin, api) = (&stage.admin.clone(), Api::start(&stage.admin)?);
+fn views_follow_api_conventions_and_their_readers_do_not_block_commits() -> Result<()> {
+    let mut env = start(&EnvOptions::default(), &json!({}))?;
+    let (admin, api) = (&env.admin.clone(), Api::start(&env.admin)?);
     let runtime = Runtime::new()?;
-    let kubeconfig = stage.control_plane.admin().text()?;
+    let kubeconfig = env.control_plane.admin().text()?;
     let statuses = runtime.block_on(kube_api(&kubeconfig, "BranchStatus", "branchstatuses"))?;
     let parameters = WatchParams::default();
     let _never_read = runtime.block_on(statuses.watch(&parameters, "0"))?;
     create_config_maps(&api, 300)?;
     while_listing(&api, || {
         admin.apply(&config_map("meanwhile", "a", "b"))?;
-        stage.wait_file("team-a/configmaps/meanwhile.yaml", |_| true)
+        env.wait_file("team-a/configmaps/meanwhile.yaml", |_| true)
     })?;
 
     // kubectl accepts gzip, and this list is large enough to get it.
@@ -150,5 +150,5 @@ fn readers_do_not_hold_up_commits_and_get_the_protocol_that_they_expect() -> Res
         // kubectl reads it as protobuf, which the API server can only make of a valid document.
         admin.run(&["explain", "pp.spec", "--output=plaintext-openapiv2"])
     })?;
-    stage.stop_operator()
+    env.stop_operator()
 }

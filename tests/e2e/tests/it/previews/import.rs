@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use e2e::stage::{FOLDER, REPOSITORY, Setting, Stage};
+use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TestEnv};
 use serde_json::{Value, json};
 use testkit::{Forwarder, GitClone, Tool, Tools, wait};
 
@@ -95,33 +95,33 @@ remote.configmaps.team-a.right remote ConfigMap team-a/right Create remote/team-
 fn the_commits_of_an_import_equal_its_previews() -> Result<()> {
     let left = config_map("left", "colour", "blue # chosen by hand");
     let right = config_map("right", "neighbour", "unchanged");
-    let setting = Setting {
+    let options = EnvOptions {
         seed: vec![
             (format!("{FOLDER}/pair.yaml"), format!("{left}---\n{right}")),
             (format!("{FOLDER}/gone.yaml"), config_map("gone", "a", "b")),
             ("remote/old.yaml".to_owned(), config_map("old", "a", "b")),
         ],
         prune: "Always".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
     let recipients = json!({"extractFromSecret": true, "generateWhenMissing": true});
     let age = json!({"enabled": true, "recipients": recipients});
     let encryption = json!({"secretRef": {"name": "sops-age-key"}, "age": age});
-    let mut stage = start(
-        &setting,
+    let mut env = start(
+        &options,
         &json!({"suspend": true, "encryption": encryption}),
     )?;
-    let admin = &stage.admin.clone();
+    let admin = &env.admin.clone();
     admin.apply(KIND)?;
     run(
         admin,
         "wait crd/widgets.example.test --for=condition=Established",
     )?;
-    let forwarder = Forwarder::to(&stage.control_plane.url())?;
-    let kubeconfig = stage.control_plane.admin().text()?;
+    let forwarder = Forwarder::to(&env.control_plane.url())?;
+    let kubeconfig = env.control_plane.admin().text()?;
     let secret = json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "remote"},
-        "stringData": {"value": kubeconfig.replace(&stage.control_plane.url(), &forwarder.url())},
+        "stringData": {"value": kubeconfig.replace(&env.control_plane.url(), &forwarder.url())},
     });
     let objects = OBJECTS.replace("PASSWORD", PASSWORD);
     let all = format!("{objects}---\n{secret}\n---{REMOTE}");
@@ -137,20 +137,20 @@ fn the_commits_of_an_import_equal_its_previews() -> Result<()> {
     let wide = run(admin, "get pp -o wide -l configbutler.ai/git-target=remote")?;
     assert!(wide.contains("ClusterGenerated") && wide.contains("PruneOnEvent"));
     assert!(!wide.contains("demo."), "{wide}");
-    assert_eq!(stage.repository.commits("main")?.len(), 1);
-    assert_eq!(stage.repository.branch("new"), None);
+    assert_eq!(env.repository.commits("main")?.len(), 1);
+    assert_eq!(env.repository.branch("new"), None);
     let missing = printed(admin, "get pp demo.configmaps.team-a.nothing", "")?;
     assert!(missing.contains("NotFound"), "{missing}");
 
-    let expected = [previewed(&stage, "demo")?, previewed(&stage, "remote")?];
+    let expected = [previewed(&env, "demo")?, previewed(&env, "remote")?];
     // The new branch starts from the commit that its previews were planned on.
     for (target, branch, clone) in [
         ("remote", "new", &expected[1]),
         ("demo", "main", &expected[0]),
     ] {
-        patch_target(&stage, target, &json!({"suspend": false}))?;
+        patch_target(&env, target, &json!({"suspend": false}))?;
         wait::until_ok("the import to be pushed", wait::GENEROUS, || {
-            let rest = changing(&stage, target)?;
+            let rest = changing(&env, target)?;
             ensure!(rest.is_empty(), "{rest:?}");
             Ok(())
         })?;
@@ -160,7 +160,7 @@ fn the_commits_of_an_import_equal_its_previews() -> Result<()> {
         let difference = clone.git(&["diff", "--cached", &pushed, "--", ":!*.sops.yaml"])?;
         assert_eq!(difference, "", "{target}");
     }
-    pushed_folder_matches_the_cluster(&stage)?;
+    pushed_folder_matches_the_cluster(&env)?;
 
     forwarder.cut();
     let partial = printed(admin, "get pp", "")?;
@@ -168,13 +168,13 @@ fn the_commits_of_an_import_equal_its_previews() -> Result<()> {
     assert!(partial.contains("demo.services.team-a.web"), "{partial}");
     let failed = printed(admin, "get pp remote.configmaps.team-a.left", "")?;
     assert!(failed.contains("ServiceUnavailable"), "{failed}");
-    stage.stop_operator()
+    env.stop_operator()
 }
 
 /// Returns the previews of a target that change a file.
-fn changing(stage: &Stage, target: &str) -> Result<Vec<Value>> {
+fn changing(env: &TestEnv, target: &str) -> Result<Vec<Value>> {
     let selector = format!("spec.gitTarget={target},status.action!=None");
-    let list = get(&stage.admin, &format!("pp --field-selector={selector}"))?;
+    let list = get(&env.admin, &format!("pp --field-selector={selector}"))?;
     ensure!(
         !items(&list).is_empty(),
         "what is left out is always listed"
@@ -184,12 +184,12 @@ fn changing(stage: &Stage, target: &str) -> Result<Vec<Value>> {
 }
 
 /// Returns a clone in which the diffs of all previews of a target are applied.
-fn previewed(stage: &Stage, target: &str) -> Result<GitClone> {
-    let clone = stage.git.clone(REPOSITORY)?;
-    for listed in changing(stage, target)? {
+fn previewed(env: &TestEnv, target: &str) -> Result<GitClone> {
+    let clone = env.git.clone(REPOSITORY)?;
+    for listed in changing(env, target)? {
         assert!(listed["status"]["diff"].is_null());
         let name = text(&listed["metadata"]["name"]);
-        let preview = get(&stage.admin, &format!("pp {name}"))?;
+        let preview = get(&env.admin, &format!("pp {name}"))?;
         assert_eq!(preview["status"]["commit"], clone.head()?);
         let diff = text(&preview["status"]["diff"]);
         match name {
@@ -207,14 +207,14 @@ fn previewed(stage: &Stage, target: &str) -> Result<GitClone> {
     Ok(clone)
 }
 
-fn pushed_folder_matches_the_cluster(stage: &Stage) -> Result<()> {
-    let clone = stage.git.clone(REPOSITORY)?;
+fn pushed_folder_matches_the_cluster(env: &TestEnv) -> Result<()> {
+    let clone = env.git.clone(REPOSITORY)?;
     let template = "go-template={{range .data}}{{. | base64decode}}{{end}}";
     let mut get_key = super::words("get secret sops-age-key");
     get_key.extend(["-o", template]);
     let tools = Tools::ensure(&[Tool::Sops])?;
     let mut manifests = String::new();
-    for file in stage.repository.files("main")? {
+    for file in env.repository.files("main")? {
         if !file.starts_with(FOLDER) || !file.ends_with(".yaml") || file.ends_with("/.sops.yaml") {
             continue;
         }
@@ -223,7 +223,7 @@ fn pushed_folder_matches_the_cluster(stage: &Stage) -> Result<()> {
             let output = Command::new(tools.path(Tool::Sops)?)
                 .arg("decrypt")
                 .arg(clone.path().join(&file))
-                .env("SOPS_AGE_KEY", stage.admin.run(&get_key)?)
+                .env("SOPS_AGE_KEY", env.admin.run(&get_key)?)
                 .output()?;
             ensure!(output.status.success(), "{output:?}");
             manifests += &String::from_utf8(output.stdout)?;
@@ -233,6 +233,6 @@ fn pushed_folder_matches_the_cluster(stage: &Stage) -> Result<()> {
     }
     assert!(manifests.contains("kind: Secret") && manifests.contains("kind: Widget"));
     let diff = super::words("diff --server-side -f -");
-    assert_eq!(stage.admin.run_with_input(&diff, &manifests)?, "");
+    assert_eq!(env.admin.run_with_input(&diff, &manifests)?, "");
     Ok(())
 }

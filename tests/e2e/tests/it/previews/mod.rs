@@ -10,7 +10,7 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 use e2e::api::Api;
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::{Value, json};
 use testkit::{GitClone, Kubectl, Person, wait};
@@ -27,20 +27,20 @@ spec:
   rules: [{apiGroups: [''], resources: [secrets], objectSelector: {matchLabels: {mirrored: 'true'}}}]
 ";
 
-/// Starts a stage whose target `demo` has this patch from the beginning.
-fn start(setting: &Setting, patch: &Value) -> Result<Stage> {
-    let mut stage = Stage::prepare(setting, setting.control_plane.clone().start()?)?;
-    stage.apply_mirror(setting)?;
-    patch_target(&stage, "demo", patch)?;
-    stage.start_operator_with(&["--git-refresh-interval=1s".to_owned()])?;
-    wait_served(&stage)?;
-    Ok(stage)
+/// Starts an environment whose target `demo` has this patch from the beginning.
+fn start(options: &EnvOptions, patch: &Value) -> Result<TestEnv> {
+    let mut env = TestEnv::prepare(options, options.control_plane.clone().start()?)?;
+    env.apply_mirror(options)?;
+    patch_target(&env, "demo", patch)?;
+    env.start_operator_with(&["--git-refresh-interval=1s".to_owned()])?;
+    wait_served(&env)?;
+    Ok(env)
 }
 
-fn wait_served(stage: &Stage) -> Result<()> {
+fn wait_served(env: &TestEnv) -> Result<()> {
     wait::until_ok("the views to be served", wait::GENEROUS, || {
         let wait = "wait branchstatus/main --for=condition=Ready --timeout=5s";
-        run(&stage.admin, wait).map(drop)
+        run(&env.admin, wait).map(drop)
     })
 }
 
@@ -71,12 +71,12 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-fn patch_target(stage: &Stage, name: &str, spec: &Value) -> Result<()> {
+fn patch_target(env: &TestEnv, name: &str, spec: &Value) -> Result<()> {
     let patch = json!({"spec": spec}).to_string();
     let command = format!("patch gittarget {name} --type=merge -p");
     let mut arguments = words(&command);
     arguments.insert(5, &patch);
-    stage.admin.run(&arguments).map(drop)
+    env.admin.run(&arguments).map(drop)
 }
 
 fn apply_diff(clone: &GitClone, diff: &str) -> Result<()> {
@@ -92,18 +92,18 @@ fn config_map(name: &str, key: &str, value: &str) -> String {
 }
 
 /// Returns kubectl for somebody who has the chart's roles for the views and may get these ConfigMaps.
-fn reader(stage: &Stage, name: &str, config_maps: &str) -> Result<Kubectl> {
+fn reader(env: &TestEnv, name: &str, config_maps: &str) -> Result<Kubectl> {
     for role in ["view", "edit"] {
         let role = format!("gitops-reverser-views-{role}");
         let bind = format!("create rolebinding {name}-{role} --clusterrole={role} --user={name}");
-        run(&stage.admin, &bind)?;
+        run(&env.admin, &bind)?;
     }
     let rule = format!("--verb=get --resource=configmaps --resource-name={config_maps}");
-    run(&stage.admin, &format!("create role {name} {rule}"))?;
+    run(&env.admin, &format!("create role {name} {rule}"))?;
     let bind = format!("create rolebinding {name} --role={name} --user={name}");
-    run(&stage.admin, &bind)?;
-    let kubeconfig = stage.control_plane.person(&Person::named(name))?;
-    let kubectl = stage.control_plane.kubectl(&kubeconfig)?;
+    run(&env.admin, &bind)?;
+    let kubeconfig = env.control_plane.person(&Person::named(name))?;
+    let kubectl = env.control_plane.kubectl(&kubeconfig)?;
     wait::until_ok("the roles to take effect", wait::GENEROUS, || {
         run(
             &kubectl,
@@ -114,7 +114,7 @@ fn reader(stage: &Stage, name: &str, config_maps: &str) -> Result<Kubectl> {
 }
 
 fn create_config_maps(api: &Api, count: usize) -> Result<()> {
-    api.at_once(count, |number| {
+    api.in_parallel(count, |number| {
         api.create(&json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": format!("many-{number}"), "namespace": TEAM},
@@ -123,7 +123,7 @@ fn create_config_maps(api: &Api, count: usize) -> Result<()> {
     })
 }
 
-/// Does `work` while twenty readers list previews in a loop. They may only be told to come back later.
+/// Runs `work` while twenty readers list previews in a loop. Their only permitted error is 429.
 fn while_listing<T>(api: &Api, work: impl FnOnce() -> Result<T>) -> Result<T> {
     let (is_over, answered) = (AtomicBool::new(false), AtomicUsize::new(0));
     let path = format!("{VIEWS}/namespaces/{TEAM}/placementpreviews?limit=500");

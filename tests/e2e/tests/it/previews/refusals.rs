@@ -1,7 +1,7 @@
-//! Refusals explain their own fix, reviews answer, and neither shows a value to the wrong reader.
+//! Refusal explanations and placement reviews, and who may see values in them.
 
 use anyhow::{Result, ensure};
-use e2e::stage::{FOLDER, REPOSITORY, Setting, Stage};
+use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TestEnv};
 use serde_json::{Value, json};
 use testkit::{Kubectl, Process, Workbench, wait};
 
@@ -32,12 +32,12 @@ fn wait_printed(process: &Process, parts: &[&str]) -> Result<()> {
 }
 
 /// Waits until there is exactly one refusal, of this scope, and the watch has shown it.
-fn refusal(stage: &Stage, watch: &Process, scope: &str) -> Result<Value> {
+fn refusal(env: &TestEnv, watch: &Process, scope: &str) -> Result<Value> {
     let found = wait::until_ok(
         format!("a refusal of scope {scope}"),
         wait::GENEROUS,
         || {
-            let list = get(&stage.admin, "refusal")?;
+            let list = get(&env.admin, "refusal")?;
             match items(&list) {
                 [one] if one["status"]["scope"] == scope => Ok(one.clone()),
                 _ => anyhow::bail!("{list}"),
@@ -69,9 +69,9 @@ fn manifest(name: &str, key: &str, value: &str) -> Value {
 }
 
 #[test]
-fn each_refusal_says_how_to_fix_it_and_then_disappears() -> Result<()> {
+fn applying_the_suggested_fix_clears_each_refusal() -> Result<()> {
     let in_the_way = format!("{FOLDER}/team-a/configmaps/blocked.yaml/other.yaml");
-    let setting = Setting {
+    let options = EnvOptions {
         seed: vec![
             (
                 format!("{FOLDER}/edge.yaml"),
@@ -79,12 +79,12 @@ fn each_refusal_says_how_to_fix_it_and_then_disappears() -> Result<()> {
             ),
             (in_the_way, config_map("other", "a", "b")),
         ],
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let mut stage = start(&setting, &json!({}))?;
-    let (admin, workbench) = (&stage.admin.clone(), Workbench::new("watch")?);
+    let mut env = start(&options, &json!({}))?;
+    let (admin, workbench) = (&env.admin.clone(), Workbench::new("watch")?);
     let watch = watch(&workbench, "table", admin, "--output-watch-events")?;
-    let clone = stage.git.clone(REPOSITORY)?;
+    let clone = env.git.clone(REPOSITORY)?;
     let push_fix = |refusal: &Value| {
         apply_diff(&clone, text(&refusal["status"]["fix"]["diff"]))?;
         clone.commit("Apply the fix")?;
@@ -93,7 +93,7 @@ fn each_refusal_says_how_to_fix_it_and_then_disappears() -> Result<()> {
     };
 
     admin.apply(&config_map("edge", "host", LIVE))?;
-    let object = refusal(&stage, &watch, "object")?;
+    let object = refusal(&env, &watch, "object")?;
     let status = &object["status"];
     assert_eq!(status["reason"], "RenderDoesNotMatchLive", "{object}");
     assert_eq!([&status["expected"], &status["live"]], [IN_GIT, LIVE]);
@@ -104,8 +104,11 @@ fn each_refusal_says_how_to_fix_it_and_then_disappears() -> Result<()> {
     )?;
     for what in ["gittarget demo", "events"] {
         wait::until_ok("a pointer to the explanation", wait::GENEROUS, || {
-            let said = get(admin, what)?.to_string();
-            ensure!(said.contains("see kubectl get refusal -n team-a"), "{said}");
+            let message = get(admin, what)?.to_string();
+            ensure!(
+                message.contains("see kubectl get refusal -n team-a"),
+                "{message}"
+            );
             Ok(())
         })?;
     }
@@ -114,32 +117,32 @@ fn each_refusal_says_how_to_fix_it_and_then_disappears() -> Result<()> {
     clone.write(&format!("{FOLDER}/broken.yaml"), "a: [\n")?;
     clone.commit("Break the folder")?;
     clone.pull_and_push()?;
-    let folder = refusal(&stage, &watch, "folder")?;
+    let folder = refusal(&env, &watch, "folder")?;
     assert_eq!(folder["status"]["issue"], "invalid-yaml", "{folder}");
     push_fix(&folder)?;
 
     admin.apply(&config_map("blocked", "a", "b"))?;
-    let placement = refusal(&stage, &watch, "placement")?;
+    let placement = refusal(&env, &watch, "placement")?;
     let fix = &placement["status"]["fix"];
     assert_eq!(fix["setting"], "spec.placement.byType[v1/configmaps]");
     let by_type = json!({"v1/configmaps": fix["value"]});
-    patch_target(&stage, "demo", &json!({"placement": {"byType": by_type}}))?;
+    patch_target(&env, "demo", &json!({"placement": {"byType": by_type}}))?;
     wait_gone(&watch, &placement)?;
     run(
         admin,
         "wait branchstatus/main --for=condition=Published --timeout=120s",
     )?;
-    stage.wait_file("team-a/configmaps-blocked.yaml", |_| true)?;
-    stage.stop_operator()
+    env.wait_file("team-a/configmaps-blocked.yaml", |_| true)?;
+    env.stop_operator()
 }
 
 #[test]
-fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result<()> {
+fn reviews_and_refusals_show_values_only_to_users_who_may_get_the_object() -> Result<()> {
     let pair = [
         config_map("neighbour", "word", NEIGHBOUR),
         config_map("open", "word", "old"),
     ];
-    let setting = Setting {
+    let options = EnvOptions {
         seed: vec![
             (
                 format!("{FOLDER}/edge.yaml"),
@@ -152,11 +155,11 @@ fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result
             ),
         ],
         prune: "Never".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let mut stage = start(&setting, &json!({}))?;
-    let (admin, workbench) = (&stage.admin.clone(), Workbench::new("watch")?);
-    let carol = &reader(&stage, "carol", "open")?;
+    let mut env = start(&options, &json!({}))?;
+    let (admin, workbench) = (&env.admin.clone(), Workbench::new("watch")?);
+    let carol = &reader(&env, "carol", "open")?;
     let carols_watch = watch(&workbench, "carol", carol, "-o json")?;
     let admins_watch = watch(&workbench, "admin", admin, "-o json")?;
     let secret = json!({
@@ -169,7 +172,7 @@ fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result
         wait_printed(watch, &["demo.configmaps.team-a.edge"])?;
         wait_printed(watch, &["demo.secrets.team-a.database"])?;
     }
-    reviews_answer(admin)?;
+    check_reviews(admin)?;
     reviews_hide_what_is_not_granted(admin)?;
 
     let everything = |kubectl: &Kubectl, watch: &Process| -> Result<String> {
@@ -216,7 +219,7 @@ fn reviews_answer_and_values_reach_only_those_who_may_get_the_object() -> Result
     let diff = text(&open["status"]["diff"]);
     assert!(diff.contains("-  word: old\n+  word: new\n"), "{open}");
     assert!(!diff.contains(NEIGHBOUR), "{diff}");
-    stage.stop_operator()
+    env.stop_operator()
 }
 
 fn foreign_manifest(value: &str) -> Value {
@@ -235,7 +238,7 @@ fn reviews_hide_what_is_not_granted(admin: &Kubectl) -> Result<()> {
     Ok(())
 }
 
-fn reviews_answer(admin: &Kubectl) -> Result<()> {
+fn check_reviews(admin: &Kubectl) -> Result<()> {
     let asked = review_of(&manifest("fresh", "a", "b"));
     let create = |more: &str, asked: &Value| {
         printed(admin, &format!("create -f - {more}"), &asked.to_string())
@@ -261,7 +264,7 @@ fn reviews_answer(admin: &Kubectl) -> Result<()> {
     let no_target = with("/spec/gitTargetRef", "name", json!("none"));
     let no_kind = with("/spec/object", "kind", json!("Nothing"));
     let no_operation = with("/spec", "operation", json!("Patch"));
-    for (validate, asked, said) in [
+    for (validate, asked, message) in [
         ("strict", &odd, "strict decoding error: unknown field"),
         ("warn", &odd, "Warning: unknown field"),
         ("false", &odd, "created"),
@@ -270,7 +273,7 @@ fn reviews_answer(admin: &Kubectl) -> Result<()> {
         ("strict", &no_operation, "supported values"),
     ] {
         let answer = create(&format!("--validate={validate}"), asked)?;
-        assert!(answer.contains(said), "{said}: {answer}");
+        assert!(answer.contains(message), "{message}: {answer}");
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use e2e::api::Api;
-use e2e::stage::{Setting, Stage};
+use e2e::env::{EnvOptions, TestEnv};
 use futures::TryStreamExt as _;
 use futures::future::try_join_all;
 use kube::api::{WatchEvent, WatchParams};
@@ -17,16 +17,16 @@ use super::{create_config_maps, kube_api, patch_target, run, start, while_listin
 const OBJECTS: usize = 5000;
 const WATCHERS: usize = 200;
 
-fn resident(stage: &Stage) -> Result<u64> {
-    Ok(stage.operator()?.usage()?.resident >> 10)
+fn resident(env: &TestEnv) -> Result<u64> {
+    Ok(env.operator()?.usage()?.resident >> 10)
 }
 
 /// Returns the median time of five lists.
-fn time_list(stage: &Stage, kind: &str) -> Result<Duration> {
+fn time_list(env: &TestEnv, kind: &str) -> Result<Duration> {
     let mut times = Vec::new();
     for _ in 0..5 {
         let started = Instant::now();
-        let rows = run(&stage.admin, &format!("get {kind} --no-headers"))?;
+        let rows = run(&env.admin, &format!("get {kind} --no-headers"))?;
         times.push(started.elapsed());
         assert_eq!(rows.lines().count(), OBJECTS);
     }
@@ -36,17 +36,17 @@ fn time_list(stage: &Stage, kind: &str) -> Result<Duration> {
 
 #[test]
 #[ignore = "suite views"]
-fn prints_what_lists_and_watchers_cost() -> Result<()> {
-    let setting = Setting {
+fn benchmark_preview_lists_and_watchers() -> Result<()> {
+    let options = EnvOptions {
         control_plane: ControlPlane::builder(),
         program: std::env::var_os("VIEWS_PROGRAM").map(Into::into),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let mut stage = start(&setting, &json!({"suspend": true}))?;
-    let api = Api::start(&stage.admin)?;
+    let mut env = start(&options, &json!({"suspend": true}))?;
+    let api = Api::start(&env.admin)?;
     create_config_maps(&api, OBJECTS)?;
     let print_times = |state: &str| -> Result<()> {
-        let (objects, previews) = (time_list(&stage, "configmaps")?, time_list(&stage, "pp")?);
+        let (objects, previews) = (time_list(&env, "configmaps")?, time_list(&env, "pp")?);
         let ratio = previews.as_secs_f64() / objects.as_secs_f64();
         eprintln!(
             "{OBJECTS} objects, {state}: get configmaps {objects:.2?}, get pp {previews:.2?} ({ratio:.1} times)"
@@ -54,38 +54,38 @@ fn prints_what_lists_and_watchers_cost() -> Result<()> {
         Ok(())
     };
     print_times("none in Git")?;
-    patch_target(&stage, "demo", &json!({"suspend": false}))?;
-    stage.wait_file("team-a/configmaps/many-0.yaml", |_| true)?;
-    stage.wait_ready("demo")?;
+    patch_target(&env, "demo", &json!({"suspend": false}))?;
+    env.wait_file("team-a/configmaps/many-0.yaml", |_| true)?;
+    env.wait_ready("demo")?;
     print_times("all in Git")?;
-    print_watchers(&stage, &api)?;
+    print_watchers(&env, &api)?;
 
-    let before = resident(&stage)?;
+    let before = resident(&env)?;
     let (took, during) = while_listing(&api, || {
         let started = Instant::now();
         edit(&api, "listed")?;
-        stage.wait_file("team-a/configmaps/many-0.yaml", |text| {
+        env.wait_file("team-a/configmaps/many-0.yaml", |text| {
             text.contains("listed")
         })?;
         let took = started.elapsed();
         std::thread::sleep(Duration::from_secs(20));
-        Ok((took, resident(&stage)?))
+        Ok((took, resident(&env)?))
     })?;
     eprintln!(
         "20 readers listing in a loop: an edit is pushed in {took:.2?} (window 1 s); {before} MiB before, {during} MiB after 20 s"
     );
-    stage.stop_operator()
+    env.stop_operator()
 }
 
 fn edit(api: &Api, value: &str) -> Result<()> {
-    let path = e2e::api::config_map(e2e::stage::TEAM, "many-0");
+    let path = e2e::api::config_map(e2e::env::TEAM, "many-0");
     api.merge(&path, &json!({"data": {"number": value}}))
 }
 
 /// Measures from an edit in the cluster to the event that shows it as pending.
-fn print_watchers(stage: &Stage, api: &Api) -> Result<()> {
-    let before = resident(stage)?;
-    let kubeconfig = stage.control_plane.admin().text()?;
+fn print_watchers(env: &TestEnv, api: &Api) -> Result<()> {
+    let before = resident(env)?;
+    let kubeconfig = env.control_plane.admin().text()?;
     Runtime::new()?.block_on(async {
         let statuses = kube_api(&kubeconfig, "BranchStatus", "branchstatuses").await?;
         let parameters = WatchParams::default();
@@ -109,7 +109,7 @@ fn print_watchers(stage: &Stage, api: &Api) -> Result<()> {
             "{WATCHERS} watchers: median delay {:.0?}, longest {:.0?}; {before} MiB before, {} MiB with them",
             delays[WATCHERS / 2],
             delays[WATCHERS - 1],
-            resident(stage)?
+            resident(env)?
         );
         Ok(())
     })

@@ -1,11 +1,11 @@
-//! Certificates that somebody else issues and replaces, and metrics that only authorized users get.
+//! Externally issued certificates, their rotation, and authorization for metrics.
 
 use std::process::Command;
 
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TestEnv};
 use serde_json::json;
 use testkit::pki::Authority;
 use testkit::{ControlPlane, Workbench, wait};
@@ -34,7 +34,7 @@ subjects: [{kind: ServiceAccount, name: prometheus, namespace: default}]
 ";
 
 /// Issues both certificates from a new CA, as cert-manager would, and returns the CA.
-fn issue(stage: &Stage, files: &Workbench, name: &str) -> String {
+fn issue(env: &TestEnv, files: &Workbench, name: &str) -> String {
     let authority = Authority::new(name).unwrap();
     let api = authority
         .issue_server(&["gitops-reverser.gitops-reverser.svc"])
@@ -44,7 +44,7 @@ fn issue(stage: &Stage, files: &Workbench, name: &str) -> String {
     let metadata = json!({"name": "issued", "namespace": OPERATOR_NAMESPACE});
     let secret =
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data});
-    stage.admin.apply_all(&[secret]).unwrap();
+    env.admin.apply_all(&[secret]).unwrap();
     let metrics = authority.issue_server(&["127.0.0.1"]).unwrap();
     files.write("tls.crt", metrics.certificate).unwrap();
     files.write("tls.key", metrics.key).unwrap();
@@ -53,7 +53,7 @@ fn issue(stage: &Stage, files: &Workbench, name: &str) -> String {
 }
 
 /// Returns the body, the status code and the HTTP version of a scrape, as one text.
-fn scrape(stage: &Stage, verification: &[&str], token: &str) -> Result<String> {
+fn scrape(env: &TestEnv, verification: &[&str], token: &str) -> Result<String> {
     let output = Command::new("curl")
         .args([
             "--silent",
@@ -63,7 +63,7 @@ fn scrape(stage: &Stage, verification: &[&str], token: &str) -> Result<String> {
         ])
         .args(verification)
         .args(["--header", &format!("Authorization: Bearer {token}")])
-        .arg(format!("https://127.0.0.1:{}/metrics", stage.metrics_port))
+        .arg(format!("https://127.0.0.1:{}/metrics", env.metrics_port))
         .output()?;
     ensure!(
         output.status.success(),
@@ -75,31 +75,30 @@ fn scrape(stage: &Stage, verification: &[&str], token: &str) -> Result<String> {
 
 #[test]
 fn replaced_certificates_are_served_without_a_restart_and_metrics_need_a_permitted_token() {
-    let mut stage = Stage::prepare(&Setting::default(), ControlPlane::start().unwrap()).unwrap();
-    stage.admin.apply(SCRAPERS).unwrap();
+    let mut env = TestEnv::prepare(&EnvOptions::default(), ControlPlane::start().unwrap()).unwrap();
+    env.admin.apply(SCRAPERS).unwrap();
     let [prometheus, stranger] = ["prometheus", "stranger"].map(|name| {
-        stage
-            .control_plane
+        env.control_plane
             .service_account_token("default", name, None)
             .unwrap()
     });
     let files = Workbench::new("certificates").unwrap();
     let ca_file = files.path("ca.crt").display().to_string();
     let verified = ["--cacert", ca_file.as_str()];
-    let wait_served = |stage: &Stage, authority: &str| {
+    let wait_served = |env: &TestEnv, authority: &str| {
         let served = wait::until_ok("the certificates", wait::GENEROUS, || {
-            let service = stage.admin.json(&["get", "apiservice", API_SERVICE])?;
+            let service = env.admin.json(&["get", "apiservice", API_SERVICE])?;
             ensure!(
                 service["spec"]["caBundle"] == STANDARD.encode(authority),
                 "another CA bundle"
             );
-            stage.admin.run(&["get", "branchstatuses", "-A"])?;
-            scrape(stage, &verified, &prometheus)
+            env.admin.run(&["get", "branchstatuses", "-A"])?;
+            scrape(env, &verified, &prometheus)
         });
-        served.unwrap_or_else(|error| panic!("{error:#}: {}", stage.operator().unwrap().log_tail()))
+        served.unwrap_or_else(|error| panic!("{error:#}: {}", env.operator().unwrap().log_tail()))
     };
 
-    let first = issue(&stage, &files, "first");
+    let first = issue(&env, &files, "first");
     let secure = "--metrics-insecure=false".to_owned();
     let flags = [
         secure.clone(),
@@ -109,8 +108,8 @@ fn replaced_certificates_are_served_without_a_restart_and_metrics_need_a_permitt
         "--zap-stacktrace-level=info".to_owned(),
         format!("--metrics-cert-path={}", files.folder().display()),
     ];
-    stage.start_operator_with(&flags).unwrap();
-    let metrics = wait_served(&stage, &first);
+    env.start_operator_with(&flags).unwrap();
+    let metrics = wait_served(&env, &first);
     assert!(metrics.ends_with("200 HTTP/2"), "{metrics}");
     for series in [
         "gitopsreverser_certificate_expiry_timestamp_seconds{server=\"api\"}",
@@ -120,25 +119,25 @@ fn replaced_certificates_are_served_without_a_restart_and_metrics_need_a_permitt
         assert!(metrics.contains(series), "{series} is missing in {metrics}");
     }
     for (token, status) in [("", "401"), ("invalid", "401"), (stranger.as_str(), "403")] {
-        let refused = scrape(&stage, &verified, token).unwrap();
+        let refused = scrape(&env, &verified, token).unwrap();
         assert!(
             refused.ends_with(&format!("{status} HTTP/2")) && !refused.contains("gitopsreverser_"),
             "{refused}"
         );
     }
-    wait_served(&stage, &issue(&stage, &files, "second"));
-    let log = stage.operator().unwrap().log();
+    wait_served(&env, &issue(&env, &files, "second"));
+    let log = env.operator().unwrap().log();
     assert!(
         log.contains("\"line_number\"")
             && !log.contains(&prometheus)
             && !log.contains("PRIVATE KEY")
     );
 
-    stage.stop_operator().unwrap();
-    stage.start_operator_with(&[secure]).unwrap();
+    env.stop_operator().unwrap();
+    env.start_operator_with(&[secure]).unwrap();
     let self_signed = wait::until_ok("metrics", wait::GENEROUS, || {
-        scrape(&stage, &["--insecure"], &prometheus)
+        scrape(&env, &["--insecure"], &prometheus)
     });
     assert!(self_signed.unwrap().ends_with("200 HTTP/1.1"));
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }

@@ -9,8 +9,8 @@ use std::process::Command;
 use anyhow::ensure;
 use e2e::api::{Api, config_map};
 use e2e::attribution::AuditSetup;
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TEAM, TestEnv};
 use e2e::operator;
-use e2e::stage::{OPERATOR_NAMESPACE, Setting, Stage, TEAM};
 use serde_json::json;
 use testkit::control_plane::ControlPlaneBuilder;
 use testkit::redis::{self, Redis};
@@ -28,7 +28,7 @@ pub(super) enum Journal {
 }
 
 pub(super) struct Deployment {
-    pub(super) stage: Stage,
+    pub(super) env: TestEnv,
     pub(super) redis: Redis,
     pub(super) journal: Journal,
     users: [Api; 2],
@@ -76,7 +76,7 @@ impl Deployment {
         objects: &[&str],
     ) -> Self {
         let redis = Redis::start().unwrap();
-        let mut setting = Setting {
+        let mut options = EnvOptions {
             control_plane,
             idle_timeout: "0s".to_owned(),
             values: json!({
@@ -84,12 +84,12 @@ impl Deployment {
                 "queue": {"redis": {"addr": redis.address()}},
                 "leaderElection": {"leaseDuration": "9s"},
             }),
-            ..Setting::default()
+            ..EnvOptions::default()
         };
         let audit = AuditSetup::new().unwrap();
-        let stage = audit.prepare(&mut setting).unwrap();
-        stage.apply_mirror(&setting).unwrap();
-        let users = USERS.map(|name| Api::start(&stage.editor(name).unwrap()).unwrap());
+        let env = audit.prepare(&mut options).unwrap();
+        env.apply_mirror(&options).unwrap();
+        let users = USERS.map(|name| Api::start(&env.editor(name).unwrap()).unwrap());
         for name in objects {
             let metadata = json!({"name": name, "namespace": TEAM});
             // An object that is created empty never gets managedFields, and attribution would wait for the whole grace.
@@ -100,10 +100,10 @@ impl Deployment {
             .unwrap();
         }
         Self {
-            api: Service::listen(stage.api_port),
+            api: Service::listen(env.api_port),
             audit: Service::listen(audit.port),
             _audit_files: audit,
-            stage,
+            env,
             redis,
             journal,
             users,
@@ -142,7 +142,7 @@ impl Deployment {
     }
 
     fn launch(&self, name: &str, program: &Path, ports: Ports, workbench: &Workbench) -> Process {
-        let mut chart = self.stage.chart.clone();
+        let mut chart = self.env.chart.clone();
         for (variable, value) in [
             ("POD_NAME", name),
             ("POD_IP", "127.0.0.1"),
@@ -165,7 +165,7 @@ impl Deployment {
             format!("--receiver-bind-address=127.0.0.1:{}", ports.receiver),
         ];
         more.extend((self.journal == Journal::Redis).then(|| "--journal=redis".to_owned()));
-        let kubeconfig = self.stage.operator_kubeconfig();
+        let kubeconfig = self.env.operator_kubeconfig();
         let process = operator::start(program, name, workbench, &chart, kubeconfig, &more).unwrap();
         let ready = wait::until_ok("readiness", wait::GENEROUS, || {
             let status = request(ports.health, "GET /readyz", "Accept: */*", "")?;
@@ -193,7 +193,7 @@ impl Deployment {
 
     pub(super) fn wait_leader(&self, pod: &Pod) {
         let leads = wait::until_ok(format!("{} to lead", pod.name), wait::GENEROUS, || {
-            let lease = self.stage.admin.json(&[
+            let lease = self.env.admin.json(&[
                 "get",
                 "lease",
                 "gitops-reverser",
@@ -211,7 +211,7 @@ impl Deployment {
     pub(super) fn wait_working(&self, pod: &Pod) {
         self.wait_leader(pod);
         let watches = wait::until_ok("the watch", wait::GENEROUS, || {
-            let scrape = e2e::current::Scrape::of(pod.ports.metrics)?;
+            let scrape = e2e::metrics::Scrape::of(pod.ports.metrics)?;
             ensure!(
                 scrape.sum("watch_streams_open", &[]) >= 1.0,
                 "no stream is open"
@@ -222,7 +222,7 @@ impl Deployment {
     }
 
     pub(super) fn api_service_uid(&self) -> anyhow::Result<String> {
-        self.stage.admin.run(&[
+        self.env.admin.run(&[
             "get",
             "apiservice",
             API_SERVICE,
@@ -241,14 +241,14 @@ impl Deployment {
     /// Makes every push hang. When it is released, a push that hung still lands.
     pub(super) fn hold_pushes(&self) {
         let hook = "#!/bin/sh\nwhile [ -e hooks/pre-receive ]; do sleep 0.1; done\n";
-        self.stage
+        self.env
             .repository
             .install_hook("pre-receive", hook)
             .unwrap();
     }
 
     pub(super) fn release_pushes(&self) {
-        self.stage.repository.remove_hook("pre-receive").unwrap();
+        self.env.repository.remove_hook("pre-receive").unwrap();
     }
 
     /// Waits until the leader has accepted these edits: they are in its journal, or already on the branch.
@@ -296,7 +296,7 @@ impl Deployment {
             "--format=author=%an",
             "main",
         ];
-        let log = self.stage.repository.git(&log).unwrap();
+        let log = self.env.repository.git(&log).unwrap();
         let (mut author, mut object) = ("", "");
         let mut changes = Vec::new();
         for line in log.lines() {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
 use e2e::api::Api;
-use e2e::stage::{REPOSITORY, TEAM};
+use e2e::env::{REPOSITORY, TEAM};
 use serde_json::json;
 use testkit::{ControlPlane, Workbench, wait};
 
@@ -19,9 +19,9 @@ use deployment::{Deployment, Journal, USERS, request};
 #[test]
 fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_kill() {
     let deployment = Deployment::prepare(ControlPlane::builder(), Journal::Redis, &["app"]);
-    let stage = &deployment.stage;
-    apply_token(stage, &json!({"token": TOKEN}));
-    apply_receiver(stage, "gitlab");
+    let env = &deployment.env;
+    apply_token(env, &json!({"token": TOKEN}));
+    apply_receiver(env, "gitlab");
     let mut first = deployment.start("first");
     deployment.wait_working(&first);
     let mut second = deployment.start("second");
@@ -31,7 +31,7 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
     let list = ["get", "branchstatuses", "-n", TEAM];
     let wait_views = || {
         wait::until_ok("the views", wait::GENEROUS, || {
-            let rows = stage.admin.run(&list)?;
+            let rows = env.admin.run(&list)?;
             ensure!(rows.contains("\nmain "), "{rows}");
             Ok(())
         })
@@ -39,9 +39,9 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
     };
     wait_views();
 
-    // Only a delivery tells the leader about this push, and only a forwarded watch tells us that it knows.
+    // The leader learns of this push only by a forwarded delivery, and we see that only by a forwarded watch.
     let workbench = Workbench::new("watch").unwrap();
-    let mut watch = stage.admin.command();
+    let mut watch = env.admin.command();
     watch.args(list).args(["--watch", "-o", "json"]);
     let watch = workbench.start("watch", &mut watch).unwrap();
     let wait_watch = |text: &str| {
@@ -51,16 +51,15 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
         seen.unwrap_or_else(|error| panic!("{error}: {}", watch.log_tail()));
     };
     wait_watch("BranchStatus");
-    stage
-        .wait_file("team-a/configmaps/app.yaml", |_| true)
+    env.wait_file("team-a/configmaps/app.yaml", |_| true)
         .unwrap();
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
     clone.write("NOTES.md", "by a person\n").unwrap();
     let commit = clone.commit("Add notes").unwrap();
     clone.push().unwrap();
-    let target = format!("POST {}", wait_path(stage, "gitlab", ""));
+    let target = format!("POST {}", wait_path(env, "gitlab", ""));
     let push =
-        json!({"ref": "refs/heads/main", "project": {"git_http_url": stage.git.url(REPOSITORY)}});
+        json!({"ref": "refs/heads/main", "project": {"git_http_url": env.git.url(REPOSITORY)}});
     let deliver = |token: &str| {
         let header = format!("X-Gitlab-Token: {token}");
         request(second.ports.receiver, &target, &header, &push.to_string()).unwrap()
@@ -87,7 +86,7 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
 
     // A rolling update fails no request for views, and shows no incomplete list.
     deployment.restart(&mut first);
-    let (api, is_over) = (Api::start(&stage.admin).unwrap(), AtomicBool::new(false));
+    let (api, is_over) = (Api::start(&env.admin).unwrap(), AtomicBool::new(false));
     let path = format!("/apis/views.configbutler.ai/v1alpha1/namespaces/{TEAM}/branchstatuses");
     std::thread::scope(|scope| {
         let _over = wait::SetOnDrop(&is_over);
@@ -107,7 +106,7 @@ fn a_standby_forwards_to_the_leader_and_publishes_its_accepted_writes_after_a_ki
     let journals = || deployment.redis.run(&["KEYS", "*:journal:*"]).unwrap();
     assert!(journals().contains(":journal:v1:"));
     let delete = ["delete", "gitbranch", "main", "-n", TEAM];
-    stage.admin.run(&delete).unwrap();
+    env.admin.run(&delete).unwrap();
     wait::until("the journal's removal", wait::GENEROUS, || {
         journals().trim().is_empty().then_some(())
     })

@@ -1,4 +1,4 @@
-//! Failovers and a rolling update under steady edits.
+//! Failovers and a rolling restart under steady edits.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use e2e::api::Api;
-use e2e::current::Scrape;
-use e2e::stage::TEAM;
+use e2e::env::TEAM;
+use e2e::metrics::Scrape;
 use testkit::{ControlPlane, Controllers, wait};
 
 use super::deployment::{API_SERVICE, Change, Deployment, Journal, Pod, USERS};
@@ -157,7 +157,7 @@ fn ten_failovers(journal: Journal) {
         leader
     });
     assert_eq!(deployment.api_service_uid().unwrap(), registration.unwrap());
-    let updates = deployment.stage.repository.updates().unwrap();
+    let updates = deployment.env.repository.updates().unwrap();
     assert!(updates.iter().all(|update| update.accepted), "{updates:?}");
     if journal == Journal::Redis {
         let authored: Vec<_> = history
@@ -217,7 +217,7 @@ fn poll_discovery(api: &Api, stop: &AtomicBool) -> (usize, Vec<String>) {
 fn during_a_rolling_update_discovery_never_fails_and_a_namespace_is_deleted() {
     let control_plane = ControlPlane::builder().controllers(Controllers::Cluster);
     let deployment = Deployment::prepare(control_plane, Journal::File, &OBJECTS);
-    let admin = &deployment.stage.admin;
+    let admin = &deployment.env.admin;
     let previous =
         std::env::var_os(PREVIOUS).map_or_else(|| e2e::operator::program().unwrap(), Into::into);
     let mut old = deployment.start_program("old", previous);

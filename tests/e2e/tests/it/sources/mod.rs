@@ -1,9 +1,9 @@
-//! What rules select from a source cluster, as types and grants change.
+//! Rule selection in a source cluster, as types and grants change.
 
 mod suite_sources;
 
-use e2e::current::Scrape;
-use e2e::stage::{FOLDER, OPERATOR_NAMESPACE, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, OPERATOR_NAMESPACE, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::{Kubectl, wait};
 
@@ -32,22 +32,19 @@ fn run(kubectl: &Kubectl, command: &str) {
         .unwrap();
 }
 
-fn watch(stage: &Stage, rules: Value) {
+fn watch(env: &TestEnv, rules: Value) {
     let spec = json!({"gitTargetRef": {"name": "demo"}, "rules": rules});
-    apply(
-        &stage.admin,
-        &config("WatchRule", "team-a/configmaps", spec),
-    );
+    apply(&env.admin, &config("WatchRule", "team-a/configmaps", spec));
 }
 
 /// Installs or upgrades the Widget CRD with these versions and whether each is served. The last one is stored.
-fn define_widgets(stage: &Stage, versions: &[(&str, bool)]) {
+fn define_widgets(env: &TestEnv, versions: &[(&str, bool)]) {
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let versions = versions.iter().enumerate().map(|(index, (name, served))| {
         json!({"name": name, "served": served, "storage": index + 1 == versions.len(), "schema": schema})
     });
     apply(
-        &stage.admin,
+        &env.admin,
         &json!({
             "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
             "metadata": {"name": "widgets.example.com"},
@@ -59,33 +56,33 @@ fn define_widgets(stage: &Stage, versions: &[(&str, bool)]) {
     );
 }
 
-fn write_widget(stage: &Stage, version: &str, name: &str, size: &str) {
+fn write_widget(env: &TestEnv, version: &str, name: &str, size: &str) {
     apply(
-        &stage.admin,
+        &env.admin,
         &json!({
             "apiVersion": format!("example.com/{version}"), "kind": "Widget",
             "metadata": {"name": name, "namespace": TEAM}, "spec": {"size": size},
         }),
     );
     expect_file(
-        stage,
+        env,
         &format!("team-a/example.com/widgets/{name}.yaml"),
         |text| text.contains(size),
     );
 }
 
-fn expect_file(stage: &Stage, path: &str, wanted: impl Fn(&str) -> bool) {
-    stage.wait_file(path, wanted).unwrap_or_else(|error| {
+fn expect_file(env: &TestEnv, path: &str, wanted: impl Fn(&str) -> bool) {
+    env.wait_file(path, wanted).unwrap_or_else(|error| {
         panic!(
             "{error}: {:?}\n{}",
-            stage.repository.files("main"),
-            stage.explain("demo")
+            env.repository.files("main"),
+            env.explain("demo")
         )
     });
 }
 
-fn files_with(stage: &Stage, word: &str) -> Vec<String> {
-    let files = stage.repository.files("main").unwrap();
+fn files_with(env: &TestEnv, word: &str) -> Vec<String> {
+    let files = env.repository.files("main").unwrap();
     let relative = files
         .iter()
         .filter_map(|file| file.strip_prefix(FOLDER)?.strip_prefix('/'));
@@ -97,91 +94,88 @@ fn files_with(stage: &Stage, word: &str) -> Vec<String> {
 
 #[test]
 fn a_wildcard_follows_a_crd_and_leaves_out_what_the_cluster_generates() {
-    let stage = Stage::start(Setting {
+    let env = TestEnv::start(EnvOptions {
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
-    run(&stage.admin, "create serviceaccount default -n team-a");
-    run(&stage.admin, "create serviceaccount robot -n team-a");
+    run(&env.admin, "create serviceaccount default -n team-a");
+    run(&env.admin, "create serviceaccount robot -n team-a");
     apply(
-        &stage.admin,
+        &env.admin,
         &json!({
             "apiVersion": "v1", "kind": "Endpoints", "metadata": {"name": "database", "namespace": TEAM},
             "subsets": [{"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 5432}]}],
         }),
     );
-    watch(&stage, json!([{"apiGroups": ["*"], "resources": ["*"]}]));
-    expect_file(&stage, "team-a/serviceaccounts/robot.yaml", |_| true);
-    expect_file(&stage, "team-a/endpoints/database.yaml", |text| {
+    watch(&env, json!([{"apiGroups": ["*"], "resources": ["*"]}]));
+    expect_file(&env, "team-a/serviceaccounts/robot.yaml", |_| true);
+    expect_file(&env, "team-a/endpoints/database.yaml", |text| {
         text.contains("192.0.2.1")
     });
 
-    define_widgets(&stage, &[("v1alpha1", true)]);
-    write_widget(&stage, "v1alpha1", "w", "small");
-    define_widgets(&stage, &[("v1alpha1", true), ("v1", true)]);
-    write_widget(&stage, "v1", "w", "large");
-    define_widgets(&stage, &[("v1alpha1", false), ("v1", true)]);
-    write_widget(&stage, "v1", "x", "tiny");
-    expect_file(&stage, "team-a/example.com/widgets/x.yaml", |text| {
+    define_widgets(&env, &[("v1alpha1", true)]);
+    write_widget(&env, "v1alpha1", "w", "small");
+    define_widgets(&env, &[("v1alpha1", true), ("v1", true)]);
+    write_widget(&env, "v1", "w", "large");
+    define_widgets(&env, &[("v1alpha1", false), ("v1", true)]);
+    write_widget(&env, "v1", "x", "tiny");
+    expect_file(&env, "team-a/example.com/widgets/x.yaml", |text| {
         text.contains("example.com/v1\n")
     });
-    assert_eq!(files_with(&stage, "widgets/w"), [WIDGET]);
-    run(&stage.admin, "delete crd widgets.example.com");
+    assert_eq!(files_with(&env, "widgets/w"), [WIDGET]);
+    run(&env.admin, "delete crd widgets.example.com");
     wait::until("the deletes to reach Git", wait::GENEROUS, || {
-        files_with(&stage, "widgets").is_empty().then_some(())
+        files_with(&env, "widgets").is_empty().then_some(())
     })
     .unwrap();
-    assert_eq!(files_with(&stage, "default"), [""; 0]);
-    assert_eq!(files_with(&stage, "configbutler.ai"), [""; 0]);
+    assert_eq!(files_with(&env, "default"), [""; 0]);
+    assert_eq!(files_with(&env, "configbutler.ai"), [""; 0]);
 
     let account = "team-a/serviceaccounts/default.yaml";
     run(
-        &stage.admin,
+        &env.admin,
         "label serviceaccount default -n team-a edited=yes",
     );
-    expect_file(&stage, account, |text| text.contains("edited"));
-    run(
-        &stage.admin,
-        "label serviceaccount default -n team-a edited-",
-    );
-    expect_file(&stage, account, |text| !text.contains("edited"));
-    let scrape = Scrape::of(stage.metrics_port).unwrap();
+    expect_file(&env, account, |text| text.contains("edited"));
+    run(&env.admin, "label serviceaccount default -n team-a edited-");
+    expect_file(&env, account, |text| !text.contains("edited"));
+    let scrape = Scrape::of(env.metrics_port).unwrap();
     assert!(scrape.sum("watch_plan_passes_total", &["discovery"]) >= 2.0);
 }
 
 #[test]
 fn rules_report_what_is_not_granted_or_not_served_and_recover() {
-    let stage = Stage::start(Setting {
+    let env = TestEnv::start(EnvOptions {
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
     let ready = |object: &str, wanted: [&str; 3]| {
-        let found = stage.conditions(TEAM, object).wait_for("Ready", wanted);
-        found.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("demo")));
+        let found = env.conditions(TEAM, object).wait_for("Ready", wanted);
+        found.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("demo")));
     };
     watch(
-        &stage,
+        &env,
         json!([{"apiGroups": [""], "resources": ["configmaps", "deployments"]}]),
     );
     ready(
         "watchrule/configmaps",
         ["False", "UnresolvedResources", r#"apiGroups: ["apps"]"#],
     );
-    run(&stage.admin, "create configmap still-mirrored -n team-a");
-    expect_file(&stage, "team-a/configmaps/still-mirrored.yaml", |_| true);
+    run(&env.admin, "create configmap still-mirrored -n team-a");
+    expect_file(&env, "team-a/configmaps/still-mirrored.yaml", |_| true);
 
     let rule = |items: Value| {
         let spec = json!({"gitTargetRef": {"name": "demo", "namespace": TEAM}, "rules": items});
-        apply(&stage.admin, &config("ClusterWatchRule", "rbac", spec));
+        apply(&env.admin, &config("ClusterWatchRule", "rbac", spec));
     };
     let grant = |types: &[&str]| {
         let patch = json!({"spec": {"allowedGitTargets": [{
             "consumerNamespaces": {"from": "All"}, "sourceNamespaces": ["{consumer.namespace}"], "clusterResources": types,
         }]}});
         run(
-            &stage.admin,
+            &env.admin,
             &format!("patch kubeprovider local -n {OPERATOR_NAMESPACE} --type=merge -p {patch}"),
         );
     };
@@ -194,24 +188,24 @@ fn rules_report_what_is_not_granted_or_not_served_and_recover() {
         ["False", refused, "clusterroles.rbac.authorization.k8s.io"],
     );
     apply(
-        &stage.admin,
+        &env.admin,
         &json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
             "metadata": {"name": "watchers", "labels": {"mirror": "yes"}},
         }),
     );
-    assert_eq!(files_with(&stage, "clusterroles"), [""; 0]);
+    assert_eq!(files_with(&env, "clusterroles"), [""; 0]);
     grant(&["clusterroles.rbac.authorization.k8s.io"]);
     ready(name, ["True", "Succeeded", ""]);
     let mirrored = wait::until("the ClusterRole in Git", wait::GENEROUS, || {
-        files_with(&stage, "clusterroles").pop()
+        files_with(&env, "clusterroles").pop()
     })
     .unwrap();
     assert!(mirrored.ends_with("/watchers.yaml"), "{mirrored}");
-    run(&stage.admin, "annotate clusterrole watchers edited=yes");
-    expect_file(&stage, &mirrored, |text| text.contains("edited"));
+    run(&env.admin, "annotate clusterrole watchers edited=yes");
+    expect_file(&env, &mirrored, |text| text.contains("edited"));
     wait::until("an Event about the rule", wait::GENEROUS, || {
-        let events = stage.admin.run(&["get", "events", "-n", "default"]).ok()?;
+        let events = env.admin.run(&["get", "events", "-n", "default"]).ok()?;
         events.contains(name).then_some(())
     })
     .unwrap();
@@ -222,11 +216,11 @@ fn rules_report_what_is_not_granted_or_not_served_and_recover() {
     ready(name, ["True", "Succeeded", ""]);
     grant(&["nodes"]);
     ready(name, ["False", refused, "mirror nodes"]);
-    run(&stage.admin, "delete clusterrole watchers");
-    run(&stage.admin, "create configmap later -n team-a");
-    expect_file(&stage, "team-a/configmaps/later.yaml", |_| true);
+    run(&env.admin, "delete clusterrole watchers");
+    run(&env.admin, "create configmap later -n team-a");
+    expect_file(&env, "team-a/configmaps/later.yaml", |_| true);
     assert_eq!(
-        files_with(&stage, "clusterroles"),
+        files_with(&env, "clusterroles"),
         [mirrored],
         "a revoked grant removes nothing"
     );

@@ -1,7 +1,7 @@
 //! Cases that wait for the operator's real intervals.
 
-use e2e::current::Scrape;
-use e2e::stage::{GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, GIT_PASSWORD, GIT_USER, REPOSITORY, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::{ControlPlane, Person, wait};
 
@@ -14,12 +14,12 @@ fn secret(name: &str, data: Value) -> Value {
 }
 
 /// Gives a new user read access to the remote cluster and stores that user's kubeconfig for the KubeProvider.
-fn connect_as(stage: &Stage, remote: &ControlPlane, user: &str) {
+fn connect_as(env: &TestEnv, remote: &ControlPlane, user: &str) {
     let bind = format!("create rolebinding {user} -n team-a --role=reader --user={user}");
     run(&remote.as_admin().unwrap(), &bind);
     let kubeconfig = remote.person(&Person::named(user)).unwrap().text().unwrap();
     apply(
-        &stage.admin,
+        &env.admin,
         &secret("production-auth", json!({"value": kubeconfig})),
     );
 }
@@ -35,44 +35,43 @@ fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
         "create role reader -n team-a --verb=get,list,watch --resource=configmaps",
     );
     // The operator's own cluster is mirrored too, to show that the outage leaves it alone.
-    let stage = Stage::start(Setting::default()).unwrap();
-    let create =
-        |kind: &str, name: &str, spec: Value| apply(&stage.admin, &config(kind, name, spec));
+    let env = TestEnv::start(EnvOptions::default()).unwrap();
+    let create = |kind: &str, name: &str, spec: Value| apply(&env.admin, &config(kind, name, spec));
     let expect = |namespace: &str, object: &str, kind: &str, status: &str, reason: &str| {
-        let found = stage
+        let found = env
             .conditions(namespace, object)
             .wait_for(kind, [status, reason, ""]);
-        found.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("apps")));
+        found.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("apps")));
     };
     let mirrored = |name: &str| {
         let command = ["create", "configmap", name, "-n", TEAM];
         production.run(&command).unwrap();
         let path = format!("apps/team-a/configmaps/{name}.yaml");
         let found = wait::until_ok(&path, wait::GENEROUS, || {
-            stage.repository.file("teams/team-a/live", &path)
+            env.repository.file("teams/team-a/live", &path)
         });
-        found.unwrap_or_else(|error| panic!("{error:#}\n{}", stage.explain("apps")));
+        found.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("apps")));
     };
-    run(&stage.admin, "create namespace platform");
-    run(&stage.admin, "create namespace team-b");
+    run(&env.admin, "create namespace platform");
+    run(&env.admin, "create namespace team-b");
     run(
-        &stage.admin,
+        &env.admin,
         "label namespace team-a team-b platform.example.com/tenant=true",
     );
     apply(
-        &stage.admin,
+        &env.admin,
         &secret(
             "repository-auth",
             json!({"username": GIT_USER, "password": GIT_PASSWORD}),
         ),
     );
-    connect_as(&stage, &remote, "first");
+    connect_as(&env, &remote, "first");
     let tenants = json!({"from": "Selector", "selector": {"matchLabels": {"platform.example.com/tenant": "true"}}});
     create(
         "GitProvider",
         "platform/shared-repo",
         json!({
-            "url": stage.git.url(REPOSITORY), "secretRef": {"name": "repository-auth"},
+            "url": env.git.url(REPOSITORY), "secretRef": {"name": "repository-auth"},
             "allowedGitBranches": [{"consumerNamespaces": tenants, "branchPatterns": ["teams/{consumer.namespace}/*"]}],
         }),
     );
@@ -164,7 +163,7 @@ fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
     mirrored("before");
 
     remote.stop_api_server();
-    let reachable = stage.conditions(TEAM, "gittarget/apps");
+    let reachable = env.conditions(TEAM, "gittarget/apps");
     reachable
         .wait("SourceClusterReachable", |found| found.status == "False")
         .unwrap();
@@ -172,30 +171,29 @@ fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
         .wait("Ready", |found| found.status == "False")
         .unwrap();
     wait::until("a warning in the log", wait::GENEROUS, || {
-        stage
-            .operator()
+        env.operator()
             .ok()?
             .log()
             .contains("watch keeps failing")
             .then_some(())
     })
     .unwrap();
-    run(&stage.admin, "create configmap local-only -n team-a");
-    expect_file(&stage, "team-a/configmaps/local-only.yaml", |_| true);
+    run(&env.admin, "create configmap local-only -n team-a");
+    expect_file(&env, "team-a/configmaps/local-only.yaml", |_| true);
     expect(TEAM, "gittarget/demo", "Ready", "True", "Succeeded");
     remote.restart_api_server().unwrap();
     mirrored("after");
     expect(TEAM, "gittarget/apps", "Ready", "True", "Succeeded");
 
     let replays = || {
-        let scrape = Scrape::of(stage.metrics_port).unwrap();
+        let scrape = Scrape::of(env.metrics_port).unwrap();
         scrape.sum(
             "watch_replay_duration_seconds_count",
             &["gittarget_name=\"apps\""],
         )
     };
     let before_rotation = replays();
-    connect_as(&stage, &remote, "second");
+    connect_as(&env, &remote, "second");
     run(&production, "delete rolebinding first -n team-a");
     wait::until(
         "a watch with the rotated kubeconfig",
@@ -204,7 +202,7 @@ fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
     )
     .unwrap();
     mirrored("rotated");
-    let files = stage.repository.files("teams/team-a/live").unwrap();
+    let files = env.repository.files("teams/team-a/live").unwrap();
     assert!(
         files.iter().any(|file| file.ends_with("before.yaml")),
         "{files:?}"
@@ -215,13 +213,13 @@ fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
     );
 
     let known_types = || {
-        Scrape::of(stage.metrics_port)
+        Scrape::of(env.metrics_port)
             .unwrap()
             .sum("api_catalog_resources", &["platform/production"])
     };
     assert!(known_types() > 0.0);
-    run(&stage.admin, "delete gittarget apps -n team-a");
-    run(&stage.admin, "delete gittarget apps -n team-b");
+    run(&env.admin, "delete gittarget apps -n team-a");
+    run(&env.admin, "delete gittarget apps -n team-b");
     wait::until("the unused source to be released", wait::GENEROUS, || {
         (known_types() == 0.0).then_some(())
     })
@@ -231,38 +229,38 @@ fn a_tenant_mirrors_its_namespace_of_a_remote_cluster_that_fails_and_returns() {
 #[test]
 #[ignore = "suite sources"]
 fn a_type_that_vanishes_removes_nothing_and_a_deleted_crd_follows_the_prune_mode() {
-    let stage = Stage::start(Setting {
+    let env = TestEnv::start(EnvOptions {
         prune: "Always".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     })
     .unwrap();
     let flush = |name: &str| {
-        run(&stage.admin, &format!("create configmap {name} -n team-a"));
-        expect_file(&stage, &format!("team-a/configmaps/{name}.yaml"), |_| true);
+        run(&env.admin, &format!("create configmap {name} -n team-a"));
+        expect_file(&env, &format!("team-a/configmaps/{name}.yaml"), |_| true);
     };
-    define_widgets(&stage, &[("v1", true)]);
+    define_widgets(&env, &[("v1", true)]);
     watch(
-        &stage,
+        &env,
         json!([{"resources": ["configmaps"]}, {"apiGroups": ["example.com"], "resources": ["*"]}]),
     );
-    write_widget(&stage, "v1", "w", "small");
+    write_widget(&env, "v1", "w", "small");
 
-    define_widgets(&stage, &[("v1", false)]);
-    let rule = stage.conditions(TEAM, "watchrule/configmaps");
+    define_widgets(&env, &[("v1", false)]);
+    let rule = env.conditions(TEAM, "watchrule/configmaps");
     rule.wait_for("Ready", ["False", "UnresolvedResources", "example.com"])
         .unwrap();
     flush("vanished");
-    assert_eq!(files_with(&stage, "widgets"), [WIDGET]);
+    assert_eq!(files_with(&env, "widgets"), [WIDGET]);
 
     run(
-        &stage.admin,
+        &env.admin,
         r#"patch gittarget demo -n team-a --type=merge -p {"spec":{"prune":{"mode":"Never"}}}"#,
     );
-    define_widgets(&stage, &[("v1", true)]);
-    write_widget(&stage, "v1", "w", "large");
-    run(&stage.admin, "delete crd widgets.example.com");
+    define_widgets(&env, &[("v1", true)]);
+    write_widget(&env, "v1", "w", "large");
+    run(&env.admin, "delete crd widgets.example.com");
     flush("deleted");
-    assert_eq!(files_with(&stage, "widgets"), [WIDGET]);
+    assert_eq!(files_with(&env, "widgets"), [WIDGET]);
 }
 
 #[test]
@@ -272,17 +270,17 @@ fn a_replaced_cluster_removes_no_document() {
         ControlPlane::start().unwrap(),
         ControlPlane::start().unwrap(),
     );
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    run(&stage.admin, "create namespace platform");
-    let connect = |stage: &Stage, remote: &ControlPlane| {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    run(&env.admin, "create namespace platform");
+    let connect = |env: &TestEnv, remote: &ControlPlane| {
         run(&remote.as_admin().unwrap(), "create namespace team-a");
         let kubeconfig = remote.admin().text().unwrap();
         apply(
-            &stage.admin,
+            &env.admin,
             &secret("production-auth", json!({"value": kubeconfig})),
         );
     };
-    connect(&stage, &old);
+    connect(&env, &old);
     let grant = json!({"consumerNamespaces": {"from": "All"}, "sourceNamespaces": [TEAM]});
     let provider = json!({"secretRef": {"name": "production-auth"}, "allowedGitTargets": [grant]});
     let target = json!({
@@ -292,16 +290,16 @@ fn a_replaced_cluster_removes_no_document() {
     let rule = json!({"gitTargetRef": {"name": "apps"}, "rules": [{"resources": ["configmaps"]}]});
     run(&old.as_admin().unwrap(), "create configmap web -n team-a");
     apply(
-        &stage.admin,
+        &env.admin,
         &config("KubeProvider", "platform/production", provider),
     );
-    apply(&stage.admin, &config("GitTarget", "team-a/apps", target));
-    apply(&stage.admin, &config("WatchRule", "team-a/apps", rule));
-    stage.wait_ready("apps").unwrap();
-    stage.stop_operator().unwrap();
+    apply(&env.admin, &config("GitTarget", "team-a/apps", target));
+    apply(&env.admin, &config("WatchRule", "team-a/apps", rule));
+    env.wait_ready("apps").unwrap();
+    env.stop_operator().unwrap();
 
     // The new cluster's history has a deletion of the same name, at a later resourceVersion.
-    connect(&stage, &new);
+    connect(&env, &new);
     let admin = new.as_admin().unwrap();
     let filler = |index| json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": format!("s{index}"), "namespace": TEAM}});
     admin
@@ -309,16 +307,15 @@ fn a_replaced_cluster_removes_no_document() {
         .unwrap();
     run(&admin, "create configmap web -n team-a");
     run(&admin, "delete configmap web -n team-a");
-    stage.start_operator().unwrap();
-    let conditions = stage.conditions(TEAM, "gittarget/apps");
+    env.start_operator().unwrap();
+    let conditions = env.conditions(TEAM, "gittarget/apps");
     conditions
         .wait_for(
             "DeletionsObserved",
             ["False", "HistoryUnavailable", "team-a/web"],
         )
         .unwrap();
-    stage
-        .repository
+    env.repository
         .file("main", "apps/team-a/configmaps/web.yaml")
         .unwrap();
 }

@@ -147,7 +147,7 @@ impl Authors {
 }
 
 #[test]
-fn only_another_user_is_a_wrong_author() {
+fn authors_are_classified_as_right_wrong_unresolved_or_operator() {
     let log = format!(
         "commit 1 alice\n+  changedBy: alice 7\n+  deletedBy: carol\n\
          commit 2 bob\n-  changedBy: alice\n+  changedBy: bob\n-  changedBy: bob\n-  deletedBy: carol\n\

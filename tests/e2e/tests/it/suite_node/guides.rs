@@ -1,7 +1,7 @@
 //! The commands of the manual, taken from its pages.
 
 use anyhow::{Result, ensure};
-use e2e::stage::GIT_PASSWORD;
+use e2e::env::GIT_PASSWORD;
 use serde_json::json;
 use testkit::wait;
 

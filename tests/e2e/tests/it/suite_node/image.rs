@@ -1,4 +1,4 @@
-//! What the image contains, and how its process runs.
+//! Checks of the image content and of its process.
 
 use std::fs;
 use std::path::Path;

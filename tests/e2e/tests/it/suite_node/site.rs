@@ -4,8 +4,8 @@ use std::{env, fs};
 
 use anyhow::{Context, Result};
 use e2e::chart::overlay;
+use e2e::env::{GIT_PASSWORD, GIT_USER};
 use e2e::operator;
-use e2e::stage::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
 use testkit::node::{self, Node};
 use testkit::pki::Authority;

@@ -1,10 +1,9 @@
-//! A Git host as people run it: Gitea, with accounts, access tokens, deploy keys and protected branches.
+//! A real Gitea, with accounts, access tokens, deploy keys and protected branches.
 //!
-//! It is started with an empty folder and one administrator, who owns every repository. `office` is what people do
-//! on its pages or through its API, `exchange` one request of theirs. What goes over the wire to Git is Gitea's own.
+//! It starts empty, with one administrator who owns every repository.
 
-mod exchange;
-mod office;
+mod api;
+mod client;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,9 +11,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-pub use self::office::{Account, Verification};
+pub use self::api::{Account, Verification};
 
-use self::exchange::Call;
+use self::client::Request;
 use super::clone::GitClone;
 use super::program::{Git, isolate};
 use super::repository::Repository;
@@ -31,7 +30,7 @@ const SSH_USER: &str = "git";
 /// A running Gitea.
 #[derive(Debug)]
 pub struct Gitea {
-    // Stopped before its folder goes away.
+    // Stopped before its directory goes away.
     process: Process,
     http_port: u16,
     ssh_port: u16,
@@ -41,11 +40,11 @@ pub struct Gitea {
 }
 
 impl Gitea {
-    /// Builds Gitea where that has not happened yet, and starts it.
+    /// Builds Gitea if necessary, and starts it.
     pub fn start() -> Result<Self> {
         let tools = Tools::ensure(&[Tool::Gitea])?;
         let program = tools.path(Tool::Gitea)?;
-        // Whoever took a port in the meantime keeps it, and we take another one.
+        // Retry once, in case another process took a port.
         Self::at(program, ports::free()?, ports::free()?)
             .or_else(|_| Self::at(program, ports::free()?, ports::free()?))
     }
@@ -68,7 +67,7 @@ impl Gitea {
             command
         };
         let mut process = workbench.start("gitea", &mut command(&["web"]))?;
-        wait_for_answer(&mut process, http_port)?;
+        wait_healthy(&mut process, http_port)?;
         let owner = Account::named(OWNER);
         make_administrator(&mut command(&["admin", "user", "create"]), &owner)?;
         Ok(Self {
@@ -100,19 +99,19 @@ impl Gitea {
         format!("[127.0.0.1]:{} {}\n", self.ssh_port, self.host_key.line())
     }
 
-    /// Returns how often somebody tried to push to a repository over HTTP, with whatever success.
+    /// Counts the push attempts to a repository over HTTP.
     pub fn pushes(&self, repository: &str) -> usize {
         let request = format!("completed POST /{OWNER}/{repository}.git/git-receive-pack");
         let log = self.process.log();
         log.lines().filter(|line| line.contains(&request)).count()
     }
 
-    /// Generates a key that nobody knows yet.
+    /// Generates an unregistered key.
     pub fn generate_key(&self, name: &str) -> Result<SshKey> {
         generate_key(self.workbench.folder(), name, "ed25519", "")
     }
 
-    /// Returns a repository as it lies on the disk of the host.
+    /// Returns Gitea's bare repository on disk.
     pub fn repository(&self, name: &str) -> Result<Repository> {
         let folder = format!("data/gitea-repositories/{OWNER}/{name}.git");
         let path = self.workbench.path(folder);
@@ -156,12 +155,12 @@ impl Gitea {
     }
 }
 
-fn wait_for_answer(process: &mut Process, port: u16) -> Result<()> {
+fn wait_healthy(process: &mut Process, port: u16) -> Result<()> {
     wait::until_ok("Gitea to answer", wait::GENEROUS, || {
-        let answer = Call::new("GET", "/api/healthz").send(port).map(drop);
+        let response = Request::new("GET", "/api/healthz").send(port).map(drop);
         match process.ended()? {
             Some(_) => Ok(()),
-            None => answer,
+            None => response,
         }
     })?;
     process.check_running()
@@ -177,7 +176,7 @@ fn make_administrator(command: &mut Command, account: &Account) -> Result<()> {
         .context("cannot run gitea")?;
     if !output.status.success() {
         bail!(
-            "gitea makes no administrator: {}{}",
+            "cannot create the Gitea administrator: {}{}",
             String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr)
         );
@@ -185,7 +184,7 @@ fn make_administrator(command: &mut Command, account: &Account) -> Result<()> {
     Ok(())
 }
 
-/// Returns what differs from Gitea's own choices: loopback only, no first questions, and nothing of the machine.
+/// Returns `app.ini`: loopback only, no installation wizard, all data in the workbench.
 fn configuration(
     workbench: &Workbench,
     host_key: &SshKey,

@@ -1,4 +1,4 @@
-//! What came back that was not sent, and what was sent and did not come back.
+//! Finds the fields that the API server added or dropped.
 
 use std::collections::BTreeMap;
 
@@ -8,18 +8,18 @@ use serde_json::Value;
 use super::schema::{Form, Kind, OpenApi, Scalar};
 use super::skeleton::NOT_WRITTEN;
 
-/// What was found out about one place, over all skeletons.
+/// The findings for one field, over all skeletons.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct Findings {
     /// The name of the schema of an object.
     pub(super) schema: Option<String>,
     /// Every value that was filled in here.
     pub(super) defaults: Vec<Value>,
-    /// Whether an empty value was taken for none; nothing when none was sent.
+    /// Whether an empty value was dropped; `None` if none was sent.
     pub(super) dropped: Option<bool>,
     pub(super) spelling: Spelling,
     /// The fields, or the items or entries as a step of that name.
-    pub(super) below: BTreeMap<String, Found>,
+    pub(super) below: BTreeMap<String, Findings>,
 }
 
 /// Compares an object with its skeleton.
@@ -28,7 +28,7 @@ pub(super) fn object(
     kind: &Kind,
     sent: &Value,
     returned: &Value,
-    found: &mut Found,
+    found: &mut Findings,
 ) {
     let parts = |object: &Value| {
         let mut object = object.clone();
@@ -41,7 +41,7 @@ pub(super) fn object(
     walk(openapi, form, &parts(sent), &parts(returned), found);
 }
 
-fn walk(openapi: &OpenApi, form: Form<'_>, sent: &Value, returned: &Value, found: &mut Found) {
+fn walk(openapi: &OpenApi, form: Form<'_>, sent: &Value, returned: &Value, found: &mut Findings) {
     match (form, sent, returned) {
         (
             Form::Object {
@@ -57,7 +57,7 @@ fn walk(openapi: &OpenApi, form: Form<'_>, sent: &Value, returned: &Value, found
                 |key: &str| required.is_some_and(|keys| keys.iter().any(|k| k == key));
             for (key, schema) in fields {
                 let sent = sent.get(key);
-                // What is required has no default; an empty value only says that it was not there.
+                // Required fields have no default; an empty value only means that the field was absent.
                 let returned = returned
                     .get(key)
                     .filter(|value| sent.is_some() || !is_required(key) || !is_empty(value));
@@ -91,7 +91,7 @@ fn step(
     schema: &Value,
     sent: Option<&Value>,
     returned: Option<&Value>,
-    found: &mut Found,
+    found: &mut Findings,
 ) {
     let form = openapi.resolve(schema);
     if sent.is_none() && returned.is_none() && !matches!(form, Form::Scalar(Scalar::Spelled(_))) {
@@ -111,7 +111,7 @@ fn step(
         (Some(sent), Some(returned)) => {
             match (is_empty(sent), is_empty(returned)) {
                 (true, true) => found.dropped = Some(false),
-                // A part with defaults of its own is no other part.
+                // An empty object that gained nested defaults does not count as dropped.
                 (true, false) if !sent.is_object() => {
                     found.dropped.get_or_insert(true);
                 }
@@ -123,13 +123,12 @@ fn step(
     }
 }
 
-/// Says whether a value that was filled in is one that can be met again: not the time of the request, and not a
-/// part that lacks something required, which no valid object does.
+/// Returns whether an added value is a real default: neither a timestamp nor an object with missing required fields.
 fn is_default(form: Form<'_>, filled: &Value) -> bool {
     !matches!(form, Form::Scalar(Scalar::Time)) && is_complete(filled)
 }
 
-/// Says whether no part is missing that the server marks by null.
+/// Returns whether the value contains no null, which marks a missing required field.
 pub(super) fn is_complete(value: &Value) -> bool {
     match value {
         Value::Null => false,
@@ -139,7 +138,7 @@ pub(super) fn is_complete(value: &Value) -> bool {
     }
 }
 
-/// Says whether a value has no content.
+/// Returns whether a value has no content.
 pub(super) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,

@@ -1,13 +1,11 @@
-//! Records what a real API server fills in, drops and spells differently, for every kind that it brings along.
+//! Records the fields that a real API server defaults, drops or normalizes, for every built-in kind.
 //!
-//! Skeletons of each kind are made from the API server's own OpenAPI documents and planted in its store; what it
-//! returns for them and they do not hold are its defaults. Planted objects meet the same decoding, and so the
-//! same defaults, as sent ones, but no validation: a skeleton may hold every optional part at once, all members
-//! of a union included, and needs no valid values. What only the handling of a request adds (allocations,
-//! admission, strategies) depends on other fields or on the cluster, and is known by name in `manifests`.
+//! Skeleton objects are generated from the OpenAPI documents, written directly to etcd and read back. That applies
+//! defaulting but no validation, so a skeleton can have every optional field at once and needs no valid values. Fields
+//! added by request handling (allocation, admission, strategies) are listed in `manifests` instead.
 //!
-//! Reading order: `schema` reads the OpenAPI documents, `skeleton` makes objects of them, `compare` finds out
-//! what came back, `write` makes lines of it.
+//! `schema` reads the OpenAPI documents, `skeleton` builds the objects, `compare` diffs the responses, and `write`
+//! formats the result.
 
 mod compare;
 #[cfg(test)]
@@ -23,13 +21,13 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use testkit::ControlPlane;
 
-use self::compare::Found;
+use self::compare::Findings;
 use self::schema::{Kind, OpenApi};
 
 /// The generated file.
 pub(super) const PATH: &str = "controllers/files/manifests/data/defaults.jsonl";
 
-/// Kinds that cannot be recorded, because they are answers to questions or orders and no stored objects.
+/// Virtual kinds, which are never stored.
 const NOT_STORED: [&str; 8] = [
     "Binding",
     "ComponentStatus",
@@ -41,8 +39,8 @@ const NOT_STORED: [&str; 8] = [
     "TokenReview",
 ];
 
-/// Where the store keeps a resource, when it is not under the resource's own name.
-const STORED_ELSEWHERE: [(&str, &str); 5] = [
+/// The etcd key prefixes that differ from the resource name.
+const ETCD_PREFIXES: [(&str, &str); 5] = [
     ("endpoints", "services/endpoints"),
     ("ingresses", "ingress"),
     ("nodes", "minions"),
@@ -50,19 +48,19 @@ const STORED_ELSEWHERE: [(&str, &str); 5] = [
     ("services", "services/specs"),
 ];
 
-/// What an API server makes of the skeletons of every kind.
-pub(super) struct Answers {
+/// The API server's responses for the skeletons of every kind.
+pub(super) struct Responses {
     openapi: OpenApi,
     exchanges: Vec<(Kind, Vec<Exchange>)>,
 }
 
-/// An object, and what the API server makes of it. Both have the same name and namespace.
+/// An object as sent and as returned, with the same name and namespace.
 struct Exchange {
     sent: Value,
     returned: Value,
 }
 
-impl Answers {
+impl Responses {
     /// Asks an API server about every kind.
     pub(super) fn of(control_plane: &ControlPlane) -> Result<Self> {
         let openapi = OpenApi::fetch(&control_plane.as_admin()?)?;
@@ -71,7 +69,7 @@ impl Answers {
             if NOT_STORED.contains(&kind.kind.as_str()) {
                 continue;
             }
-            let asked = ask_about(control_plane, &openapi, kind);
+            let asked = probe_kind(control_plane, &openapi, kind);
             let asked = asked.with_context(|| {
                 format!("cannot record {} in {}", kind.kind, kind.api_version())
             })?;
@@ -84,7 +82,7 @@ impl Answers {
     pub(super) fn record(&self) -> Result<String> {
         let mut lines = write::Lines::default();
         for (kind, exchanges) in &self.exchanges {
-            let mut found = Found::default();
+            let mut found = Findings::default();
             for exchange in exchanges {
                 let Exchange { sent, returned } = exchange;
                 compare::object(&self.openapi, kind, sent, returned, &mut found);
@@ -95,13 +93,13 @@ impl Answers {
     }
 }
 
-fn ask_about(
+fn probe_kind(
     control_plane: &ControlPlane,
     openapi: &OpenApi,
     kind: &Kind,
 ) -> Result<Vec<Exchange>> {
     let Some(objects) = sent::objects(&kind.kind) else {
-        return plant(control_plane, kind, skeleton::all(openapi, kind));
+        return write_to_etcd(control_plane, kind, skeleton::all(openapi, kind));
     };
     let kubectl = control_plane.as_admin()?;
     let exchange = |mut sent: Value| {
@@ -113,13 +111,13 @@ fn ask_about(
     objects.into_iter().map(exchange).collect()
 }
 
-/// Plants skeletons of a kind, and reads what the API server takes them for.
-fn plant(
+/// Writes skeletons of a kind to etcd, and reads them back through the API server.
+fn write_to_etcd(
     control_plane: &ControlPlane,
     kind: &Kind,
     mut skeletons: Vec<Value>,
 ) -> Result<Vec<Exchange>> {
-    let stored = STORED_ELSEWHERE
+    let stored = ETCD_PREFIXES
         .iter()
         .find(|(resource, _)| *resource == kind.resource);
     let stored = stored.map_or(kind.resource.as_str(), |(_, path)| path);
@@ -130,10 +128,10 @@ fn plant(
         if kind.namespaced {
             skeleton["metadata"]["namespace"] = "default".into();
         }
-        control_plane.plant(&format!("{stored}/{namespace}{name}"), skeleton)?;
+        control_plane.write_to_etcd(&format!("{stored}/{namespace}{name}"), skeleton)?;
     }
     let listed = control_plane.as_admin()?.get_raw(&kind.path())?;
-    let listed: Value = serde_json::from_str(&listed).context("the list is no JSON")?;
+    let listed: Value = serde_json::from_str(&listed).context("the list is not JSON")?;
     let items = listed["items"]
         .as_array()
         .context("the list has no items")?;
@@ -143,7 +141,7 @@ fn plant(
         let mut returned = found
             .with_context(|| format!("the API server does not return {name}"))?
             .clone();
-        // The items of a list do not say what they are.
+        // List items have no `apiVersion` or `kind`.
         returned["apiVersion"] = sent["apiVersion"].clone();
         returned["kind"] = sent["kind"].clone();
         Ok(Exchange { sent, returned })

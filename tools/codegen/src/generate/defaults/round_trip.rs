@@ -1,7 +1,7 @@
-//! Whatever is left out of a document as a default has to come back by itself.
+//! Every field that the planner omits as a default must be restored by the API server.
 //!
-//! Every field of every object is changed in one cluster, the change is planned, and a second cluster that never saw
-//! the object makes it from the planned document. The two API servers judge: nothing here knows a default.
+//! Each field is edited in one cluster, the edit is planned, and a second cluster creates the object from the planned
+//! document. The two API servers are the oracle.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use super::tests::{DOCUMENTS, file, key, planned, resources};
 /// Documents whose defaults depend on what else they state.
 const DEPENDENT: &str = include_str!("dependent.yaml");
 
-/// What each cluster chooses for itself, by a part of the field's pointer.
+/// Substrings of the JSON pointers of cluster-allocated fields.
 const ALLOCATED: [&str; 6] = [
     "clusterIP",
     "nodePort",
@@ -27,14 +27,14 @@ const ALLOCATED: [&str; 6] = [
     "template.generation",
 ];
 
-/// Fields of objects that come back otherwise after some edit, as `docs/reference/limits.md` says. Each has to, or leave this list.
+/// Known mismatches, listed in `docs/reference/limits.md`. The test fails if one no longer occurs.
 const LIMITS: [(&str, &str); 6] = [
     // The order of variables alone is no difference; see `docs/guides/kustomize.md`.
     (
         "deployments/web",
         "/spec/template/spec/containers/0/env/0/name is Some(String(\"EMPTY\"))",
     ),
-    // Nobody owns the families of a headless Service that loses its selector.
+    // No field manager owns the IP families of a headless Service that loses its selector.
     ("services/db", "/spec/ipFamil"),
     // No document can say that a Job has none of the labels of its template.
     ("jobs/once", "/metadata/labels/app is None"),
@@ -45,11 +45,11 @@ const LIMITS: [(&str, &str); 6] = [
         "statefulsets/typed",
         "/spec/updateStrategy/rollingUpdate/partition is Some(Number(0))",
     ),
-    // Empty labels say nothing in whatever is called metadata (decision 19).
+    // Empty labels are dropped from any field named `metadata`.
     ("gadgets/nested", "/spec/values"),
 ];
 
-/// Words that are tried in each other's place.
+/// Sets of enum values that are substituted for each other.
 const CHOICES: [&[&str]; 8] = [
     &["Always", "IfNotPresent", "Never", "OnFailure"],
     &["ClusterIP", "NodePort", "LoadBalancer"],
@@ -78,8 +78,8 @@ impl Cluster {
         Self { api, control_plane }
     }
 
-    /// Returns the answer, or why the API server refuses.
-    fn ask(&self, method: &str, path: &str, kind: &str, body: &str) -> Result<Value, String> {
+    /// Returns the response, or the API server's error.
+    fn request(&self, method: &str, path: &str, kind: &str, body: &str) -> Result<Value, String> {
         let answer = self
             .api
             .request(method, path, &format!("application/{kind}"), body);
@@ -88,7 +88,7 @@ impl Cluster {
     }
 }
 
-/// One document, and where its object is.
+/// A document with its type and defaults.
 struct Case<'a> {
     text: &'a str,
     served: &'a ServedType,
@@ -130,7 +130,7 @@ impl Case<'_> {
         }
     }
 
-    /// Checks that another cluster makes a live state of what is written for it.
+    /// Checks that another cluster recreates the live state from its planned document.
     fn restore(&self, live: &Value, fresh: &Cluster) -> Result<(), String> {
         let text = self.mirror(self.text, live)?;
         if self.mirror(&text, live)? != text {
@@ -138,8 +138,8 @@ impl Case<'_> {
         }
         let path = format!("{}?dryRun=All", self.collection());
         let (live, made) = (
-            meant(live),
-            meant(&fresh.ask("POST", &path, "yaml", &text)?),
+            user_fields(live),
+            user_fields(&fresh.request("POST", &path, "yaml", &text)?),
         );
         let all: BTreeSet<_> = live.keys().chain(made.keys()).collect();
         match all.into_iter().find(|at| live.get(*at) != made.get(*at)) {
@@ -167,7 +167,7 @@ fn fields<'a>(value: &'a Value, pointer: &str) -> Vec<(String, &'a Value)> {
     found
 }
 
-fn is_meant((pointer, value): &(String, &Value)) -> bool {
+fn is_user_field((pointer, value): &(String, &Value)) -> bool {
     let is_below = |tops: &[&str]| tops.iter().any(|top| pointer.starts_with(top));
     let is_allocated = *value != "None" && ALLOCATED.iter().any(|part| pointer.contains(part));
     !is_allocated
@@ -175,10 +175,10 @@ fn is_meant((pointer, value): &(String, &Value)) -> bool {
             || !is_below(&["/apiVersion", "/kind", "/metadata", "/status"]))
 }
 
-/// Returns the innermost values that a person may have meant.
-fn meant(object: &Value) -> BTreeMap<String, Value> {
-    let meant = fields(object, "").into_iter().filter(is_meant);
-    let innermost = meant.filter(|(_, value)| fields(value, "").is_empty());
+/// Returns the leaf values that a user can set.
+fn user_fields(object: &Value) -> BTreeMap<String, Value> {
+    let user_fields = fields(object, "").into_iter().filter(is_user_field);
+    let innermost = user_fields.filter(|(_, value)| fields(value, "").is_empty());
     innermost.map(|(at, value)| (at, value.clone())).collect()
 }
 
@@ -205,7 +205,7 @@ fn patches((path, value): (String, &Value)) -> Vec<Value> {
 }
 
 #[test]
-fn another_cluster_makes_the_edited_object_of_the_edited_document() {
+fn a_planned_document_recreates_the_edited_object_in_another_cluster() {
     let all = format!("{}---\n{DEPENDENT}", file(DOCUMENTS));
     let (definitions, documents): (Vec<&str>, Vec<&str>) = all
         .split("---\n")
@@ -227,7 +227,7 @@ fn another_cluster_makes_the_edited_object_of_the_edited_document() {
             defaults,
         };
         let created = edited
-            .ask("POST", &case.collection(), "yaml", text)
+            .request("POST", &case.collection(), "yaml", text)
             .unwrap();
         let name = document["metadata"]["name"].as_str().unwrap();
         let path = format!("{}/{name}", case.collection());
@@ -235,24 +235,24 @@ fn another_cluster_makes_the_edited_object_of_the_edited_document() {
         if untouched.as_deref() != Ok(text) {
             failed.push(format!("{path}, untouched: {untouched:?}"));
         }
-        let mut seen = vec![meant(&created)];
+        let mut seen = vec![user_fields(&created)];
         let tried = format!("{path}?dryRun=All&fieldManager=kubectl-patch");
         for patch in fields(&created, "")
             .into_iter()
-            .filter(is_meant)
+            .filter(is_user_field)
             .flat_map(patches)
         {
-            let live = edited.ask("PATCH", &tried, "json-patch+json", &patch.to_string());
-            // Many are not valid, or come to the same as another.
-            if let Some(live) = live.ok().filter(|live| !seen.contains(&meant(live))) {
-                seen.push(meant(&live));
+            let live = edited.request("PATCH", &tried, "json-patch+json", &patch.to_string());
+            // Skip invalid patches and duplicate results.
+            if let Some(live) = live.ok().filter(|live| !seen.contains(&user_fields(live))) {
+                seen.push(user_fields(&live));
                 edits += 1;
                 let problem = case.restore(&live, &fresh).err();
                 failed.extend(problem.map(|problem| format!("{path} {patch}: {problem}")));
             }
         }
-        // A limit or a webhook would have a say in the objects that follow.
-        edited.ask("DELETE", &path, "json", "").unwrap();
+        // A LimitRange or a webhook would affect later objects.
+        edited.request("DELETE", &path, "json", "").unwrap();
     }
     println!("{} documents, {edits} edits", documents.len());
     for (object, field) in LIMITS {
@@ -260,7 +260,7 @@ fn another_cluster_makes_the_edited_object_of_the_edited_document() {
         failed.retain(|problem| !(problem.contains(&object) && problem.contains(&field)));
         assert!(
             failed.len() < before,
-            "{object}{field} is no limit any more"
+            "{object}{field} is no longer a limit"
         );
     }
     assert!(failed.is_empty(), "{}", failed.join("\n"));

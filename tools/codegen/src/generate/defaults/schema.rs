@@ -1,4 +1,4 @@
-//! The API server's OpenAPI documents: which kinds there are, and what they are made of.
+//! Reads kinds and schemas from the API server's OpenAPI documents.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ impl OpenApi {
     pub(super) fn fetch(kubectl: &Kubectl) -> Result<Self> {
         let json = |path: &str| -> Result<Value> {
             let text = kubectl.get_raw(path)?;
-            serde_json::from_str(&text).with_context(|| format!("{path} is no JSON"))
+            serde_json::from_str(&text).with_context(|| format!("{path} is not JSON"))
         };
         let mut openapi = Self::default();
         let index = json("/openapi/v3")?;
@@ -104,7 +104,7 @@ impl OpenApi {
         match name.rsplit('.').next().unwrap_or_default() {
             "Quantity" => return Form::Scalar(Scalar::Spelled(Spelling::Quantity)),
             "IntOrString" => return Form::Scalar(Scalar::Spelled(Spelling::IntOrString)),
-            // They hold what the schema says nothing of.
+            // Their content has no schema.
             "JSONSchemaProps" | "RawExtension" | "FieldsV1" => return Form::Opaque,
             _ => {}
         }
@@ -122,7 +122,7 @@ impl OpenApi {
     }
 }
 
-/// What a schema describes, as far as it matters here.
+/// A simplified schema type.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Form<'a> {
     Object {

@@ -1,5 +1,5 @@
-//! Kinds that controllers of the API server act on as soon as they are stored. A skeleton without meaning would
-//! end the API server, so valid objects are sent instead, and nothing is stored.
+//! Kinds that the API server's own controllers act on. An invalid skeleton would crash it, so valid objects are sent as
+//! dry runs instead.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ pub(super) fn send(kubectl: &Kubectl, kind: &Kind, object: &Value) -> Result<Val
     let path = format!("{}?dryRun=All", kind.path());
     let answer =
         kubectl.run_with_input(&["create", "--raw", &path, "-f", "-"], &object.to_string())?;
-    serde_json::from_str(&answer).context("the answer is no JSON")
+    serde_json::from_str(&answer).context("the answer is not JSON")
 }
 
 fn custom_resource_definitions() -> Vec<Value> {

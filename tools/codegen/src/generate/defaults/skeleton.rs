@@ -1,7 +1,6 @@
-//! Objects made from a schema: valid in form, not in meaning.
+//! Structurally valid objects, generated from a schema.
 //!
-//! Defaults of a part show only while its parent is there, and the default of a parent only while it is not. So
-//! a kind gets a skeleton for each depth, in which everything down to that depth is there and nothing below.
+//! A field is defaulted only when it is absent and its parent is present, so each kind gets one skeleton per depth.
 
 use manifests::plan::defaults::record::Spelling;
 use serde_json::{Map, Value, json};
@@ -12,23 +11,23 @@ use super::schema::{Form, Kind, OpenApi, Scalar};
 const MAX_DEPTH: usize = 30;
 /// Fields that the server takes care of itself.
 pub(super) const NOT_WRITTEN: [&str; 4] = ["apiVersion", "kind", "metadata", "status"];
-/// What people write of the metadata of an embedded object.
+/// The user-written metadata fields of an embedded object.
 const EMBEDDED_METADATA: [&str; 2] = ["annotations", "labels"];
 /// A field with more choices has no default for each of them.
 const MAX_CHOICES: usize = 8;
 
-/// What a skeleton holds.
+/// The parameters of one skeleton.
 #[derive(Debug, Clone, Copy)]
 struct Build {
-    /// How deep optional parts are there.
+    /// The depth to which optional fields are present.
     depth: usize,
-    /// Whether what lies just below that depth is there and empty, instead of absent.
+    /// Whether the fields just below that depth are empty instead of absent.
     empty: bool,
     /// Whether optional scalars are there and zero.
     zeros: bool,
     /// Which choice optional enumerations take; none when they are absent.
     choice: Option<usize>,
-    /// Tells skeletons apart that have different values in what is required.
+    /// Varies the values of required fields.
     seed: usize,
 }
 
@@ -196,7 +195,7 @@ impl<'a> Skeleton<'a> {
     }
 }
 
-/// Returns the value that a field has when nothing was said, where there is one.
+/// Returns the zero value of a scalar type, if it has one.
 fn zero(scalar: Scalar<'_>) -> Option<Value> {
     Some(match scalar {
         Scalar::Text | Scalar::Choice(_) => json!(""),

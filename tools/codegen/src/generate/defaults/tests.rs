@@ -10,10 +10,10 @@ use serde_json::Value;
 use testkit::{ControlPlane, wait};
 
 use super::compare::{is_complete, is_empty};
-use super::{Answers, Exchange, PATH};
+use super::{Exchange, PATH, Responses};
 use crate::repository;
 
-/// What people write of every kind that they write, shared with the tests of `manifests`.
+/// Typical manifests of many kinds, shared with the tests of `manifests`.
 pub(super) const DOCUMENTS: &str = "controllers/files/manifests/tests/data/defaults/documents.yaml";
 
 pub(super) fn file(path: &str) -> String {
@@ -65,10 +65,10 @@ fn differences(
 }
 
 #[test]
-fn the_record_is_what_the_api_server_answers() {
+fn recorded_defaults_match_the_api_server() {
     let control_plane = ControlPlane::start().unwrap();
-    let answers = Answers::of(&control_plane).unwrap();
-    let recorded = answers.record().unwrap();
+    let responses = Responses::of(&control_plane).unwrap();
+    let recorded = responses.record().unwrap();
     let committed = file(PATH);
     let differs: Vec<&str> = recorded
         .lines()
@@ -77,10 +77,10 @@ fn the_record_is_what_the_api_server_answers() {
         .collect();
     assert!(
         recorded == committed,
-        "run `cargo xtask generate` and look at what it changes: {differs:#?}"
+        "run `cargo xtask generate` and review the diff: {differs:#?}"
     );
     let mut failed = Vec::new();
-    for (kind, exchanges) in &answers.exchanges {
+    for (kind, exchanges) in &responses.exchanges {
         let served = ServedType {
             type_id: TypeId::new(kind.group.as_str(), kind.resource.as_str()),
             version: kind.version.clone(),
@@ -88,7 +88,7 @@ fn the_record_is_what_the_api_server_answers() {
             namespaced: kind.namespaced,
             sensitive: false,
         };
-        // What lacks something required, or holds what its other parts exclude, is no object that can exist.
+        // Skip impossible objects, with missing required fields or mutually exclusive ones.
         let possible = |exchange: &&Exchange| {
             // Endpoints without addresses and without a field manager count as generated, and are never planned.
             let is_left_out =
@@ -109,7 +109,7 @@ fn the_record_is_what_the_api_server_answers() {
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
-/// Says whether everything came back that has content.
+/// Returns whether every non-empty field was returned.
 fn keeps(sent: &Value, returned: &Value) -> bool {
     match (sent, returned) {
         (Value::Object(sent), Value::Object(returned)) => {
@@ -127,7 +127,7 @@ fn keeps(sent: &Value, returned: &Value) -> bool {
 }
 
 #[test]
-fn what_people_write_comes_back_without_a_difference() {
+fn applied_manifests_plan_no_change() {
     let control_plane = ControlPlane::start().unwrap();
     let kubectl = control_plane.as_admin().unwrap();
     kubectl.run(&["create", "namespace", "team-a"]).unwrap();

@@ -1,32 +1,32 @@
-//! From findings to the lines of the record.
+//! Formats the findings as JSON lines.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
 use manifests::plan::defaults::record::{self, Line};
 
-use super::compare::Found;
+use super::compare::Findings;
 use super::schema::Kind;
 
-/// Defaults that have another value in skeletons without meaning: a strategy that rolls nothing, and says how.
+/// Defaults that differ only in invalid skeletons, which set `rollingUpdate` for another strategy.
 const OF_ONE_STRATEGY: [(&str, &str); 3] = [
     ("apps.v1.RollingUpdateDaemonSet", "maxUnavailable"),
     ("apps.v1.RollingUpdateDeployment", "maxSurge"),
     ("apps.v1.RollingUpdateDeployment", "maxUnavailable"),
 ];
 
-/// The lines so far, and under which names the shapes stand in them.
+/// The output lines, and the names of their shapes.
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     lines: Vec<Line>,
     /// The names of the shapes of each schema, by their content.
     shapes: BTreeMap<String, Vec<(Vec<Line>, String)>>,
-    /// Where the server filled in different values, and no rule says why.
+    /// Fields with several defaults that no rule explains.
     unexplained: Vec<String>,
 }
 
 impl Lines {
-    pub(super) fn add(&mut self, kind: &Kind, found: &Found) {
+    pub(super) fn add(&mut self, kind: &Kind, found: &Findings) {
         let shape = self.shape(&kind.schema, found);
         self.lines.push(Line {
             of: format!("{} {}", kind.api_version(), kind.resource),
@@ -52,9 +52,8 @@ impl Lines {
         Ok(text)
     }
 
-    /// Returns the name of a shape, and adds its lines when no other kind brought them. A shape of which nothing
-    /// is known has no name.
-    fn shape(&mut self, schema: &str, found: &Found) -> Option<String> {
+    /// Returns the name of a shape, and adds its lines on first use. A shape without findings has no name.
+    fn shape(&mut self, schema: &str, found: &Findings) -> Option<String> {
         let short = short(schema);
         let mut lines = Vec::new();
         self.collect(&short, found, "", &mut lines);
@@ -77,8 +76,8 @@ impl Lines {
         Some(name)
     }
 
-    /// Collects what is known below a place, without the name of the shape that it belongs to.
-    fn collect(&mut self, shape: &str, found: &Found, path: &str, lines: &mut Vec<Line>) {
+    /// Collects the lines for the fields below `path`, with `of` left empty.
+    fn collect(&mut self, shape: &str, found: &Findings, path: &str, lines: &mut Vec<Line>) {
         for (step, found) in &found.below {
             let at = match path {
                 "" => step.clone(),
@@ -96,11 +95,11 @@ impl Lines {
                 spelling: found.spelling,
                 shape: below,
             };
-            let says_nothing = Line {
+            let empty = Line {
                 at: at.clone(),
                 ..Line::default()
             };
-            if line != says_nothing {
+            if line != empty {
                 lines.push(line);
             }
             if found.schema.is_none() {
@@ -109,7 +108,7 @@ impl Lines {
         }
     }
 
-    fn default(&mut self, shape: &str, at: &str, found: &Found) -> Option<serde_json::Value> {
+    fn default(&mut self, shape: &str, at: &str, found: &Findings) -> Option<serde_json::Value> {
         if record::depends(shape, at) {
             return None;
         }

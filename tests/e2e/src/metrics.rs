@@ -1,7 +1,6 @@
-//! What only the running process can have said: the evidence that it has looked at everything anew.
+//! Scrapes the operator's metrics, and waits until the running process is in sync.
 //!
-//! A status on the API server may be what the process before left. Metrics and the extension API are answered
-//! out of the memory of the process that runs now.
+//! A stored status may come from the previous process; metrics and views always come from the running one.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -13,35 +12,36 @@ use jiff::Timestamp;
 use testkit::wait;
 
 use crate::cluster::Cluster;
-use crate::stage::{Stage, TEAM};
+use crate::env::{TEAM, TestEnv};
 
-/// How long the process may take to write its own port's answer.
-const ANSWER: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The samples of one scrape: each series as it is spelled, with its value.
+/// The samples of one scrape, by series.
 #[derive(Debug)]
 pub struct Scrape(BTreeMap<String, f64>);
 
 impl Scrape {
-    /// Reads what the process at that port of this machine serves.
+    /// Scrapes `/metrics` on that loopback port.
     pub fn of(port: u16) -> Result<Self> {
-        let mut wire = TcpStream::connect(("127.0.0.1", port)).context("no metrics are served")?;
-        wire.set_read_timeout(Some(ANSWER))?;
-        wire.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-        let mut answer = String::new();
-        wire.read_to_string(&mut answer)?;
+        let mut stream =
+            TcpStream::connect(("127.0.0.1", port)).context("no metrics are served")?;
+        stream.set_read_timeout(Some(READ_TIMEOUT))?;
+        stream
+            .write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
         ensure!(
-            answer
+            response
                 .lines()
                 .next()
                 .is_some_and(|line| line.contains(" 200 ")),
-            "{answer}"
+            "{response}"
         );
         let sample = |line: &str| {
             let (series, value) = line.rsplit_once(' ')?;
             Some((series.to_owned(), value.trim().parse().ok()?))
         };
-        let samples = answer
+        let samples = response
             .lines()
             .filter(|line| line.starts_with("gitopsreverser_"));
         Ok(Self(samples.filter_map(sample).collect()))
@@ -61,18 +61,18 @@ impl Scrape {
     }
 }
 
-impl<C: Cluster> Stage<C> {
-    /// Waits until the process that was started last has read every collection of a target anew, has decided
-    /// and published all of it on a branch whose tip it has itself seen, and calls the target Ready.
-    pub fn wait_current(&self, target: &str) -> Result<()> {
+impl<C: Cluster> TestEnv<C> {
+    /// Waits until the running operator has relisted the target's collections, verified the branch tip, published every
+    /// change, and reports the target as Ready.
+    pub fn wait_synced(&self, target: &str) -> Result<()> {
         wait::until_ok(format!("{target} to be current"), wait::GENEROUS, || {
-            self.check_current(target)
+            self.check_synced(target)
         })
         .with_context(|| self.explain(target))?;
         self.wait_ready(target)
     }
 
-    fn check_current(&self, target: &str) -> Result<()> {
+    fn check_synced(&self, target: &str) -> Result<()> {
         let namespace = format!("gittarget_namespace=\"{TEAM}\"");
         let name = format!("gittarget_name=\"{target}\"");
         let of_target = [namespace.as_str(), name.as_str()];
@@ -85,21 +85,21 @@ impl<C: Cluster> Stage<C> {
             total >= 1.0 && replays >= total && open >= total,
             "{replays} replays handed over and {open} streams of {total} collections"
         );
-        // Scraped after the replays were accepted, so that their decisions are among what is counted.
+        // Scrape again, so that the writes caused by the replays are included.
         let waiting = Scrape::of(self.metrics_port)?.sum("git_retained_writes", &[]);
         ensure!(waiting == 0.0, "{waiting} writes wait");
         let branch = object["spec"]["gitBranchRef"]["name"]
             .as_str()
-            .context("a target names its branch")?;
+            .context("the target has no gitBranchRef")?;
         let view = self
             .admin
             .json(&["get", "branchstatus", branch, "-n", TEAM])?;
         let status = &view["status"];
         let verified: Timestamp = status["verifiedAt"]
             .as_str()
-            .context("nobody has looked at the tip")?
+            .context("the tip is not verified yet")?
             .parse()?;
-        // What is served is spelled in whole seconds.
+        // `verifiedAt` has a resolution of one second.
         let started = self.started_at().as_second();
         ensure!(
             verified.as_second() >= started,

@@ -1,7 +1,7 @@
-//! What the API server saw us ask for, and that only real changes become commits.
+//! The operator's watch requests, checked in the audit log. Only real changes become commits.
 
-use e2e::current::Scrape;
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
+use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::{Forwarder, Kubeconfig, wait};
 
@@ -12,39 +12,39 @@ const CHANGES: usize = 4;
 const DISCONNECTS: usize = 3;
 
 #[test]
-fn each_change_is_one_commit_across_cut_connections_and_nothing_is_listed_in_pages() {
-    let setting = Setting {
+fn watches_reconnect_without_list_requests_and_each_change_is_one_commit() {
+    let options = EnvOptions {
         idle_timeout: "0s".to_owned(),
-        ..Setting::default()
+        ..EnvOptions::default()
     };
-    let control_plane = setting.control_plane.clone().start().unwrap();
-    let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-    let wire = Forwarder::to(&stage.control_plane.url()).unwrap();
-    lead_operator_through(&mut stage, &wire);
-    stage.apply_mirror(&setting).unwrap();
-    create_objects(&stage);
-    stage.start_operator().unwrap();
-    stage.wait_current("demo").unwrap();
-    let mut wanted = stage.repository.commits("main").unwrap().len();
-    assert_eq!(sessions(&stage), [Opening::Anew]);
+    let control_plane = options.control_plane.clone().start().unwrap();
+    let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+    let forwarder = Forwarder::to(&env.control_plane.url()).unwrap();
+    route_operator_through(&mut env, &forwarder);
+    env.apply_mirror(&options).unwrap();
+    create_objects(&env);
+    env.start_operator().unwrap();
+    env.wait_synced("demo").unwrap();
+    let mut wanted = env.repository.commits("main").unwrap().len();
+    assert_eq!(sessions(&env), [WatchStart::StreamingList]);
     for round in 0..DISCONNECTS {
-        make_noise(&stage, round);
+        make_noise(&env, round);
         let first = round * (CHANGES + 1);
-        (first..first + CHANGES).for_each(|number| change(&stage, number));
+        (first..first + CHANGES).for_each(|number| change(&env, number));
         wanted += CHANGES;
-        wait_commits(&stage, wanted);
-        assert!(wire.cut() > 0, "the operator uses the wire");
-        change(&stage, first + CHANGES);
+        wait_commits(&env, wanted);
+        assert!(forwarder.cut() > 0, "the operator bypassed the forwarder");
+        change(&env, first + CHANGES);
         wanted += 1;
-        wire.repair();
+        forwarder.repair();
         wait::until("the next session", wait::GENEROUS, || {
-            (sessions(&stage).len() == 2 * round + 3).then_some(())
+            (sessions(&env).len() == 2 * round + 3).then_some(())
         })
         .unwrap();
-        wait_commits(&stage, wanted);
+        wait_commits(&env, wanted);
     }
-    check_sessions(&stage);
-    let noise = Scrape::of(stage.metrics_port)
+    check_sessions(&env);
+    let noise = Scrape::of(env.metrics_port)
         .unwrap()
         .sum("watch_events_total", &["resource=\"configmaps\""]);
     let least = NOISE * DISCONNECTS + (CHANGES + 1) * DISCONNECTS;
@@ -52,52 +52,51 @@ fn each_change_is_one_commit_across_cut_connections_and_nothing_is_listed_in_pag
         noise >= least as f64,
         "the noise was seen: {noise} of {least}"
     );
-    restart_of_the_api_server(&stage, wanted);
-    stage.stop_operator().unwrap();
-    assert_eq!(stage.repository.commits("main").unwrap().len(), wanted + 1);
+    restart_of_the_api_server(&env, wanted);
+    env.stop_operator().unwrap();
+    assert_eq!(env.repository.commits("main").unwrap().len(), wanted + 1);
 }
 
-/// Not counted exactly, because a restarted server need not know the version that we go on from, and then the
-/// collection is read anew; by a watch, without a list, and without a commit for what is in Git already.
-fn restart_of_the_api_server(stage: &Stage, before: usize) {
-    let sessions_before = sessions(stage).len();
-    stage.control_plane.stop_api_server();
-    stage.control_plane.restart_api_server().unwrap();
-    change(stage, OBJECTS - 1);
-    wait_commits(stage, before + 1);
-    assert_eq!(lists(stage), Vec::<String>::new());
-    let later = &sessions(stage)[sessions_before..];
-    let anew = later
+/// A restarted server may reject our resourceVersion, so one streaming relist is allowed. It must cause no commit.
+fn restart_of_the_api_server(env: &TestEnv, before: usize) {
+    let sessions_before = sessions(env).len();
+    env.control_plane.stop_api_server();
+    env.control_plane.restart_api_server().unwrap();
+    change(env, OBJECTS - 1);
+    wait_commits(env, before + 1);
+    assert_eq!(lists(env), Vec::<String>::new());
+    let later = &sessions(env)[sessions_before..];
+    let relists = later
         .iter()
-        .filter(|opening| **opening == Opening::Anew)
+        .filter(|watch_start| **watch_start == WatchStart::StreamingList)
         .count();
-    assert!(!later.is_empty() && anew <= 1, "{later:?}");
+    assert!(!later.is_empty() && relists <= 1, "{later:?}");
 }
 
-fn check_sessions(stage: &Stage) {
-    let sessions = sessions(stage);
+fn check_sessions(env: &TestEnv) {
+    let sessions = sessions(env);
     eprintln!("sessions: {sessions:?}");
     assert_eq!(sessions.len(), 1 + 2 * DISCONNECTS);
-    assert_eq!(sessions[0], Opening::Anew);
+    assert_eq!(sessions[0], WatchStart::StreamingList);
     for after_cut in sessions[1..].chunks(2) {
-        let [Opening::Anew, Opening::From(version)] = after_cut else {
+        let [WatchStart::StreamingList, WatchStart::From(version)] = after_cut else {
             panic!("{after_cut:?} instead of a streaming list and the history");
         };
         assert!(version.parse::<u64>().unwrap() > 0, "{version}");
     }
-    assert_eq!(lists(stage), Vec::<String>::new(), "nothing is listed");
+    assert_eq!(lists(env), Vec::<String>::new(), "nothing is listed");
 }
 
-fn lead_operator_through(stage: &mut Stage, wire: &Forwarder) {
-    let text = stage.operator_kubeconfig().text().unwrap();
-    let server = stage.control_plane.url();
+fn route_operator_through(env: &mut TestEnv, forwarder: &Forwarder) {
+    let text = env.operator_kubeconfig().text().unwrap();
+    let server = env.control_plane.url();
     assert!(text.contains(&server), "the kubeconfig names the server");
-    let path = stage.control_plane.folder().join("operator-on-a-wire");
-    std::fs::write(&path, text.replace(&server, &wire.url())).unwrap();
-    stage.set_operator_kubeconfig(Kubeconfig::existing(path));
+    let path = env.control_plane.folder().join("operator-on-a-wire");
+    std::fs::write(&path, text.replace(&server, &forwarder.url())).unwrap();
+    env.set_operator_kubeconfig(Kubeconfig::existing(path));
 }
 
-fn create_objects(stage: &Stage) {
+fn create_objects(env: &TestEnv) {
     let items: Vec<Value> = (0..OBJECTS)
         .map(|number| {
             let noise = if number < NOISE { "yes" } else { "no" };
@@ -113,41 +112,39 @@ fn create_objects(stage: &Stage) {
         })
         .collect();
     let list = json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string();
-    stage
-        .admin
+    env.admin
         .run_with_input(&["create", "-f", "-"], &list)
         .unwrap();
 }
 
-/// Updates only what is taken out before anything is compared.
-fn make_noise(stage: &Stage, round: usize) {
+/// Updates only an annotation that sanitizing removes.
+fn make_noise(env: &TestEnv, round: usize) {
     let revision = format!("deployment.kubernetes.io/revision={round}");
     let selected = ["-n", TEAM, "-l", "noise=yes"];
     let annotate = ["annotate", "configmaps", "--overwrite", &revision];
-    stage
-        .admin
+    env.admin
         .run(&[annotate.as_slice(), &selected].concat())
         .unwrap();
 }
 
-fn change(stage: &Stage, number: usize) {
+fn change(env: &TestEnv, number: usize) {
     let name = format!("object-{number}");
     let patch = json!({"data": {"changed": "yes"}}).to_string();
     let patched = ["patch", "configmap", &name, "-n", TEAM];
     let arguments = [patched.as_slice(), &["--type=merge", "-p", &patch]].concat();
     wait::until_ok("the change to be taken", wait::GENEROUS, || {
-        stage.admin.run(&arguments)
+        env.admin.run(&arguments)
     })
     .unwrap();
 }
 
-fn wait_commits(stage: &Stage, wanted: usize) {
+fn wait_commits(env: &TestEnv, wanted: usize) {
     wait::until("every change as its own commit", wait::GENEROUS, || {
-        let commits = stage.repository.commits("main").ok()?;
+        let commits = env.repository.commits("main").ok()?;
         (commits.len() >= wanted).then_some(())
     })
     .unwrap();
-    let commits = stage.repository.commits("main").unwrap();
+    let commits = env.repository.commits("main").unwrap();
     assert_eq!(
         commits.len(),
         wanted,
@@ -157,17 +154,16 @@ fn wait_commits(stage: &Stage, wanted: usize) {
 
 /// How a watch of the mirrored collection was opened.
 #[derive(Debug, PartialEq, Eq)]
-enum Opening {
+enum WatchStart {
     /// With initial events.
-    Anew,
+    StreamingList,
     /// From a version that was seen before.
     From(String),
 }
 
-/// Returns what the operator asked of ConfigMaps in any namespace, except of the one that names the front
-/// proxy, which the extension API follows by its name.
-fn requests(stage: &Stage) -> Vec<Value> {
-    let events = stage.control_plane.audit_events().unwrap();
+/// Returns the operator's ConfigMap requests, except those for the front proxy's ConfigMap.
+fn requests(env: &TestEnv) -> Vec<Value> {
+    let events = env.control_plane.audit_events().unwrap();
     let ours = |event: &Value| {
         event["user"]["username"]
             .as_str()
@@ -187,8 +183,8 @@ fn requests(stage: &Stage) -> Vec<Value> {
 }
 
 /// Returns the watches that the API server answered, in their order. Each is of the mirrored namespace.
-fn sessions(stage: &Stage) -> Vec<Opening> {
-    let watches = requests(stage).into_iter().filter(|event| {
+fn sessions(env: &TestEnv) -> Vec<WatchStart> {
+    let watches = requests(env).into_iter().filter(|event| {
         event["verb"] == "watch"
             && event["stage"] == "ResponseStarted"
             && event["responseStatus"]["code"] == 200
@@ -196,12 +192,12 @@ fn sessions(stage: &Stage) -> Vec<Opening> {
     watches
         .map(|event| {
             assert_eq!(event["objectRef"]["namespace"], TEAM, "{event}");
-            opening(event["requestURI"].as_str().unwrap())
+            watch_start(event["requestURI"].as_str().unwrap())
         })
         .collect()
 }
 
-fn opening(address: &str) -> Opening {
+fn watch_start(address: &str) -> WatchStart {
     let (_, query) = address.split_once('?').unwrap();
     let value = |name: &str| {
         query
@@ -213,15 +209,15 @@ fn opening(address: &str) -> Opening {
         value("sendInitialEvents").as_deref(),
         value("resourceVersion"),
     ) {
-        (Some("true"), _) => Opening::Anew,
-        (_, Some(version)) => Opening::From(version),
-        _ => panic!("a watch from nowhere: {address}"),
+        (Some("true"), _) => WatchStart::StreamingList,
+        (_, Some(version)) => WatchStart::From(version),
+        _ => panic!("a watch without a starting point: {address}"),
     }
 }
 
 /// Returns the lists of any ConfigMaps that the operator asked for, answered or not.
-fn lists(stage: &Stage) -> Vec<String> {
-    requests(stage)
+fn lists(env: &TestEnv) -> Vec<String> {
+    requests(env)
         .iter()
         .filter(|event| event["verb"] == "list")
         .map(|event| event["requestURI"].as_str().unwrap_or_default().to_owned())

@@ -1,4 +1,4 @@
-//! What must be found nowhere, and where it is looked for.
+//! Searches output, files and Git objects for leaked secrets.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,18 +6,18 @@ use std::process::Command;
 use serde_json::Value;
 use testkit::Kubeconfig;
 
-/// Texts that must be found nowhere, each also in the spellings in which it travels.
+/// The secrets to search for, in plaintext and in base64.
 #[derive(Default)]
-pub(crate) struct Needles(Vec<String>);
+pub(crate) struct LeakScanner(Vec<String>);
 
-impl Needles {
-    /// Adds a text, and the middle of its base64 for each of the three places where it may begin.
+impl LeakScanner {
+    /// Adds a secret, and its base64 form at each of the three alignments.
     pub(crate) fn add(&mut self, text: &str) {
-        assert!(text.len() > 15, "too short to be found for a reason");
+        assert!(text.len() > 15, "a short secret could match by chance");
         self.0.push(text.to_owned());
         for before in 0..3 {
             let encoded = base64(&format!("{}{text}", "x".repeat(before)));
-            // The first and the last group hold neighbours too.
+            // The first and last groups depend on the surrounding bytes.
             let inner = &encoded[4..encoded.len() - 4];
             self.0.push(inner.to_owned());
         }
@@ -36,18 +36,18 @@ impl Needles {
         self.add(encoded);
         let pem = decoded(encoded);
         let lines: Vec<&str> = pem.lines().filter(|line| !line.contains("-----")).collect();
-        // The last line may be short; one line of a key is as telling as all of them.
+        // One full line identifies the key.
         self.add(lines[0]);
     }
 
-    /// Fails when one of them is in these bytes.
-    pub(crate) fn check(&self, place: &str, bytes: &[u8]) {
+    /// Fails if the bytes contain a secret.
+    pub(crate) fn check(&self, location: &str, bytes: &[u8]) {
         let text = String::from_utf8_lossy(bytes);
-        for needle in &self.0 {
+        for secret in &self.0 {
             assert!(
-                !text.contains(needle.as_str()),
-                "{place} holds a secret that starts with {:?}",
-                &needle[..6]
+                !text.contains(secret.as_str()),
+                "{location} contains a secret that starts with {:?}",
+                &secret[..6]
             );
         }
     }
@@ -80,8 +80,7 @@ impl Needles {
             .sum()
     }
 
-    /// Searches every object of a repository as it was before it was compressed, whether anything refers to it
-    /// or not.
+    /// Searches every object of a repository, decompressed, including unreachable ones.
     pub(crate) fn check_objects(&self, repository: &Path) {
         let output = Command::new("git")
             .arg("--git-dir")
@@ -89,11 +88,14 @@ impl Needles {
             .args(["cat-file", "--batch", "--batch-all-objects", "--unordered"])
             .output()
             .unwrap();
-        let place = format!("an object of {}", repository.display());
-        assert!(output.status.success(), "{place}: {output:?}");
+        let location = format!("an object of {}", repository.display());
+        assert!(output.status.success(), "{location}: {output:?}");
         let text = String::from_utf8_lossy(&output.stdout);
-        assert!(text.contains("kind: ConfigMap"), "{place}: nothing to find");
-        self.check(&place, &output.stdout);
+        assert!(
+            text.contains("kind: ConfigMap"),
+            "{location}: nothing to find"
+        );
+        self.check(&location, &output.stdout);
     }
 }
 

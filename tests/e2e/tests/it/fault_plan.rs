@@ -1,24 +1,24 @@
-//! What a relay does to the next requests.
+//! Scripted faults for a relay.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use testkit::relay::Fate;
 
-/// What happens to the next requests of a kind, in their order.
+/// A queue of faults, each with the request that triggers it.
 #[derive(Clone, Default)]
-pub(crate) struct Plan(Arc<Mutex<VecDeque<(&'static str, Fate)>>>);
+pub(crate) struct FaultPlan(Arc<Mutex<VecDeque<(&'static str, Fate)>>>);
 
-impl Plan {
-    /// Spoils the next request whose first line holds these words.
-    pub(crate) fn spoil(&self, words: &'static str, fate: Fate) {
-        self.0.lock().unwrap().push_back((words, fate));
+impl FaultPlan {
+    /// Queues a fault for the next request whose request line contains this string.
+    pub(crate) fn inject(&self, pattern: &'static str, fate: Fate) {
+        self.0.lock().unwrap().push_back((pattern, fate));
     }
 
     pub(crate) fn of(&self, line: &str) -> Fate {
         let mut plan = self.0.lock().unwrap();
         match plan.front() {
-            Some((words, _)) if line.contains(words) => {
+            Some((pattern, _)) if line.contains(pattern) => {
                 plan.pop_front().map_or(Fate::Pass, |(_, fate)| fate)
             }
             _ => Fate::Pass,

@@ -1,8 +1,6 @@
-//! A control plane, a Git server and the operator between them, started the way an installation is.
+//! The test environment: a control plane, a Git server and the operator.
 //!
-//! The operator runs as its ServiceAccount with the role, the arguments and the environment that the chart
-//! renders, as a process of its own without `git` on its `PATH`. Used by the tests of the whole product and
-//! by the demo.
+//! The operator runs as a process with the ServiceAccount, arguments and environment that the chart renders.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,30 +28,30 @@ pub const TEAM: &str = "team-a";
 pub const FOLDER: &str = "clusters/demo";
 /// The user name of the Git credential.
 pub const GIT_USER: &str = "reverser";
-/// The password of the Git credential; long and odd, so that a search for it finds nothing else.
+/// The password of the Git credential; distinctive, so that leak scans have no false positives.
 pub const GIT_PASSWORD: &str = "kestrel-7f1c9e-violet-password";
 /// The name of the repository.
 pub const REPOSITORY: &str = "platform";
 
-/// What a stage is set up with.
-pub struct Setting {
+/// Options for a [`TestEnv`].
+pub struct EnvOptions {
     /// How the control plane is started.
     pub control_plane: ControlPlaneBuilder,
-    /// Files that a person committed before the operator came.
+    /// The initial files of the repository.
     pub seed: Vec<(String, String)>,
-    /// When a commit window closes after silence, as the target spells it.
+    /// The target's `commit.window.idleTimeout`.
     pub idle_timeout: String,
     /// The prune mode of the target.
     pub prune: String,
     /// Further values for the chart.
     pub values: Value,
-    /// The operator's ports on this machine; free ones when there are none.
+    /// The operator's ports; free ones by default.
     pub ports: Option<Ports>,
-    /// The operator's program; the one that was built beside the running program when there is none.
+    /// The operator binary; the one of this build by default.
     pub program: Option<PathBuf>,
 }
 
-impl Default for Setting {
+impl Default for EnvOptions {
     fn default() -> Self {
         Self {
             control_plane: ControlPlane::builder().audit_log(),
@@ -67,15 +65,11 @@ impl Default for Setting {
     }
 }
 
-/// Everything that runs, in a cluster of its own or in one that somebody else runs.
-pub struct Stage<C = ControlPlane> {
-    /// The cluster.
+/// A cluster, a Git server and the operator.
+pub struct TestEnv<C = ControlPlane> {
     pub control_plane: C,
-    /// The Git host.
     pub git: GitServer,
-    /// The repository on it.
     pub repository: Repository,
-    /// The chart as it was rendered.
     pub chart: RenderedChart,
     /// The administrator of the cluster.
     pub admin: Kubectl,
@@ -93,26 +87,26 @@ pub struct Stage<C = ControlPlane> {
     started_at: Timestamp,
 }
 
-impl Stage {
-    /// Starts everything: the stage, the objects of a first mirror, and the operator.
-    pub fn start(setting: Setting) -> Result<Self> {
-        let control_plane = setting.control_plane.clone().start()?;
-        let mut stage = Self::prepare(&setting, control_plane)?;
-        stage.apply_mirror(&setting)?;
-        stage.start_operator()?;
-        Ok(stage)
+impl TestEnv {
+    /// Starts the servers, creates the default mirror, and starts the operator.
+    pub fn start(options: EnvOptions) -> Result<Self> {
+        let control_plane = options.control_plane.clone().start()?;
+        let mut env = Self::prepare(&options, control_plane)?;
+        env.apply_mirror(&options)?;
+        env.start_operator()?;
+        Ok(env)
     }
 }
 
-impl<C: Cluster> Stage<C> {
-    /// Starts the Git host, installs, and prepares the operator's identity; nothing of ours runs yet.
-    pub fn prepare(setting: &Setting, control_plane: C) -> Result<Self> {
+impl<C: Cluster> TestEnv<C> {
+    /// Starts the Git server and installs the chart, without starting the operator.
+    pub fn prepare(options: &EnvOptions, control_plane: C) -> Result<Self> {
         let git = GitServer::builder()
             .access(Access::basic(GIT_USER, GIT_PASSWORD))
             .start()?;
         let repository = git.create_repository(REPOSITORY)?;
         repository.require_fast_forwards()?;
-        let seed: Vec<_> = setting
+        let seed: Vec<_> = options
             .seed
             .iter()
             .map(|(path, text)| (path.as_str(), text.as_str()))
@@ -121,7 +115,7 @@ impl<C: Cluster> Stage<C> {
             repository.seed(&seed)?;
         }
         let admin = control_plane.kubectl_of(control_plane.administrator())?;
-        let ports = match setting.ports {
+        let ports = match options.ports {
             Some(ports) => ports,
             None => Ports {
                 api: ports::free()?,
@@ -129,7 +123,7 @@ impl<C: Cluster> Stage<C> {
                 metrics: ports::free()?,
             },
         };
-        let values = chart::overlay(installation::values(ports), &setting.values);
+        let values = chart::overlay(installation::values(ports), &options.values);
         let release = Release {
             name: OPERATOR_NAMESPACE.to_owned(),
             namespace: OPERATOR_NAMESPACE.to_owned(),
@@ -137,7 +131,7 @@ impl<C: Cluster> Stage<C> {
         let chart = chart::render(&Helm::new()?, &release, &values)?;
         installation::install(&admin, &chart)?;
         let operator_kubeconfig =
-            control_plane.workload(OPERATOR_NAMESPACE, &chart.service_account)?;
+            control_plane.service_account_user(OPERATOR_NAMESPACE, &chart.service_account)?;
         Ok(Self {
             control_plane,
             git,
@@ -148,7 +142,7 @@ impl<C: Cluster> Stage<C> {
             health_port: ports.health,
             metrics_port: ports.metrics,
             workbench: Workbench::new("operator")?,
-            program: match &setting.program {
+            program: match &options.program {
                 Some(program) => program.clone(),
                 None => operator::program()?,
             },
@@ -160,13 +154,13 @@ impl<C: Cluster> Stage<C> {
     }
 
     /// Applies the objects of one mirror: the ConfigMaps of one namespace into one folder of `main`.
-    pub fn apply_mirror(&self, setting: &Setting) -> Result<()> {
-        self.apply_mirror_of(setting, &self.git.url(REPOSITORY))
+    pub fn apply_mirror(&self, options: &EnvOptions) -> Result<()> {
+        self.apply_mirror_of(options, &self.git.url(REPOSITORY))
     }
 
-    /// Applies the objects of one mirror, with another way to the repository.
-    pub fn apply_mirror_of(&self, setting: &Setting, url: &str) -> Result<()> {
-        self.start_mirror(&self.mirror(setting, url))
+    /// Applies the objects of one mirror, with another repository URL.
+    pub fn apply_mirror_of(&self, options: &EnvOptions, url: &str) -> Result<()> {
+        self.start_mirror(&self.mirror(options, url))
     }
 
     /// Applies the objects of a mirror.
@@ -174,16 +168,16 @@ impl<C: Cluster> Stage<C> {
         self.admin.apply_all(&mirror.objects()).map(drop)
     }
 
-    /// Returns the mirror of a setting.
-    pub fn mirror(&self, setting: &Setting, url: &str) -> Mirror {
+    /// Returns the mirror for these options.
+    pub fn mirror(&self, options: &EnvOptions, url: &str) -> Mirror {
         Mirror {
-            idle_timeout: setting.idle_timeout.clone(),
-            prune: setting.prune.clone(),
+            idle_timeout: options.idle_timeout.clone(),
+            prune: options.prune.clone(),
             ..Mirror::at(url)
         }
     }
 
-    /// Asks for the conditions of an object of that namespace.
+    /// Returns a reader for an object's conditions.
     pub fn conditions<'a>(&'a self, namespace: &'a str, object: &'a str) -> Conditions<'a> {
         Conditions {
             kubectl: &self.admin,
@@ -234,7 +228,7 @@ impl<C: Cluster> Stage<C> {
         )
     }
 
-    /// Returns the folder that the operator keeps its stores in.
+    /// Returns the operator's data directory.
     pub fn data_folder(&self) -> PathBuf {
         operator::data_folder(&self.workbench)
     }
@@ -249,7 +243,7 @@ impl<C: Cluster> Stage<C> {
         &self.operator_kubeconfig
     }
 
-    /// Lets the operator use another way to the cluster from its next start on.
+    /// Sets the kubeconfig for the operator's next start.
     pub fn set_operator_kubeconfig(&mut self, kubeconfig: Kubeconfig) {
         self.operator_kubeconfig = kubeconfig;
     }
@@ -272,7 +266,7 @@ impl<C: Cluster> Stage<C> {
             .check_running()
     }
 
-    /// Ends the operator as `kubectl delete pod` does, and waits for it.
+    /// Stops the operator with SIGTERM, and checks that it exits cleanly.
     pub fn stop_operator(&mut self) -> Result<()> {
         if let Some(mut operator) = self.operator.take() {
             let status = operator.terminate(Duration::from_secs(60))?;
@@ -285,15 +279,14 @@ impl<C: Cluster> Stage<C> {
         Ok(())
     }
 
-    /// Ends the operator as a power cut does.
+    /// Kills the operator with SIGKILL.
     pub fn kill_operator(&mut self) {
         if let Some(mut operator) = self.operator.take() {
             operator.kill();
         }
     }
 
-    /// Waits until a target is Ready, and shows what it says when that does not happen. After a further start
-    /// that may be what the process before left: see [`Stage::wait_current`].
+    /// Waits until a target is Ready. After a restart that status may be stale: use [`Self::wait_synced`].
     pub fn wait_ready(&self, target: &str) -> Result<()> {
         let condition = "--for=condition=Ready";
         let waited = self.admin.run(&[
@@ -308,7 +301,7 @@ impl<C: Cluster> Stage<C> {
         waited.map(drop).with_context(|| self.explain(target))
     }
 
-    /// Returns what there is to know of a target when something went wrong.
+    /// Returns diagnostics for a failure: the target, the other configuration objects and the end of the log.
     pub fn explain(&self, target: &str) -> String {
         let show = |arguments: &[&str]| {
             self.admin
@@ -329,7 +322,7 @@ impl<C: Cluster> Stage<C> {
         )
     }
 
-    /// Waits until the branch holds what `wanted` accepts.
+    /// Waits until `wanted` accepts the content of a file in the target's folder on `main`.
     pub fn wait_file(&self, path: &str, wanted: impl Fn(&str) -> bool) -> Result<String> {
         let file = format!("{FOLDER}/{path}");
         wait::until(format!("{file} on the branch"), wait::GENEROUS, || {
@@ -340,13 +333,13 @@ impl<C: Cluster> Stage<C> {
         })
     }
 
-    /// Returns kubectl in the hands of a person who may edit what is mirrored.
+    /// Returns kubectl for a user who may edit the mirrored objects.
     pub fn editor(&self, name: &str) -> Result<Kubectl> {
         self.control_plane
             .kubectl_of(&self.editor_kubeconfig(name)?)
     }
 
-    /// Returns a kubeconfig of such a person.
+    /// Returns a kubeconfig for such a user.
     pub fn editor_kubeconfig(&self, name: &str) -> Result<Kubeconfig> {
         self.admin.apply(&format!(
             r#"
@@ -368,6 +361,6 @@ roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: Role, name: editor}}
 subjects: [{{kind: User, name: {name}, apiGroup: rbac.authorization.k8s.io}}]
 "#
         ))?;
-        self.control_plane.newcomer(name)
+        self.control_plane.unprivileged_user(name)
     }
 }

@@ -1,4 +1,4 @@
-//! One request and its whole answer, over a connection of their own.
+//! A minimal HTTP client, with one connection per request.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -9,18 +9,17 @@ use anyhow::{Context, Result};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
-/// How long the host may be silent.
-const SILENCE: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A request that is being put together.
-pub(super) struct Call<'a> {
+/// A request builder.
+pub(super) struct Request<'a> {
     method: &'a str,
     path: &'a str,
     headers: Vec<(&'static str, String)>,
     body: String,
 }
 
-impl<'a> Call<'a> {
+impl<'a> Request<'a> {
     pub(super) fn new(method: &'a str, path: &'a str) -> Self {
         Self {
             method,
@@ -45,7 +44,7 @@ impl<'a> Call<'a> {
         self.header("Content-Type", kind)
     }
 
-    /// Fills in a form of a page, as a browser does.
+    /// Sets a URL-encoded form as the body.
     pub(super) fn form(self, fields: &[(&str, &str)]) -> Self {
         let pairs: Vec<String> = fields
             .iter()
@@ -54,12 +53,12 @@ impl<'a> Call<'a> {
         self.body("application/x-www-form-urlencoded", pairs.join("&"))
     }
 
-    /// Sends it to that port of this machine.
-    pub(super) fn send(&self, port: u16) -> Result<Answer> {
+    /// Sends the request to that loopback port.
+    pub(super) fn send(&self, port: u16) -> Result<Response> {
         let failed = || format!("{} {} got no answer", self.method, self.path);
-        let mut wire = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).with_context(failed)?;
-        wire.set_read_timeout(Some(SILENCE))?;
-        // The old version, so that the answer ends with the connection and comes in one piece.
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).with_context(failed)?;
+        stream.set_read_timeout(Some(READ_TIMEOUT))?;
+        // With HTTP/1.0, the response is not chunked and ends when the connection closes.
         let mut text = format!("{} {} HTTP/1.0\r\n", self.method, self.path);
         text.push_str(&format!("Host: 127.0.0.1:{port}\r\n"));
         text.push_str(&format!("Content-Length: {}\r\n", self.body.len()));
@@ -68,22 +67,21 @@ impl<'a> Call<'a> {
         }
         text.push_str("\r\n");
         text.push_str(&self.body);
-        wire.write_all(text.as_bytes()).with_context(failed)?;
-        let mut answer = Vec::new();
-        wire.read_to_end(&mut answer).with_context(failed)?;
-        Answer::parse(&String::from_utf8_lossy(&answer)).with_context(failed)
+        stream.write_all(text.as_bytes()).with_context(failed)?;
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).with_context(failed)?;
+        Response::parse(&String::from_utf8_lossy(&response)).with_context(failed)
     }
 }
 
-/// What came back.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct Response {
     pub(super) status: u16,
     head: String,
     pub(super) body: String,
 }
 
-impl Answer {
+impl Response {
     fn parse(text: &str) -> Result<Self> {
         let (head, body) = text
             .split_once("\r\n\r\n")
@@ -108,7 +106,7 @@ impl Answer {
         })
     }
 
-    /// Returns the cookies that the host wants us to bring; the last of a name counts.
+    /// Returns the cookies that the response sets; the last one of a name wins.
     pub(super) fn cookies(&self) -> BTreeMap<&str, &str> {
         let pairs = self.header("set-cookie").map(|cookie| {
             let pair = cookie.split(';').next().unwrap_or_default();
@@ -135,19 +133,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_cookies_and_body_are_found() {
+    fn a_response_is_parsed_into_status_cookies_and_body() {
         let text = "HTTP/1.0 303 See Other\r\nSet-Cookie: a=1; Path=/\r\nset-cookie: b=2\r\n\
                     Set-Cookie: a=3\r\n\r\nbody\r\n\r\n";
-        let answer = Answer::parse(text).unwrap();
-        assert_eq!(answer.status, 303);
-        assert_eq!(answer.cookies(), BTreeMap::from([("a", "3"), ("b", "2")]));
-        assert_eq!(answer.body, "body\r\n\r\n");
-        assert!(Answer::parse("no").is_err());
+        let response = Response::parse(text).unwrap();
+        assert_eq!(response.status, 303);
+        assert_eq!(response.cookies(), BTreeMap::from([("a", "3"), ("b", "2")]));
+        assert_eq!(response.body, "body\r\n\r\n");
+        assert!(Response::parse("no").is_err());
     }
 
     #[test]
-    fn a_value_with_signs_survives_a_form() {
-        let call = Call::new("POST", "/").form(&[("key", "a b+/=\n"), ("type", "x")]);
+    fn form_values_are_percent_encoded() {
+        let call = Request::new("POST", "/").form(&[("key", "a b+/=\n"), ("type", "x")]);
         assert_eq!(call.body, "key=a%20b%2B%2F%3D%0A&type=x");
     }
 }

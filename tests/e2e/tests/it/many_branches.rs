@@ -1,5 +1,5 @@
-//! Many branches at once: every write is in Git exactly once, and the operator stays within its bounds of memory and
-//! threads from its start on. `FLEET_SECONDS` is how long people write.
+//! Many branches at once: every write is committed exactly once, and the operator's memory and threads stay bounded.
+//! `MANY_BRANCHES_SECONDS` sets the duration of the writes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,10 +7,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use e2e::api::Api;
+use e2e::env::{EnvOptions, FOLDER, GIT_PASSWORD, GIT_USER, REPOSITORY, TestEnv};
 use e2e::mirror::Mirror;
-use e2e::stage::{FOLDER, GIT_PASSWORD, GIT_USER, REPOSITORY, Setting, Stage};
 use serde_json::{Value, json};
-use testkit::{GitClone, SshServer, Together, wait};
+use testkit::{GitClone, GroupUsage, SshServer, wait};
 
 use crate::rng::from_environment;
 
@@ -21,90 +21,89 @@ const BRANCHES_OVER_SSH: usize = 10;
 /// Writes a second for ten branches.
 const WRITES_PER_TEN: f64 = 4.0;
 
-const MOST_RESIDENT_KIB: u64 = 300 * 1024;
-const MOST_THREADS: u64 = 64;
-/// How often it is looked what everybody uses.
-const GLANCE: Duration = Duration::from_millis(50);
-/// The host is looked at less often: that is a look at every process of the machine.
-const GLANCES_PER_LOOK: u32 = 10;
+const MAX_RESIDENT_KIB: u64 = 300 * 1024;
+const MAX_THREADS: u64 = 64;
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+/// The Git host is sampled less often, because that scans all of `/proc`.
+const SAMPLES_PER_HOST_SCAN: u32 = 10;
 
 #[test]
-fn fifty_branches_on_one_host_take_no_more_than_their_share_and_lose_nothing() {
-    let (mut fleet, writes) = Fleet::run(BRANCHES, None);
-    let served = fleet.stage.git.served();
+fn fifty_branches_over_http_lose_no_write_and_use_bounded_resources() {
+    let (mut mirrors, writes) = Mirrors::run(BRANCHES, None);
+    let backend_usage = mirrors.env.git.backend_usage();
     eprintln!(
         "the host: {} programs, {:.1} s of CPU",
-        served.programs,
-        served.processor.as_secs_f64()
+        backend_usage.processes,
+        backend_usage.cpu_time.as_secs_f64()
     );
-    fleet.stage.stop_operator().unwrap();
-    fleet.oracle(&writes, |name| fleet.stage.git.clone(name).unwrap());
+    mirrors.env.stop_operator().unwrap();
+    mirrors.check_history(&writes, |name| mirrors.env.git.clone(name).unwrap());
 }
 
 #[test]
-fn ten_branches_over_ssh_take_no_more_than_their_share_and_lose_nothing() {
-    let (mut fleet, writes) = Fleet::run(BRANCHES_OVER_SSH, Some(SshServer::serving));
-    fleet.stage.stop_operator().unwrap();
-    let host = fleet.ssh.as_ref().unwrap();
+fn ten_branches_over_ssh_lose_no_write_and_use_bounded_resources() {
+    let (mut mirrors, writes) = Mirrors::run(BRANCHES_OVER_SSH, Some(SshServer::serving));
+    mirrors.env.stop_operator().unwrap();
+    let host = mirrors.ssh.as_ref().unwrap();
     eprintln!(
         "the host: {:.1} s of CPU",
-        host.spent().unwrap().as_secs_f64()
+        host.cpu_time().unwrap().as_secs_f64()
     );
-    fleet.oracle(&writes, |name| host.clone(name).unwrap());
+    mirrors.check_history(&writes, |name| host.clone(name).unwrap());
 }
 
-struct Fleet {
+struct Mirrors {
     ssh: Option<SshServer>,
-    stage: Stage,
+    env: TestEnv,
     api: Api,
     branches: usize,
 }
 
-/// The most that was in use at one moment.
+/// Peak resource usage.
 #[derive(Default)]
 struct Peak {
     threads: u64,
-    host: Together,
+    host: GroupUsage,
 }
 
-impl Fleet {
-    /// Starts the operator beside the objects of all mirrors at once, lets people write for a while, waits until
-    /// everything is published, and checks the bounds. Returns the names of the objects of each branch.
+impl Mirrors {
+    /// Starts the operator with all mirrors, writes objects, waits until they are published, and checks the resource
+    /// bounds. Returns the object names of each branch.
     fn run(
         branches: usize,
         ssh: Option<fn(&testkit::GitServer) -> anyhow::Result<SshServer>>,
     ) -> (Self, Vec<Vec<String>>) {
-        let setting = Setting::default();
-        let control_plane = setting.control_plane.clone().start().unwrap();
-        let stage = Stage::prepare(&setting, control_plane).unwrap();
-        let mut fleet = Self {
-            ssh: ssh.map(|serving| serving(&stage.git).unwrap()),
-            api: Api::start(&stage.admin).unwrap(),
-            stage,
+        let options = EnvOptions::default();
+        let control_plane = options.control_plane.clone().start().unwrap();
+        let env = TestEnv::prepare(&options, control_plane).unwrap();
+        let mut mirrors = Self {
+            ssh: ssh.map(|serving| serving(&env.git).unwrap()),
+            api: Api::start(&env.admin).unwrap(),
+            env,
             branches,
         };
-        fleet.declare();
-        fleet.stage.start_operator().unwrap();
+        mirrors.create();
+        mirrors.env.start_operator().unwrap();
         let is_over = AtomicBool::new(false);
         let (peak, writes) = thread::scope(|scope| {
-            let peak = scope.spawn(|| fleet.watch(&is_over));
+            let peak = scope.spawn(|| mirrors.sample_usage(&is_over));
             // Ends the other thread also when this one fails.
             let over = wait::SetOnDrop(&is_over);
-            fleet.wait_ready();
-            let writes = fleet.write();
-            fleet.wait_published(&writes);
+            mirrors.wait_ready();
+            let writes = mirrors.write();
+            mirrors.wait_published(&writes);
             drop(over);
             (peak.join().unwrap(), writes)
         });
-        fleet.check_bounds(&peak);
-        (fleet, writes)
+        mirrors.check_bounds(&peak);
+        (mirrors, writes)
     }
 
     /// Makes a repository and a mirror for each branch.
-    fn declare(&self) {
-        let original = self.stage.repository.path().display().to_string();
+    fn create(&self) {
+        let original = self.env.repository.path().display().to_string();
         let make = |number: usize| {
-            let repository = self.stage.git.create_repository(&repository(number))?;
+            let repository = self.env.git.create_repository(&repository(number))?;
             repository.git(&["fetch", "--quiet", &original, "main:main"])?;
             repository.require_fast_forwards()?;
             let mirror = self.mirror(number);
@@ -113,14 +112,14 @@ impl Fleet {
                 .iter()
                 .try_for_each(|object| self.api.create(object))
         };
-        self.api.at_once(self.branches, make).unwrap();
+        self.api.in_parallel(self.branches, make).unwrap();
     }
 
     fn mirror(&self, number: usize) -> Mirror {
         let repository = repository(number);
         let (url, credential) = match &self.ssh {
             None => (
-                self.stage.git.url(&repository),
+                self.env.git.url(&repository),
                 json!({"username": GIT_USER, "password": GIT_PASSWORD}),
             ),
             Some(host) => (
@@ -141,8 +140,8 @@ impl Fleet {
     fn wait_ready(&self) {
         let mut last = String::new();
         wait::until("every target to be ready", 2 * wait::GENEROUS, || {
-            // A busy API server may say that it has no time.
-            let targets = self.stage.admin.json(&["get", "gittargets", "-A"]).ok()?;
+            // A busy API server may time out.
+            let targets = self.env.admin.json(&["get", "gittargets", "-A"]).ok()?;
             let targets = targets["items"].as_array()?;
             let waiting = targets.iter().filter(|target| !is_ready(target));
             last = waiting
@@ -156,12 +155,12 @@ impl Fleet {
     }
 
     fn log_tail(&self) -> String {
-        self.stage.operator().unwrap().log_tail()
+        self.env.operator().unwrap().log_tail()
     }
 
-    /// Creates an object in one namespace after the other, as often as agreed unless the machine is slower.
+    /// Creates objects round-robin across the namespaces, at no more than the configured rate.
     fn write(&self) -> Vec<Vec<String>> {
-        let seconds = from_environment("FLEET_SECONDS", SECONDS);
+        let seconds = from_environment("MANY_BRANCHES_SECONDS", SECONDS);
         let a_second = WRITES_PER_TEN * self.branches as f64 / 10.0;
         let count = (a_second * seconds as f64) as usize;
         let started = Instant::now();
@@ -175,7 +174,7 @@ impl Fleet {
                 "data": {"write": name, "text": format!("first\nsecond {write}\n")},
             }))
         };
-        self.api.at_once(count, create).unwrap();
+        self.api.in_parallel(count, create).unwrap();
         eprintln!(
             "{} branches: {count} writes in {:.1} s",
             self.branches,
@@ -187,7 +186,7 @@ impl Fleet {
 
     fn wait_published(&self, writes: &[Vec<String>]) {
         for (number, writes) in writes.iter().enumerate() {
-            let repository = self.stage.git.repository(&repository(number)).unwrap();
+            let repository = self.env.git.repository(&repository(number)).unwrap();
             wait::until(
                 format!("the writes of {number}"),
                 2 * wait::GENEROUS,
@@ -201,26 +200,26 @@ impl Fleet {
         }
     }
 
-    /// Looks again and again what everybody uses.
-    fn watch(&self, is_over: &AtomicBool) -> Peak {
+    /// Samples resource usage until `is_over` is set.
+    fn sample_usage(&self, is_over: &AtomicBool) -> Peak {
         let mut peak = Peak::default();
-        let mut glances = 0;
+        let mut samples = 0;
         while !is_over.load(Ordering::SeqCst) {
-            let usage = self.stage.operator().unwrap().usage().unwrap();
+            let usage = self.env.operator().unwrap().usage().unwrap();
             peak.threads = peak.threads.max(usage.threads);
-            if glances % GLANCES_PER_LOOK == 0 {
-                let host = self.stage.git.at_work();
-                peak.host.programs = peak.host.programs.max(host.programs);
+            if samples % SAMPLES_PER_HOST_SCAN == 0 {
+                let host = self.env.git.running_usage();
+                peak.host.processes = peak.host.processes.max(host.processes);
                 peak.host.resident = peak.host.resident.max(host.resident);
             }
-            glances += 1;
-            thread::sleep(GLANCE);
+            samples += 1;
+            thread::sleep(SAMPLE_INTERVAL);
         }
         peak
     }
 
     fn check_bounds(&self, peak: &Peak) {
-        let usage = self.stage.operator().unwrap().usage().unwrap();
+        let usage = self.env.operator().unwrap().usage().unwrap();
         eprintln!(
             "the operator: at most {:.1} MiB and {} threads; at the end {usage}",
             usage.peak as f64 / 1024.0,
@@ -228,15 +227,15 @@ impl Fleet {
         );
         eprintln!(
             "the host: at most {} programs at once, {:.1} MiB",
-            peak.host.programs,
+            peak.host.processes,
             peak.host.resident as f64 / 1024.0
         );
-        assert!(usage.peak <= MOST_RESIDENT_KIB, "{} KiB", usage.peak);
-        assert!(peak.threads <= MOST_THREADS, "{} threads", peak.threads);
+        assert!(usage.peak <= MAX_RESIDENT_KIB, "{} KiB", usage.peak);
+        assert!(peak.threads <= MAX_THREADS, "{} threads", peak.threads);
     }
 
     /// Fails unless a fresh clone of each repository holds each write, added by one commit and changed by no other.
-    fn oracle(&self, writes: &[Vec<String>], clone: impl Fn(&str) -> GitClone) {
+    fn check_history(&self, writes: &[Vec<String>], clone: impl Fn(&str) -> GitClone) {
         for (number, writes) in writes.iter().enumerate() {
             let clone = clone(&repository(number));
             clone.fsck().unwrap();
@@ -275,7 +274,7 @@ fn repository(number: usize) -> String {
 }
 
 fn namespace(number: usize) -> String {
-    format!("fleet-{number:02}")
+    format!("tenant-{number:02}")
 }
 
 fn name(write: usize) -> String {

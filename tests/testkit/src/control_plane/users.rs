@@ -1,8 +1,6 @@
-//! Named people with tokens: the API server asks us, by TokenReview, who a token stands for.
+//! Users with bearer tokens, authenticated by a TokenReview webhook.
 //!
-//! A client certificate carries no `extra`, and a kubeconfig that impersonates shows two users in
-//! the audit log. A token that an authenticator resolves carries everything a real single sign-on
-//! would bring.
+//! Like single sign-on, this supports `extra`. Client certificates do not, and impersonation audits two users.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -19,7 +17,7 @@ use crate::background::{Handler, HttpServer, Request, Response};
 use crate::kubeconfig::{Endpoint, Kubeconfig};
 use crate::workbench::Workbench;
 
-/// Somebody as the API server knows them.
+/// A Kubernetes user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Person {
     pub(super) name: String,
@@ -68,7 +66,7 @@ impl Person {
         &self.name
     }
 
-    /// Adds this person to the `user` entry of somebody who may impersonate.
+    /// Adds the impersonation fields for this person to a kubeconfig's `user` entry.
     pub(super) fn impersonate(&self, user: &mut Value) {
         user["as"] = json!(self.name);
         user["as-groups"] = json!(self.groups);
@@ -88,20 +86,20 @@ impl Person {
     }
 }
 
-/// The authenticator that the API server asks about tokens it did not make itself.
+/// The token authentication webhook.
 #[derive(Debug)]
 pub(super) struct Registry {
-    people: Arc<Tokens>,
+    users: Arc<Tokens>,
     server: HttpServer,
 }
 
 impl Registry {
     pub(super) fn start() -> Result<Self> {
-        let people = Arc::new(Tokens::default());
+        let users = Arc::new(Tokens::default());
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        let handler: Arc<dyn Handler> = Arc::<Tokens>::clone(&people);
+        let handler: Arc<dyn Handler> = Arc::<Tokens>::clone(&users);
         Ok(Self {
-            people,
+            users,
             server: HttpServer::start(address, None, handler)?,
         })
     }
@@ -110,10 +108,10 @@ impl Registry {
         format!("http://{}/token-review", self.server.address())
     }
 
-    /// Makes a token that stands for the person from now on.
+    /// Issues a token for the person.
     pub(super) fn issue(&self, person: &Person) -> String {
         let token = format!("person-{:032x}", rand::random::<u128>());
-        self.people.lock().insert(token.clone(), person.clone());
+        self.users.lock().insert(token.clone(), person.clone());
         token
     }
 }
@@ -166,7 +164,7 @@ impl Handler for Tokens {
         Box::pin(async move {
             let body = request.into_body().collect().await;
             let answer = body
-                .context("the request broke off")
+                .context("cannot read the request body")
                 .and_then(|body| self.review(&body.to_bytes()));
             let (status, text) = match answer {
                 Ok(review) => (StatusCode::OK, review.to_string()),

@@ -1,15 +1,15 @@
-//! Commits are signed with the key that the status shows, and say what the target's templates say.
+//! Commit signing and commit message templates.
 
 use std::fs;
 use std::process::Command;
 
-use e2e::stage::{REPOSITORY, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, REPOSITORY, TEAM, TestEnv};
 use serde_json::{Value, json};
 use testkit::{GitClone, wait};
 
 const COMMITTER: &str = "shop-bot@example.com";
 
-fn patch(stage: &Stage, kind: &str, name: &str, spec: &Value) {
+fn patch(env: &TestEnv, kind: &str, name: &str, spec: &Value) {
     let patch = json!({"spec": spec}).to_string();
     let patch = [
         "patch",
@@ -21,58 +21,57 @@ fn patch(stage: &Stage, kind: &str, name: &str, spec: &Value) {
         "-p",
         &patch,
     ];
-    stage.admin.run(&patch).unwrap();
+    env.admin.run(&patch).unwrap();
 }
 
-fn edit(stage: &Stage, name: &str, value: &str) {
+fn edit(env: &TestEnv, name: &str, value: &str) {
     let object = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": name, "namespace": TEAM, "labels": {"team": "red"}},
         "data": {"value": value},
     });
-    stage.admin.apply(&object.to_string()).unwrap();
+    env.admin.apply(&object.to_string()).unwrap();
 }
 
 /// Edits an object and waits for it to be in Git.
-fn publish(stage: &Stage, name: &str, value: &str) {
-    edit(stage, name, value);
+fn publish(env: &TestEnv, name: &str, value: &str) {
+    edit(env, name, value);
     let file = format!("{TEAM}/configmaps/{name}.yaml");
     let wanted = format!("value: {value}");
-    stage
-        .wait_file(&file, |text| text.contains(&wanted))
-        .unwrap_or_else(|error| panic!("{error}: {}", stage.explain("demo")));
+    env.wait_file(&file, |text| text.contains(&wanted))
+        .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
 }
 
-fn status(stage: &Stage, kind: &str, name: &str) -> Value {
+fn status(env: &TestEnv, kind: &str, name: &str) -> Value {
     let get = ["get", kind, name, "-n", TEAM, "-o", "json"];
-    let object: Value = serde_json::from_str(&stage.admin.run(&get).unwrap()).unwrap();
+    let object: Value = serde_json::from_str(&env.admin.run(&get).unwrap()).unwrap();
     object["status"].clone()
 }
 
 /// Waits for a condition of an object and returns its message.
 fn wait_condition(
-    stage: &Stage,
+    env: &TestEnv,
     object: (&str, &str),
     type_: &str,
     wanted: (&str, &str),
 ) -> String {
     let (status_wanted, reason) = wanted;
     wait::until(reason, wait::GENEROUS, || {
-        let status = status(stage, object.0, object.1);
+        let status = status(env, object.0, object.1);
         let conditions = status["conditions"].as_array()?;
         let found = conditions.iter().find(|one| one["type"] == type_)?;
-        let holds = found["status"] == status_wanted && found["reason"] == reason;
-        holds.then(|| found["message"].as_str().unwrap_or_default().to_owned())
+        let is_match = found["status"] == status_wanted && found["reason"] == reason;
+        is_match.then(|| found["message"].as_str().unwrap_or_default().to_owned())
     })
-    .unwrap_or_else(|error| panic!("{error}: {}", status(stage, object.0, object.1)))
+    .unwrap_or_else(|error| panic!("{error}: {}", status(env, object.0, object.1)))
 }
 
-fn public_key(stage: &Stage) -> Option<String> {
-    let status = status(stage, "gitprovider", "platform");
+fn public_key(env: &TestEnv) -> Option<String> {
+    let status = status(env, "gitprovider", "platform");
     Some(status["signingPublicKey"].as_str()?.to_owned())
 }
 
-fn ask_again(stage: &Stage, value: &str) {
+fn request_reconcile(env: &TestEnv, value: &str) {
     let annotation = format!("reconcile.configbutler.ai/requestedAt={value}");
     let annotate = [
         "annotate",
@@ -83,12 +82,12 @@ fn ask_again(stage: &Stage, value: &str) {
         "--overwrite",
         &annotation,
     ];
-    stage.admin.run(&annotate).unwrap();
+    env.admin.run(&annotate).unwrap();
 }
 
-/// Clones afresh and believes the keys.
-fn believer(stage: &Stage, keys: &[&str]) -> GitClone {
-    let clone = stage.git.clone(REPOSITORY).unwrap();
+/// Returns a fresh clone with these keys as allowed signers.
+fn clone_trusting(env: &TestEnv, keys: &[&str]) -> GitClone {
+    let clone = env.git.clone(REPOSITORY).unwrap();
     let allowed: String = keys
         .iter()
         .map(|key| format!("{COMMITTER} {key}\n"))
@@ -102,9 +101,9 @@ fn believer(stage: &Stage, keys: &[&str]) -> GitClone {
     clone
 }
 
-/// Makes a key as a person does and puts it into the Secret; returns its public half.
-fn bring_key(stage: &Stage, kind: &str) -> String {
-    let folder = stage.logs().join("..").join(format!("key-{kind}"));
+/// Generates a key with ssh-keygen, stores it in the Secret, and returns the public key.
+fn create_key(env: &TestEnv, kind: &str) -> String {
+    let folder = env.logs().join("..").join(format!("key-{kind}"));
     fs::create_dir_all(&folder).unwrap();
     let file = folder.join("signing");
     let made = Command::new("ssh-keygen")
@@ -115,7 +114,7 @@ fn bring_key(stage: &Stage, kind: &str) -> String {
     assert!(made.status.success(), "{made:?}");
     let from = format!("--from-file=signing.key={}", file.display());
     let create = ["create", "secret", "generic", "signing", "-n", TEAM, &from];
-    stage.admin.run(&create).unwrap();
+    env.admin.run(&create).unwrap();
     let public = fs::read_to_string(file.with_extension("pub")).unwrap();
     fs::remove_dir_all(&folder).unwrap();
     public
@@ -125,48 +124,44 @@ fn bring_key(stage: &Stage, kind: &str) -> String {
         .join(" ")
 }
 
-fn delete_key(stage: &Stage) {
-    stage
-        .admin
+fn delete_key(env: &TestEnv) {
+    env.admin
         .run(&["delete", "secret", "signing", "-n", TEAM])
         .unwrap();
 }
 
 #[test]
 fn commits_are_signed_with_the_key_that_the_status_shows() {
-    let stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    publish(&stage, "before", "plain");
-    let unsigned = stage.repository.branch("main").unwrap();
+    let env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    publish(&env, "before", "plain");
+    let unsigned = env.repository.branch("main").unwrap();
     let committer = json!({"name": "Shop Bot", "email": COMMITTER});
     let signing = json!({"secretRef": {"name": "signing"}, "generateWhenMissing": true});
     let commit = json!({"commit": {"committer": committer, "signing": signing}});
-    patch(&stage, "gitprovider", "platform", &commit);
-    let made = wait::until("a key in the status", wait::GENEROUS, || public_key(&stage)).unwrap();
+    patch(&env, "gitprovider", "platform", &commit);
+    let made = wait::until("a key in the status", wait::GENEROUS, || public_key(&env)).unwrap();
     assert!(made.starts_with("ssh-ed25519 "), "{made}");
     wait_condition(
-        &stage,
+        &env,
         ("gitprovider", "platform"),
         "Ready",
         ("True", "Succeeded"),
     );
 
-    // The writer is told after the provider; from its first signed commit on, every one is signed.
+    // The writer gets the key after the provider does. From the first signed commit on, all are signed.
     let first = wait::until("a signed commit", wait::GENEROUS, || {
-        let round = stage.repository.commits("main").unwrap().len();
-        publish(&stage, "first", &format!("round-{round}"));
-        let head = stage.repository.branch("main").unwrap();
-        let text = stage
-            .repository
-            .git(&["cat-file", "commit", &head])
-            .unwrap();
+        let round = env.repository.commits("main").unwrap().len();
+        publish(&env, "first", &format!("round-{round}"));
+        let head = env.repository.branch("main").unwrap();
+        let text = env.repository.git(&["cat-file", "commit", &head]).unwrap();
         text.contains("\ngpgsig -----BEGIN SSH SIGNATURE-----")
             .then_some(head)
     })
     .unwrap();
-    publish(&stage, "second", "plain");
-    publish(&stage, "third", "plain");
-    let clone = believer(&stage, &[&made]);
+    publish(&env, "second", "plain");
+    publish(&env, "third", "plain");
+    let clone = clone_trusting(&env, &[&made]);
     let since = format!("{first}^..HEAD");
     let commits = clone.git(&["rev-list", &since]).unwrap();
     assert!(commits.lines().count() >= 3, "{commits}");
@@ -177,131 +172,125 @@ fn commits_are_signed_with_the_key_that_the_status_shows() {
     let by = clone.git(&["log", "-1", "--format=%cn <%ce> %G?"]).unwrap();
     assert_eq!(by.trim(), format!("Shop Bot <{COMMITTER}> G"));
 
-    // Another key signs the next commit, without anybody saying so.
-    delete_key(&stage);
-    let brought = bring_key(&stage, "ecdsa");
-    publish(&stage, "first", "with-another-key");
-    let clone = believer(&stage, &[&brought]);
+    // A replaced key signs the next commit, without a reconcile request.
+    delete_key(&env);
+    let replacement = create_key(&env, "ecdsa");
+    publish(&env, "first", "with-another-key");
+    let clone = clone_trusting(&env, &[&replacement]);
     clone.git(&["verify-commit", "HEAD"]).unwrap();
-    ask_again(&stage, "another-key");
+    request_reconcile(&env, "another-key");
     wait::until("the other key in the status", wait::GENEROUS, || {
-        (public_key(&stage)? == brought).then_some(())
+        (public_key(&env)? == replacement).then_some(())
     })
     .unwrap();
 }
 
 #[test]
-fn a_commit_that_is_to_be_signed_waits_for_its_key() {
-    let stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    let first = bring_key(&stage, "ed25519");
+fn commits_wait_while_the_signing_key_is_missing() {
+    let env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    let first = create_key(&env, "ed25519");
     let commit = json!({
         "committer": {"email": COMMITTER}, "signing": {"secretRef": {"name": "signing"}},
     });
-    patch(
-        &stage,
-        "gitprovider",
-        "platform",
-        &json!({"commit": commit}),
-    );
+    patch(&env, "gitprovider", "platform", &json!({"commit": commit}));
     wait::until("the key in the status", wait::GENEROUS, || {
-        (public_key(&stage)? == first).then_some(())
+        (public_key(&env)? == first).then_some(())
     })
     .unwrap();
-    delete_key(&stage);
-    ask_again(&stage, "no-key");
+    delete_key(&env);
+    request_reconcile(&env, "no-key");
     let provider = ("gitprovider", "platform");
-    let message = wait_condition(&stage, provider, "Ready", ("False", "SecretNotFound"));
+    let message = wait_condition(&env, provider, "Ready", ("False", "SecretNotFound"));
     assert!(
         message.contains("Secret team-a/signing does not exist"),
         "{message}"
     );
-    assert_eq!(public_key(&stage), None);
-    let commits = stage.repository.commits("main").unwrap().len();
-    edit(&stage, "waits", "for-a-key");
+    assert_eq!(public_key(&env), None);
+    let commits = env.repository.commits("main").unwrap().len();
+    edit(&env, "waits", "for-a-key");
     let branch = ("gitbranch", "main");
-    wait::until("the branch to say so", wait::GENEROUS, || {
-        let message = wait_condition(&stage, branch, "Ready", ("False", "GitProviderNotReady"));
+    wait::until("the branch's error", wait::GENEROUS, || {
+        let message = wait_condition(&env, branch, "Ready", ("False", "GitProviderNotReady"));
         message
             .contains("nothing could be published since")
             .then_some(())
     })
     .unwrap();
-    assert_eq!(stage.repository.commits("main").unwrap().len(), commits);
+    assert_eq!(env.repository.commits("main").unwrap().len(), commits);
 
-    // It lands by itself, signed.
-    let second = bring_key(&stage, "ed25519");
+    // The pending commit is signed and pushed without another edit.
+    let second = create_key(&env, "ed25519");
     let file = format!("{TEAM}/configmaps/waits.yaml");
-    stage
-        .wait_file(&file, |text| text.contains("for-a-key"))
+    env.wait_file(&file, |text| text.contains("for-a-key"))
         .unwrap();
-    believer(&stage, &[&second])
+    clone_trusting(&env, &[&second])
         .git(&["verify-commit", "HEAD"])
         .unwrap();
-    wait_condition(&stage, provider, "Ready", ("True", "Succeeded"));
+    wait_condition(&env, provider, "Ready", ("True", "Succeeded"));
 }
 
-fn use_template(stage: &Stage, live: &str) {
+fn use_template(env: &TestEnv, live: &str) {
     let message = json!({"commit": {"message": {"liveTemplate": live}}});
-    patch(stage, "gittarget", "demo", &message);
+    patch(env, "gittarget", "demo", &message);
 }
 
-fn last_message(stage: &Stage) -> String {
+fn last_message(env: &TestEnv) -> String {
     let log = ["log", "-1", "--format=%B", "main"];
-    stage.repository.git(&log).unwrap().trim().to_owned()
+    env.repository.git(&log).unwrap().trim().to_owned()
 }
 
 #[test]
-fn a_template_is_refused_where_kubectl_shows_it_and_words_commits_where_it_holds() {
-    let stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    use_template(&stage, "by {{html .Author}}");
+fn message_templates_are_validated_rendered_and_fall_back_on_errors() {
+    let env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    use_template(&env, "by {{html .Author}}");
     let target = ("gittarget", "demo");
-    let message = wait_condition(&stage, target, "Validated", ("False", "InvalidConfig"));
-    let said =
+    let message = wait_condition(&env, target, "Validated", ("False", "InvalidConfig"));
+    let prefix =
         "spec.commit.message.liveTemplate, line 1, column 6: the function html is not supported";
-    assert!(message.starts_with(said), "{message}");
-    let shown = stage
+    assert!(message.starts_with(prefix), "{message}");
+    let shown = env
         .admin
         .run(&["get", "gittarget", "demo", "-n", TEAM])
         .unwrap();
     assert!(shown.contains("InvalidConfig"), "{shown}");
 
     use_template(
-        &stage,
+        &env,
         "{{.GitTarget}}: {{.Count}} for {{.LabelValue \"team\"}}\n{{range .Resources}}\n\
          {{.Operation}} {{.Kind}} {{.Namespace}}/{{.Name}}{{end}}",
     );
-    wait_condition(&stage, target, "Validated", ("True", "Succeeded"));
-    stage.wait_current("demo").unwrap();
-    publish(&stage, "worded", "plain");
-    let expected = "demo: 1 for red\n\nCREATE ConfigMap team-a/worded";
-    assert_eq!(last_message(&stage), expected);
+    wait_condition(&env, target, "Validated", ("True", "Succeeded"));
+    env.wait_synced("demo").unwrap();
+    publish(&env, "templated", "plain");
+    let expected = "demo: 1 for red\n\nCREATE ConfigMap team-a/templated";
+    assert_eq!(last_message(&env), expected);
 
-    // No example has two objects, so only this commit finds out.
+    // Validation uses no sample with two objects, so this template fails only at commit time.
     use_template(
-        &stage,
+        &env,
         "{{if eq .Count 2}}{{.Nothing}}{{end}}{{.Count}} changed",
     );
-    stage.wait_current("demo").unwrap();
+    env.wait_synced("demo").unwrap();
     let two = ["one", "two"].map(|name| {
         json!({
             "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": TEAM},
         })
     });
     let list = json!({"apiVersion": "v1", "kind": "List", "items": two});
-    stage.admin.apply(&list.to_string()).unwrap();
+    env.admin.apply(&list.to_string()).unwrap();
     let file = format!("{TEAM}/configmaps/two.yaml");
-    stage.wait_file(&file, |_| true).unwrap();
+    env.wait_file(&file, |_| true).unwrap();
     assert!(
-        last_message(&stage).starts_with("chore: sync 2 resources"),
+        last_message(&env).starts_with("chore: sync 2 resources"),
         "{}",
-        last_message(&stage)
+        last_message(&env)
     );
     let metrics = Command::new("curl")
         .args([
             "-sS",
-            &format!("http://127.0.0.1:{}/metrics", stage.metrics_port),
+            &format!("http://127.0.0.1:{}/metrics", env.metrics_port),
         ])
         .output()
         .unwrap();

@@ -1,7 +1,6 @@
-//! Every verb of kubectl that people change a cluster with, on files that people wrote: each commit shows only
-//! what the person changed.
+//! Each mutating kubectl command on hand-written manifests gives a commit with only the changed lines.
 
-use e2e::stage::{FOLDER, Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::json;
 use testkit::{ControlPlane, Controllers, wait};
 
@@ -192,7 +191,7 @@ spec:
     - {apiGroups: [example.com], resources: [gadgets]}
 "#;
 
-/// Applied from a file that is not in Git, as nothing in the clear should be.
+/// Not seeded in Git, because it is plaintext.
 const SECRET: &str = r#"# Whom the shop logs in as.
 apiVersion: v1
 kind: Secret
@@ -206,13 +205,13 @@ stringData:
 "#;
 
 /// A cluster whose objects were applied from files that are in Git, with everything mirrored.
-struct Shop {
-    stage: Stage,
+struct Fixture {
+    env: TestEnv,
     commits: usize,
 }
 
-impl Shop {
-    fn open() -> Self {
+impl Fixture {
+    fn start() -> Self {
         let files = [
             ("apps/web.yaml", WEB),
             ("apps/db.yaml", DATABASE),
@@ -222,46 +221,46 @@ impl Shop {
             ("gadgets/one.yaml", GADGET),
         ];
         let seed = files.map(|(path, text)| (format!("{FOLDER}/{path}"), text.to_owned()));
-        let setting = Setting {
+        let options = EnvOptions {
             control_plane: ControlPlane::builder().controllers(Controllers::ClusterAndWorkloads),
             seed: seed.to_vec(),
-            ..Setting::default()
+            ..EnvOptions::default()
         };
-        let control_plane = setting.control_plane.clone().start().unwrap();
-        let mut stage = Stage::prepare(&setting, control_plane).unwrap();
-        stage.apply_mirror(&setting).unwrap();
-        stage.admin.apply(GADGETS).unwrap();
+        let control_plane = options.control_plane.clone().start().unwrap();
+        let mut env = TestEnv::prepare(&options, control_plane).unwrap();
+        env.apply_mirror(&options).unwrap();
+        env.admin.apply(GADGETS).unwrap();
         let established = [
             "wait",
             "crd/gadgets.example.com",
             "--for=condition=Established",
         ];
-        stage.admin.run(&established).unwrap();
+        env.admin.run(&established).unwrap();
         for (_, text) in files {
-            stage.admin.apply(text).unwrap();
+            env.admin.apply(text).unwrap();
         }
-        stage.admin.apply(RULE).unwrap();
-        stage.start_operator().unwrap();
-        stage.wait_current("demo").unwrap();
-        let commits = stage.repository.commits("main").unwrap().len();
-        assert_eq!(commits, 1, "adopting files that agree makes no commit");
-        Self { stage, commits }
+        env.admin.apply(RULE).unwrap();
+        env.start_operator().unwrap();
+        env.wait_synced("demo").unwrap();
+        let commits = env.repository.commits("main").unwrap().len();
+        assert_eq!(commits, 1, "adopting matching files must not commit");
+        Self { env, commits }
     }
 
     fn kubectl(&self, arguments: &[&str]) {
         let arguments = [arguments, &["-n", TEAM]].concat();
-        self.stage.admin.run(&arguments).unwrap();
+        self.env.admin.run(&arguments).unwrap();
     }
 
     /// Expects one commit with exactly these lines.
-    fn commit_shows(&mut self, expected: &[&str]) {
-        let changed = next_change(&self.stage, self.commits);
+    fn expect_commit(&mut self, expected: &[&str]) {
+        let changed = next_change(&self.env, self.commits);
         assert_eq!(changed, expected);
         self.commits += 1;
     }
 
     fn edit(&self, object: &str, sed: &str) {
-        let mut edit = self.stage.admin.command();
+        let mut edit = self.env.admin.command();
         let output = edit
             .args(["edit", object, "-n", TEAM])
             .env("KUBE_EDITOR", format!("sed -i {sed}"))
@@ -272,53 +271,53 @@ impl Shop {
 }
 
 #[test]
-fn what_people_do_with_workloads_shows_only_what_they_changed() {
-    let mut shop = Shop::open();
+fn kubectl_edits_of_workloads_give_minimal_diffs() {
+    let mut fixture = Fixture::start();
     let image = "web=registry.example.com/web:1.26";
-    shop.kubectl(&["set", "image", "deployment/web", image]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["set", "image", "deployment/web", image]);
+    fixture.expect_commit(&[
         "-        image: registry.example.com/web:1.25   # bumped by hand",
         "+        image: registry.example.com/web:1.26   # bumped by hand",
     ]);
-    shop.kubectl(&["scale", "deployment", "web", "--replicas=4"]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["scale", "deployment", "web", "--replicas=4"]);
+    fixture.expect_commit(&[
         "-  replicas: 2   # enough for the night",
         "+  replicas: 4   # enough for the night",
     ]);
-    shop.kubectl(&["label", "deployment", "web", "tier=front"]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["label", "deployment", "web", "tier=front"]);
+    fixture.expect_commit(&[
         "-  labels: {app: web}   # everything selects by this",
         "+  labels: {app: web, tier: front}   # everything selects by this",
     ]);
-    shop.kubectl(&["label", "deployment", "web", "tier-"]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["label", "deployment", "web", "tier-"]);
+    fixture.expect_commit(&[
         "-  labels: {app: web, tier: front}   # everything selects by this",
         "+  labels: {app: web}   # everything selects by this",
     ]);
-    shop.kubectl(&["annotate", "service", "web", "example.com/owner=web-team"]);
-    shop.commit_shows(&["+  annotations:", "+    example.com/owner: web-team"]);
-    shop.kubectl(&["set", "env", "deployment/web", "MODE=off"]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["annotate", "service", "web", "example.com/owner=web-team"]);
+    fixture.expect_commit(&["+  annotations:", "+    example.com/owner: web-team"]);
+    fixture.kubectl(&["set", "env", "deployment/web", "MODE=off"]);
+    fixture.expect_commit(&[
         "-          - {name: MODE, value: \"on\"}",
         "+          - {name: MODE, value: \"off\"}",
     ]);
-    shop.kubectl(&["set", "env", "deployment/web", "LEVEL=debug"]);
-    shop.commit_shows(&["+          - {name: LEVEL, value: debug}"]);
-    shop.kubectl(&[
+    fixture.kubectl(&["set", "env", "deployment/web", "LEVEL=debug"]);
+    fixture.expect_commit(&["+          - {name: LEVEL, value: debug}"]);
+    fixture.kubectl(&[
         "set",
         "resources",
         "deployment/web",
         "--requests=cpu=750m,memory=1Gi",
     ]);
-    shop.commit_shows(&[
+    fixture.expect_commit(&[
         "-          requests: {cpu: \"0.5\", memory: 1024Mi}",
         "+          requests: {cpu: \"750m\", memory: 1024Mi}",
     ]);
-    shop.kubectl(&["scale", "statefulset", "db", "--replicas=0"]);
-    shop.commit_shows(&["-  replicas: 3", "+  replicas: 0"]);
+    fixture.kubectl(&["scale", "statefulset", "db", "--replicas=0"]);
+    fixture.expect_commit(&["-  replicas: 3", "+  replicas: 0"]);
     let least = r#"{"spec":{"minReplicas":2}}"#;
-    shop.kubectl(&["patch", "hpa", "worker", "--type=merge", "-p", least]);
-    shop.commit_shows(&["-  minReplicas: 1", "+  minReplicas: 2"]);
+    fixture.kubectl(&["patch", "hpa", "worker", "--type=merge", "-p", least]);
+    fixture.expect_commit(&["-  minReplicas: 1", "+  minReplicas: 2"]);
     let scaled = [
         "get",
         "deployment",
@@ -329,76 +328,76 @@ fn what_people_do_with_workloads_shows_only_what_they_changed() {
         "jsonpath={.spec.replicas}",
     ];
     wait::until("the autoscaler to scale", wait::GENEROUS, || {
-        (shop.stage.admin.run(&scaled).ok()? == "2").then_some(())
+        (fixture.env.admin.run(&scaled).ok()? == "2").then_some(())
     })
     .unwrap();
     // Whatever the autoscaler did would be in this commit.
-    shop.kubectl(&["label", "deployment", "worker", "tier=back"]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["label", "deployment", "worker", "tier=back"]);
+    fixture.expect_commit(&[
         "-metadata: {name: worker, namespace: team-a}",
         "+metadata: {name: worker, namespace: team-a, labels: {tier: back}}",
     ]);
 }
 
 #[test]
-fn what_people_do_with_everything_else_shows_only_what_they_changed() {
-    let mut shop = Shop::open();
-    shop.edit("ingress/shop", "s/shop.example.com/store.example.com/");
-    shop.commit_shows(&[
+fn kubectl_edits_of_other_kinds_give_minimal_diffs() {
+    let mut fixture = Fixture::start();
+    fixture.edit("ingress/shop", "s/shop.example.com/store.example.com/");
+    fixture.expect_commit(&[
         "-  - host: shop.example.com   # the old name still redirects",
         "+  - host: store.example.com   # the old name still redirects",
     ]);
     let later = r#"{"spec":{"schedule":"30 3 * * *"}}"#;
-    shop.kubectl(&["patch", "cronjob", "nightly", "--type=merge", "-p", later]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["patch", "cronjob", "nightly", "--type=merge", "-p", later]);
+    fixture.expect_commit(&[
         "-  schedule: \"0 3 * * *\"   # after the backup",
         "+  schedule: \"30 3 * * *\"   # after the backup",
     ]);
     let watch = r#"[{"op":"add","path":"/rules/0/verbs/-","value":"watch"}]"#;
-    shop.kubectl(&["patch", "role", "reader", "--type=json", "-p", watch]);
-    shop.commit_shows(&["+  - watch"]);
+    fixture.kubectl(&["patch", "role", "reader", "--type=json", "-p", watch]);
+    fixture.expect_commit(&["+  - watch"]);
     let subject = ["set", "subject", "rolebinding/reader", "--user=dave"];
-    shop.kubectl(&subject);
-    // The API server fills the group in, here as in what nobody wrote down.
-    shop.commit_shows(&["+- {kind: User, name: dave}"]);
+    fixture.kubectl(&subject);
+    // `apiGroup` is a server default, so it is omitted.
+    fixture.expect_commit(&["+- {kind: User, name: dave}"]);
     let port = r#"{"spec":{"ports":[{"port":80,"name":"http","targetPort":8080}]}}"#;
-    shop.kubectl(&["patch", "service", "web", "-p", port]);
-    shop.commit_shows(&["+    name: http"]);
+    fixture.kubectl(&["patch", "service", "web", "-p", port]);
+    fixture.expect_commit(&["+    name: http"]);
     let count = r#"{"spec":{"parts":[{"kind":"wheel","count":3}]}}"#;
-    shop.kubectl(&["patch", "gadget", "one", "--type=merge", "-p", count]);
-    shop.commit_shows(&[
+    fixture.kubectl(&["patch", "gadget", "one", "--type=merge", "-p", count]);
+    fixture.expect_commit(&[
         "-  - {kind: wheel, count: 4}",
         "+  - {kind: wheel, count: 3}",
     ]);
-    shop.kubectl(&["delete", "role", "reader"]);
-    let changed = next_change(&shop.stage, shop.commits);
-    shop.commits += 1;
+    fixture.kubectl(&["delete", "role", "reader"]);
+    let changed = next_change(&fixture.env, fixture.commits);
+    fixture.commits += 1;
     assert!(
         changed.iter().all(|line| line.starts_with('-')),
         "{changed:#?}"
     );
     let (_, binding) = ACCESS.split_once("---\n").unwrap();
-    let left = shop.stage.wait_file("ops/access.yaml", |_| true).unwrap();
+    let left = fixture.env.wait_file("ops/access.yaml", |_| true).unwrap();
     assert_eq!(left, format!("{binding}- {{kind: User, name: dave}}\n"));
-    shop.kubectl(&["delete", "cronjob", "nightly"]);
+    fixture.kubectl(&["delete", "cronjob", "nightly"]);
     let nightly = NIGHTLY.replace("0 3 *", "30 3 *");
     let removed: Vec<_> = nightly.lines().map(|line| format!("-{line}")).collect();
-    shop.commit_shows(&removed.iter().map(String::as_str).collect::<Vec<_>>());
+    fixture.expect_commit(&removed.iter().map(String::as_str).collect::<Vec<_>>());
 
     let age = json!({"enabled": true, "recipients": {"extractFromSecret": true, "generateWhenMissing": true}});
     let spec = json!({"encryption": {"secretRef": {"name": "age"}, "age": age}});
     let patch = json!({"spec": spec}).to_string();
-    shop.kubectl(&["patch", "gittarget", "demo", "--type=merge", "-p", &patch]);
-    shop.stage.admin.apply(SECRET).unwrap();
-    let encrypted = next_change(&shop.stage, shop.commits);
-    shop.commits += 1;
+    fixture.kubectl(&["patch", "gittarget", "demo", "--type=merge", "-p", &patch]);
+    fixture.env.admin.apply(SECRET).unwrap();
+    let encrypted = next_change(&fixture.env, fixture.commits);
+    fixture.commits += 1;
     assert!(
         encrypted.iter().all(|line| line.starts_with('+')),
         "{encrypted:#?}"
     );
     let password = r#"{"stringData":{"password":"two"}}"#;
-    shop.kubectl(&["patch", "secret", "login", "-p", password]);
-    let changed = next_change(&shop.stage, shop.commits);
+    fixture.kubectl(&["patch", "secret", "login", "-p", password]);
+    let changed = next_change(&fixture.env, fixture.commits);
     let mut keys: Vec<_> = changed
         .iter()
         .filter_map(|line| line.strip_prefix('+')?.trim_start().split_once(':'))

@@ -1,19 +1,19 @@
-//! What happens in the demo: a folder that a person wrote, and edits of two people that reach it.
+//! The demo scenario: a hand-written folder, and edits by two users.
 
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use e2e::cluster::Cluster;
-use e2e::stage::{FOLDER, Stage, TEAM};
+use e2e::env::{FOLDER, TEAM, TestEnv};
 use testkit::{Kubeconfig, Kubectl, wait};
 
 use super::interrupt::Interrupt;
 use super::terminal::{command, heading, quote, say, seconds};
 
-/// The file that a person wrote, below the target's folder.
-pub(super) const WRITTEN_FILE: &str = "apps/web.yaml";
-/// What the person wrote.
-pub(super) const WRITTEN: &str = "apiVersion: v1
+/// The path of the hand-written file, relative to the target's folder.
+pub(super) const SEED_FILE: &str = "apps/web.yaml";
+/// Its content.
+pub(super) const SEED_MANIFEST: &str = "apiVersion: v1
 kind: ConfigMap
 metadata:
   name: web
@@ -23,13 +23,13 @@ data:
   logLevel: info
   greeting: Good morning   # shown on the front page
 ";
-/// What alice changes, and into what.
+/// The line before and after alice's edit.
 pub(super) const ALICES_EDIT: [&str; 2] = ["logLevel: info", "logLevel: debug"];
 /// The file of the object that bob makes, below the target's folder.
 pub(super) const BOBS_FILE: &str = "team-a/configmaps/flags.yaml";
 const BOBS_EDIT: [&str; 2] = ["checkout: old", "checkout: new"];
 
-/// Somebody who edits.
+/// A user who edits objects.
 pub(super) struct Editor {
     pub(super) name: &'static str,
     pub(super) kubectl: Kubectl,
@@ -38,11 +38,11 @@ pub(super) struct Editor {
 
 impl Editor {
     /// Gives a person the right to edit what is mirrored.
-    pub(super) fn new<C: Cluster>(stage: &Stage<C>, name: &'static str) -> Result<Self> {
-        let kubeconfig = stage.editor_kubeconfig(name)?;
+    pub(super) fn new<C: Cluster>(env: &TestEnv<C>, name: &'static str) -> Result<Self> {
+        let kubeconfig = env.editor_kubeconfig(name)?;
         Ok(Self {
             name,
-            kubectl: stage.control_plane.kubectl_of(&kubeconfig)?,
+            kubectl: env.control_plane.kubectl_of(&kubeconfig)?,
             kubeconfig,
         })
     }
@@ -59,11 +59,11 @@ impl Editor {
             .env("KUBE_EDITOR", format!("sed -i 's/{from}/{to}/'"))
             .output()
             .context("cannot run kubectl")?;
-        let complaint = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         ensure!(
             output.status.success(),
             "kubectl edit failed: {}",
-            complaint.trim()
+            stderr.trim()
         );
         Ok(())
     }
@@ -76,7 +76,7 @@ impl Editor {
 
 /// The commits that the edits became.
 pub(super) struct Commits {
-    /// The commit that the person's folder was written in.
+    /// The initial commit.
     pub(super) seed: String,
     pub(super) edited_by_alice: String,
     pub(super) created_by_bob: String,
@@ -85,20 +85,20 @@ pub(super) struct Commits {
 }
 
 /// Makes the edits, one after the other, and shows what each becomes.
-pub(super) fn tell<C: Cluster>(
-    stage: &mut Stage<C>,
+pub(super) fn run<C: Cluster>(
+    env: &mut TestEnv<C>,
     [alice, bob]: &[Editor; 2],
     interrupt: &Interrupt,
 ) -> Result<Commits> {
     heading("A folder that a person wrote");
-    say(&format!("{FOLDER}/{WRITTEN_FILE} on the branch main:"));
+    say(&format!("{FOLDER}/{SEED_FILE} on the branch main:"));
     say("");
-    quote(WRITTEN);
-    let seed = tip(stage)?;
+    quote(SEED_MANIFEST);
+    let seed = tip(env)?;
 
     heading("alice edits it in the cluster");
     say("A commit window closes after 1 s of silence; pushes of a branch are at least 1 s apart.");
-    let mut becomes = |edit: &dyn Fn() -> Result<()>| one_commit(stage, interrupt, edit);
+    let mut becomes = |edit: &dyn Fn() -> Result<()>| one_commit(env, interrupt, edit);
     let edited_by_alice = becomes(&|| alice.edit("web", ALICES_EDIT))?;
 
     heading("bob makes an object, changes his mind twice");
@@ -120,31 +120,31 @@ pub(super) fn tell<C: Cluster>(
     })
 }
 
-/// Waits until the target is Ready and, where there is one, says that this commit is in Git.
+/// Waits until the target is Ready and shows `commit`, which may be empty.
 pub(super) fn wait_ready<C: Cluster>(
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     commit: &str,
     interrupt: &Interrupt,
 ) -> Result<String> {
     interrupt.until("the GitTarget to be Ready", wait::GENEROUS, || {
-        stage.check_operator()?;
+        env.check_operator()?;
         let ready = |text: &String| text.contains("True") && text.contains(commit);
-        Ok(stage.admin.run(&GET_TARGETS).ok().filter(ready))
+        Ok(env.admin.run(&GET_TARGETS).ok().filter(ready))
     })
 }
 
 const GET_TARGETS: [&str; 4] = ["get", "gittargets", "-n", TEAM];
 const GET_STATUSES: [&str; 5] = ["get", "branchstatuses", "-A", "-o", "wide"];
 
-/// Shows what the cluster says of the mirror.
+/// Prints the status of the mirror.
 pub(super) fn show_status<C: Cluster>(
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     views: bool,
     interrupt: &Interrupt,
 ) -> Result<()> {
     heading("What the cluster says");
-    let tip = tip(stage)?;
-    let targets = wait_ready(stage, &tip[..7], interrupt)?;
+    let tip = tip(env)?;
+    let targets = wait_ready(env, &tip[..7], interrupt)?;
     command("admin", &format!("kubectl {}", GET_TARGETS.join(" ")));
     quote(&targets);
     if !views {
@@ -156,8 +156,8 @@ pub(super) fn show_status<C: Cluster>(
         return Ok(());
     }
     let statuses = interrupt.until("the extension API to answer", wait::GENEROUS, || {
-        stage.check_operator()?;
-        Ok(stage.admin.run(&GET_STATUSES).ok())
+        env.check_operator()?;
+        Ok(env.admin.run(&GET_STATUSES).ok())
     })?;
     command("admin", &format!("kubectl {}", GET_STATUSES.join(" ")));
     quote(&statuses);
@@ -165,40 +165,40 @@ pub(super) fn show_status<C: Cluster>(
 }
 
 /// Prints the commits between two, the oldest first, as `git show` does.
-pub(super) fn show_commits<C: Cluster>(stage: &Stage<C>, old: &str, new: &str) -> Result<()> {
+pub(super) fn show_commits<C: Cluster>(env: &TestEnv<C>, old: &str, new: &str) -> Result<()> {
     let range = format!("{old}..{new}");
-    let commits = stage.repository.git(&["rev-list", "--reverse", &range])?;
+    let commits = env.repository.git(&["rev-list", "--reverse", &range])?;
     for commit in commits.lines() {
         command("git", &format!("show {}", &commit[..12]));
-        quote(&stage.repository.git(&["show", commit])?);
+        quote(&env.repository.git(&["show", commit])?);
     }
     Ok(())
 }
 
 /// Returns the newest commit.
-pub(super) fn tip<C: Cluster>(stage: &Stage<C>) -> Result<String> {
-    let tip = stage.repository.branch("main");
+pub(super) fn tip<C: Cluster>(env: &TestEnv<C>) -> Result<String> {
+    let tip = env.repository.branch("main");
     tip.context("the branch main is gone")
 }
 
 /// Makes an edit, waits for the commit, shows it, and returns it.
 fn one_commit<C: Cluster>(
-    stage: &mut Stage<C>,
+    env: &mut TestEnv<C>,
     interrupt: &Interrupt,
     edit: &dyn Fn() -> Result<()>,
 ) -> Result<String> {
     interrupt.check()?;
-    let before = tip(stage)?;
+    let before = tip(env)?;
     edit()?;
     let edited = Instant::now();
     let after = interrupt.until("the edit to be pushed", wait::GENEROUS, || {
-        stage.check_operator()?;
-        Ok(Some(tip(stage)?).filter(|tip| *tip != before))
+        env.check_operator()?;
+        Ok(Some(tip(env)?).filter(|tip| *tip != before))
     })?;
     say(&format!(
         "pushed {} after the edit",
         seconds(edited.elapsed())
     ));
-    show_commits(stage, &before, &after)?;
+    show_commits(env, &before, &after)?;
     Ok(after)
 }

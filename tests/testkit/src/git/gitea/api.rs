@@ -1,15 +1,15 @@
-//! What people do on the host's pages or through its API: accounts, tokens, keys, repositories, rules.
+//! Gitea's API and web forms: accounts, tokens, keys, repositories and branch protection.
 
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
-use super::exchange::{Answer, Call};
+use super::client::{Request, Response};
 use super::{Gitea, OWNER};
 use crate::workbench::Workbench;
 
-/// Somebody with an account.
+/// A Gitea account.
 #[derive(Clone, Debug)]
 pub struct Account {
     name: String,
@@ -24,30 +24,28 @@ impl Account {
         }
     }
 
-    /// Returns the name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Returns the password.
     pub fn password(&self) -> &str {
         &self.password
     }
 
-    /// Returns the mail address that the host knows and believes.
+    /// Returns the account's email address.
     pub fn address(&self) -> String {
         format!("{}@example.com", self.name)
     }
 }
 
-/// What the host says of the signature of a commit.
+/// Gitea's verification result for a commit signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verification {
     /// Whether it shows the commit as verified.
     pub verified: bool,
-    /// By whom, or why not.
+    /// The signer, or the reason for the failure.
     pub reason: String,
-    /// The mail address of the account whose key it is; empty when it is nobody's.
+    /// The email address of the key's owner; empty for an unknown key.
     pub signer: String,
 }
 
@@ -57,7 +55,6 @@ impl Gitea {
         &self.owner
     }
 
-    /// Opens an account.
     pub fn create_account(&self, name: &str) -> Result<Account> {
         let account = Account::named(name);
         let wanted = json!({
@@ -74,11 +71,16 @@ impl Gitea {
     pub fn create_repository(&self, name: &str, writer: &Account) -> Result<()> {
         let wanted = json!({"name": name, "private": true, "default_branch": "main"});
         self.api(&self.owner, "POST", "/user/repos", &wanted)?;
-        self.let_in(name, writer, "write")
+        self.set_permission(name, writer, "write")
     }
 
     /// Gives an account that permission in a repository, such as `read`, in place of the one it has.
-    pub fn let_in(&self, repository: &str, account: &Account, permission: &str) -> Result<()> {
+    pub fn set_permission(
+        &self,
+        repository: &str,
+        account: &Account,
+        permission: &str,
+    ) -> Result<()> {
         let path = format!(
             "/repos/{OWNER}/{repository}/collaborators/{}",
             account.name()
@@ -92,17 +94,18 @@ impl Gitea {
         let path = format!("/users/{}/tokens", account.name());
         let wanted = json!({"name": name, "scopes": [scope]});
         let token = self.api(account, "POST", &path, &wanted)?;
-        let text = token["sha1"].as_str().context("a token has a text")?;
+        let text = token["sha1"]
+            .as_str()
+            .context("the response has no token")?;
         Ok(text.to_owned())
     }
 
-    /// Takes an access token back.
     pub fn delete_token(&self, account: &Account, name: &str) -> Result<()> {
         let path = format!("/users/{}/tokens/{name}", account.name());
         self.api(account, "DELETE", &path, &Value::Null).map(drop)
     }
 
-    /// Lets nobody push to a branch.
+    /// Blocks all pushes to a branch.
     pub fn protect_branch(&self, repository: &str, branch: &str) -> Result<()> {
         let path = format!("/repos/{OWNER}/{repository}/branch_protections");
         let wanted = json!({"rule_name": branch, "enable_push": false});
@@ -131,30 +134,30 @@ impl Gitea {
         let path = format!("/repos/{OWNER}/{repository}/keys");
         let wanted = json!({"title": "deploy", "key": public, "read_only": !may_write});
         let key = self.api(&self.owner, "POST", &path, &wanted)?;
-        key["id"].as_u64().context("a deploy key has a number")
+        key["id"].as_u64().context("the response has no key id")
     }
 
-    /// Takes a deploy key away.
     pub fn remove_deploy_key(&self, repository: &str, number: u64) -> Result<()> {
         let path = format!("/repos/{OWNER}/{repository}/keys/{number}");
         self.api(&self.owner, "DELETE", &path, &Value::Null)
             .map(drop)
     }
 
-    /// Registers the public half of a key with an account and returns its fingerprint. The host believes nothing that
-    /// it signs until [`prove_key`](Self::prove_key).
+    /// Registers a public key and returns its fingerprint. Signatures are trusted only after [`Self::verify_key`].
     pub fn register_key(&self, account: &Account, public: &str) -> Result<String> {
         let wanted = json!({"title": "signing", "key": public});
         let key = self.api(account, "POST", "/user/keys", &wanted)?;
         let fingerprint = key["fingerprint"].as_str();
-        Ok(fingerprint.context("a key has a fingerprint")?.to_owned())
+        Ok(fingerprint
+            .context("the response has no fingerprint")?
+            .to_owned())
     }
 
-    /// Proves that an account has the private half of a key that it registered, by signing what the host asks for.
-    pub fn prove_key(&self, account: &Account, fingerprint: &str, private: &str) -> Result<()> {
+    /// Proves ownership of a registered key by signing Gitea's challenge.
+    pub fn verify_key(&self, account: &Account, fingerprint: &str, private: &str) -> Result<()> {
         let token = self.call(account, "GET", "/user/gpg_key_token", &Value::Null)?;
         let signature = sign(private, &token.body)?;
-        // There is no API for this, so it is the page that a person fills in.
+        // There is no API for this, so submit the web form.
         let session = self.log_in(account)?;
         let form = [
             ("type", "verify_ssh"),
@@ -164,29 +167,31 @@ impl Gitea {
             ("signature", &signature),
         ];
         let page = "/user/settings/keys";
-        let answer = Call::new("POST", page)
+        let response = Request::new("POST", page)
             .header("Cookie", session)
             .form(&form)
             .send(self.http_port)?;
-        let leads_to = answer.header("location").next().unwrap_or_default();
+        let leads_to = response.header("location").next().unwrap_or_default();
         ensure!(
-            answer.status == 303 && leads_to == page,
-            "the host does not believe the key: HTTP {} {leads_to}",
-            answer.status
+            response.status == 303 && leads_to == page,
+            "key verification failed: HTTP {} {leads_to}",
+            response.status
         );
         Ok(())
     }
 
-    /// Returns what the host says of the signature of a commit.
+    /// Returns the verification result for a commit's signature.
     pub fn verification(&self, repository: &str, commit: &str) -> Result<Verification> {
         let path = format!("/repos/{OWNER}/{repository}/git/commits/{commit}");
-        let answer = self.api(&self.owner, "GET", &path, &Value::Null)?;
-        let said = &answer["commit"]["verification"];
+        let response = self.api(&self.owner, "GET", &path, &Value::Null)?;
+        let result = &response["commit"]["verification"];
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         Ok(Verification {
-            verified: said["verified"].as_bool().context("it says nothing")?,
-            reason: text(&said["reason"]),
-            signer: text(&said["signer"]["email"]),
+            verified: result["verified"]
+                .as_bool()
+                .context("no verification result")?,
+            reason: text(&result["reason"]),
+            signer: text(&result["signer"]["email"]),
         })
     }
 
@@ -196,16 +201,16 @@ impl Gitea {
             ("user_name", account.name()),
             ("password", account.password()),
         ];
-        let answer = Call::new("POST", "/user/login")
+        let response = Request::new("POST", "/user/login")
             .form(&form)
             .send(self.http_port)?;
         ensure!(
-            answer.status == 303,
+            response.status == 303,
             "{} cannot log in: HTTP {}",
             account.name(),
-            answer.status
+            response.status
         );
-        let cookies: Vec<String> = answer
+        let cookies: Vec<String> = response
             .cookies()
             .into_iter()
             .map(|(name, value)| format!("{name}={value}"))
@@ -213,31 +218,35 @@ impl Gitea {
         Ok(cookies.join("; "))
     }
 
-    /// Calls the API and returns what it answers; nothing is `null`.
+    /// Calls the API and returns the response body, or `null` if it is empty.
     fn api(&self, account: &Account, method: &str, path: &str, body: &Value) -> Result<Value> {
-        let answer = self.call(account, method, path, body)?;
-        if answer.body.trim().is_empty() {
+        let response = self.call(account, method, path, body)?;
+        if response.body.trim().is_empty() {
             return Ok(Value::Null);
         }
-        serde_json::from_str(&answer.body)
+        serde_json::from_str(&response.body)
             .with_context(|| format!("{method} {path} is not answered with JSON"))
     }
 
-    fn call(&self, account: &Account, method: &str, path: &str, body: &Value) -> Result<Answer> {
+    fn call(&self, account: &Account, method: &str, path: &str, body: &Value) -> Result<Response> {
         let full = format!("/api/v1{path}");
-        let mut call = Call::new(method, &full).basic(account.name(), account.password());
+        let mut call = Request::new(method, &full).basic(account.name(), account.password());
         if !body.is_null() {
             call = call.body("application/json", body.to_string());
         }
-        let answer = call.send(self.http_port)?;
-        if !(200..300).contains(&answer.status) {
-            bail!("{method} {path}: HTTP {}: {}", answer.status, answer.body);
+        let response = call.send(self.http_port)?;
+        if !(200..300).contains(&response.status) {
+            bail!(
+                "{method} {path}: HTTP {}: {}",
+                response.status,
+                response.body
+            );
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 
-/// Signs a text as the host wants it signed.
+/// Creates an SSH signature in the namespace `gitea`.
 fn sign(private: &str, text: &str) -> Result<String> {
     let workbench = Workbench::new("proof")?;
     let key = workbench.write("key", private)?;
@@ -249,8 +258,8 @@ fn sign(private: &str, text: &str) -> Result<String> {
         .context("cannot run ssh-keygen: install the package openssh-client")?;
     ensure!(
         output.status.success(),
-        "ssh-keygen does not sign: {}",
+        "ssh-keygen failed: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    std::fs::read_to_string(workbench.path("token.sig")).context("ssh-keygen signed nothing")
+    std::fs::read_to_string(workbench.path("token.sig")).context("no signature file")
 }

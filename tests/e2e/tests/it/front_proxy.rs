@@ -1,26 +1,26 @@
-//! Who may speak for others on the extension API's own port, and that a new front proxy goes unnoticed.
+//! Front-proxy authentication on the extension API's port, and rotation of its CA.
 
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use anyhow::{Context, Result, ensure};
-use e2e::stage::{Setting, Stage, TEAM};
+use e2e::env::{EnvOptions, TEAM, TestEnv};
 use testkit::pki::{Authority, CertifiedKey};
 use testkit::{Kubectl, wait};
 
 const CONFIG_MAP: &str = "extension-apiserver-authentication";
-/// What the front proxy calls itself, which is the only name that is believed.
+/// The only common name allowed for the front proxy.
 const PROXY: &str = "front-proxy-client";
 const FORGED: [&str; 2] = ["X-Remote-User: admin", "X-Remote-Group: system:masters"];
 
 #[test]
-fn nobody_but_the_front_proxy_is_believed() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    let front_proxy = stage.control_plane.front_proxy();
+fn identity_headers_are_trusted_only_from_the_front_proxy() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    let front_proxy = env.control_plane.front_proxy();
     let right = front_proxy.issue_client(PROXY).unwrap();
-    let (code, body) = ask(&stage, Some(&right), &FORGED).unwrap();
+    let (code, body) = get_directly(&env, Some(&right), &FORGED).unwrap();
     assert_eq!(code, 200, "{body}");
     assert!(body.contains("pendingObjects"), "{body}");
     let wrong_name = front_proxy.issue_client("somebody-else").unwrap();
@@ -28,9 +28,9 @@ fn nobody_but_the_front_proxy_is_believed() {
         .unwrap()
         .issue_client(PROXY, None)
         .unwrap();
-    for who in [None, Some(&wrong_name), Some(&other_authority)] {
+    for client in [None, Some(&wrong_name), Some(&other_authority)] {
         for headers in [&FORGED[..], &[]] {
-            let (code, body) = ask(&stage, who, headers).unwrap();
+            let (code, body) = get_directly(&env, client, headers).unwrap();
             assert!([401, 403].contains(&code), "{code} {body}");
             assert!(
                 !body.contains("pendingObjects") && !body.contains("BranchStatus\""),
@@ -39,27 +39,27 @@ fn nobody_but_the_front_proxy_is_believed() {
         }
     }
     let nobody = ["X-Remote-User: nobody-in-particular"];
-    let (code, body) = ask(&stage, Some(&right), &nobody).unwrap();
+    let (code, body) = get_directly(&env, Some(&right), &nobody).unwrap();
     assert_eq!(code, 403, "{body}");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
 #[test]
-fn no_call_fails_while_the_front_proxy_is_replaced() {
-    let mut stage = Stage::start(Setting::default()).unwrap();
-    stage.wait_current("demo").unwrap();
-    let old = stage.control_plane.front_proxy().issue_client(PROXY);
+fn no_request_fails_during_front_proxy_ca_rotation() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    env.wait_synced("demo").unwrap();
+    let old = env.control_plane.front_proxy().issue_client(PROXY);
     let (over, reads) = (AtomicBool::new(false), AtomicUsize::new(0));
     let rotated = std::thread::scope(|scope| {
         let _stop_reading = wait::SetOnDrop(&over);
-        let reading = scope.spawn(|| read_until(&stage.admin, &over, &reads));
+        let reading = scope.spawn(|| read_until(&env.admin, &over, &reads));
         let three_more = || {
             let seen = reads.load(Ordering::SeqCst);
             wait::until("three more reads", wait::GENEROUS, || {
                 (reads.load(Ordering::SeqCst) >= seen + 3 || reading.is_finished()).then_some(())
             })
         };
-        let rotated = rotate(&stage, three_more);
+        let rotated = rotate(&env, three_more);
         over.store(true, Ordering::SeqCst);
         reading.join().unwrap().and(rotated)
     });
@@ -70,24 +70,24 @@ fn no_call_fails_while_the_front_proxy_is_replaced() {
     );
     // The API server only ever adds authorities to the ConfigMap, until somebody deletes it.
     let arguments = ["delete", "configmap", CONFIG_MAP, "-n", "kube-system"];
-    stage.admin.run(&arguments).unwrap();
+    env.admin.run(&arguments).unwrap();
     let old = old.unwrap();
     wait::until_ok("the old authority to be forgotten", wait::GENEROUS, || {
-        let (code, body) = ask(&stage, Some(&old), &FORGED)?;
+        let (code, body) = get_directly(&env, Some(&old), &FORGED)?;
         ensure!([401, 403].contains(&code), "{code} {body}");
         Ok(())
     })
     .unwrap();
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
 
-/// Both authorities, then the new proxy's certificate, then the new authority alone.
-fn rotate(stage: &Stage, three_more: impl Fn() -> Result<()>) -> Result<()> {
-    let front_proxy = stage.control_plane.front_proxy();
+/// Trusts both CAs, switches the client certificate, then drops the old CA.
+fn rotate(env: &TestEnv, three_more: impl Fn() -> Result<()>) -> Result<()> {
+    let front_proxy = env.control_plane.front_proxy();
     three_more()?;
     front_proxy.trust_new_authority()?;
-    wait::until_ok("both authorities to be told", wait::GENEROUS, || {
-        let object = stage
+    wait::until_ok("both CAs to be published", wait::GENEROUS, || {
+        let object = env
             .admin
             .json(&["get", "configmap", CONFIG_MAP, "-n", "kube-system"])?;
         let bundle = object["data"]["requestheader-client-ca-file"]
@@ -102,8 +102,8 @@ fn rotate(stage: &Stage, three_more: impl Fn() -> Result<()>) -> Result<()> {
     three_more()?;
     front_proxy.drop_old_authority()?;
     let new = front_proxy.issue_client(PROXY)?;
-    wait::until_ok("the new proxy to be believed", wait::GENEROUS, || {
-        let (code, body) = ask(stage, Some(&new), &FORGED)?;
+    wait::until_ok("the new proxy to be trusted", wait::GENEROUS, || {
+        let (code, body) = get_directly(env, Some(&new), &FORGED)?;
         ensure!(code == 200, "{code} {body}");
         Ok(())
     })?;
@@ -119,18 +119,22 @@ fn read_until(admin: &Kubectl, over: &AtomicBool, reads: &AtomicUsize) -> Result
     Ok(())
 }
 
-/// Asks the operator's own port, past the aggregation layer, with a certificate where one is given.
-fn ask(stage: &Stage, who: Option<&CertifiedKey>, headers: &[&str]) -> Result<(u16, String)> {
+/// Sends a request directly to the operator's port, with an optional client certificate.
+fn get_directly(
+    env: &TestEnv,
+    client: Option<&CertifiedKey>,
+    headers: &[&str],
+) -> Result<(u16, String)> {
     let path = format!("/apis/views.configbutler.ai/v1alpha1/namespaces/{TEAM}/branchstatuses");
-    let url = format!("https://127.0.0.1:{}{path}", stage.api_port);
+    let url = format!("https://127.0.0.1:{}{path}", env.api_port);
     let mut command = Command::new("curl");
     command.args(["--silent", "--show-error", "--insecure"]);
     command.args(["--write-out", "\n%{http_code}", &url]);
     for header in headers {
         command.args(["--header", header]);
     }
-    if let Some(who) = who {
-        let (certificate, key) = write(stage.control_plane.folder(), who)?;
+    if let Some(client) = client {
+        let (certificate, key) = write(env.control_plane.folder(), client)?;
         command.args(["--cert", &certificate, "--key", &key]);
     }
     let output = command.output().context("curl does not start")?;
@@ -144,10 +148,10 @@ fn ask(stage: &Stage, who: Option<&CertifiedKey>, headers: &[&str]) -> Result<(u
     Ok((code.parse()?, body.to_owned()))
 }
 
-fn write(folder: &Path, who: &CertifiedKey) -> Result<(String, String)> {
+fn write(folder: &Path, client: &CertifiedKey) -> Result<(String, String)> {
     let place = |name: &str| folder.join(name).display().to_string();
     let (certificate, key) = (place("asking.crt"), place("asking.key"));
-    std::fs::write(&certificate, &who.certificate)?;
-    std::fs::write(&key, &who.key)?;
+    std::fs::write(&certificate, &client.certificate)?;
+    std::fs::write(&key, &client.key)?;
     Ok((certificate, key))
 }

@@ -1,4 +1,4 @@
-//! The programs of a control plane: their flags, their ports, and when they are ready.
+//! The processes of a control plane: flags, ports and readiness checks.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
@@ -14,10 +14,9 @@ use crate::tools::{Tool, Tools};
 use crate::wait;
 use crate::workbench::{Process, Workbench};
 
-/// How often a program may find that somebody else took its port in the meantime.
+/// Maximum number of starts when another process takes the chosen port first.
 const ATTEMPTS: usize = 5;
 
-/// The store.
 #[derive(Debug)]
 pub(super) struct Etcd {
     process: Process,
@@ -38,7 +37,7 @@ impl Etcd {
                 format!("--listen-peer-urls={peer_url}"),
                 format!("--initial-advertise-peer-urls={peer_url}"),
                 format!("--initial-cluster=default={peer_url}"),
-                // A test that outlives a power failure does not exist.
+                // Tests need no durability.
                 "--unsafe-no-fsync".to_owned(),
                 "--log-level=warn".to_owned(),
             ];
@@ -63,7 +62,7 @@ impl Etcd {
         change(&workbench.path("etcd"))?;
         let started = start_etcd(tools, workbench, &self.flags, self.port)?;
         self.process =
-            started.with_context(|| format!("somebody else listens at {} now", self.url))?;
+            started.with_context(|| format!("another process now listens at {}", self.url))?;
         Ok(())
     }
 
@@ -88,7 +87,7 @@ fn start_etcd(
     let ready = wait_ready("etcd", &mut process, || {
         TcpStream::connect((Ipv4Addr::LOCALHOST, port))
             .map(drop)
-            .context("it is silent")
+            .context("the port is not open")
     })?;
     Ok(ready.map(|()| process))
 }
@@ -154,7 +153,7 @@ impl ApiServer {
         self.process.kill();
         match start_api_server(tools, workbench, &self.flags, self.port, &self.admin)? {
             Some(process) => self.process = process,
-            None => bail!("somebody else listens at {} now", self.url),
+            None => bail!("another process now listens at {}", self.url),
         }
         Ok(())
     }
@@ -165,7 +164,7 @@ fn api_server_flags(pki: &Pki, etcd: &Etcd) -> Vec<String> {
         format!("--etcd-servers={}", etcd.url),
         "--bind-address=127.0.0.1".to_owned(),
         "--advertise-address=127.0.0.1".to_owned(),
-        // There is no address of a master that Pods could need.
+        // No Pods run, so the `kubernetes` Service needs no endpoints.
         "--endpoint-reconciler-type=none".to_owned(),
         "--service-cluster-ip-range=10.0.0.0/24".to_owned(),
         format!("--tls-cert-file={}", pki.certificate_path.display()),
@@ -181,7 +180,7 @@ fn api_server_flags(pki: &Pki, etcd: &Etcd) -> Vec<String> {
         ),
         "--service-account-issuer=https://kubernetes.default.svc".to_owned(),
         "--authorization-mode=RBAC".to_owned(),
-        // Pods would have to wait for a token that no controller makes.
+        // Without the controllers, namespaces have no default ServiceAccount.
         "--disable-admission-plugins=ServiceAccount".to_owned(),
         "--allow-privileged=true".to_owned(),
     ]
@@ -200,14 +199,14 @@ fn start_api_server(
     command.args(flags).arg(format!("--secure-port={port}"));
     let mut process = workbench.start("kube-apiserver", &mut command)?;
     let ready = wait_ready("the API server", &mut process, || {
-        // kubectl costs more than a look at the port, and both of us want the same two cores.
-        TcpStream::connect((Ipv4Addr::LOCALHOST, port)).context("it is silent")?;
+        // Check the port first: starting kubectl takes CPU from the API server.
+        TcpStream::connect((Ipv4Addr::LOCALHOST, port)).context("the port is not open")?;
         kubectl.get_raw("/readyz").map(drop)
     })?;
     Ok(ready.map(|()| process))
 }
 
-/// Starts the controller manager, which is ready whenever it has done its work.
+/// Starts the controller manager, without waiting for it.
 pub(super) fn start_controllers(
     tools: &Tools,
     workbench: &Workbench,
@@ -252,7 +251,7 @@ pub(super) fn start_controllers(
     workbench.start("kube-controller-manager", &mut command)
 }
 
-/// Starts a program at a chosen port, and chooses again while somebody else was faster.
+/// Calls `start` with a free port, and retries if another process bound it first.
 fn with_a_free_port<T>(mut start: impl FnMut(u16) -> Result<Option<T>>) -> Result<T> {
     for _ in 0..ATTEMPTS {
         if let Some(started) = start(ports::free()?)? {
@@ -262,14 +261,14 @@ fn with_a_free_port<T>(mut start: impl FnMut(u16) -> Result<Option<T>>) -> Resul
     bail!("{ATTEMPTS} times in a row another process took the chosen port")
 }
 
-/// Waits until the probe succeeds; returns nothing when the program ended because of its port.
+/// Waits until the probe succeeds; returns nothing when the process ended because of its port.
 fn wait_ready(
     name: &str,
     process: &mut Process,
     mut probe: impl FnMut() -> Result<()>,
 ) -> Result<Option<()>> {
     let probed = wait::until_ok(format!("{name} to be ready"), wait::GENEROUS, || {
-        // An ended program is an answer too, so that nobody waits for it.
+        // Stop waiting when the process has exited.
         match process.ended()? {
             Some(_) => Ok(false),
             None => probe().map(|()| true),
@@ -277,10 +276,10 @@ fn wait_ready(
     });
     match probed {
         Ok(true) => Ok(Some(())),
-        // The programs have no exit code for it, so their words have to do.
+        // There is no specific exit code for a port conflict.
         Ok(false) if process.log().contains("address already in use") => Ok(None),
         Ok(false) => process.check_running().map(|()| None),
-        // The folder goes away with this error, so the words have to come along.
+        // Include the log, because its directory is removed after this error.
         Err(error) => Err(error)
             .with_context(|| format!("the log of {name} ends with:\n{}", process.log_tail())),
     }

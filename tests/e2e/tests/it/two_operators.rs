@@ -1,28 +1,30 @@
-//! Two operators that cannot see each other, with one folder of one branch between them.
+//! Two operators in separate clusters that write the same folder of the same branch.
 
+use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TEAM, TestEnv};
 use e2e::mirror::Mirror;
-use e2e::stage::{FOLDER, REPOSITORY, Setting, Stage, TEAM};
 use serde_json::json;
 use testkit::relay::{Fate, Relay};
 use testkit::{Repository, wait};
 
-/// Each looks at a branch that it has nothing to write to.
-const LOOKS: &str = "--git-refresh-interval=1s";
+/// Both poll the branch while idle.
+const FAST_POLLING: &str = "--git-refresh-interval=1s";
 
 /// An operator in a cluster of its own.
-struct Rival(Stage);
+struct Installation(TestEnv);
 
-impl Rival {
+impl Installation {
     fn new() -> Self {
-        let setting = Setting::default();
-        let control_plane = setting.control_plane.clone().start().unwrap();
-        let stage = Stage::prepare(&setting, control_plane).unwrap();
-        stage.admin.run(&["create", "namespace", TEAM]).unwrap();
-        Self(stage)
+        let options = EnvOptions::default();
+        let control_plane = options.control_plane.clone().start().unwrap();
+        let env = TestEnv::prepare(&options, control_plane).unwrap();
+        env.admin.run(&["create", "namespace", TEAM]).unwrap();
+        Self(env)
     }
 
     fn start(&mut self) {
-        self.0.start_operator_with(&[LOOKS.to_owned()]).unwrap();
+        self.0
+            .start_operator_with(&[FAST_POLLING.to_owned()])
+            .unwrap();
     }
 
     fn mirror(&self, url: &str) {
@@ -54,31 +56,31 @@ fn wait_value(repository: &Repository, object: &str, value: &str) {
 }
 
 #[test]
-fn operators_that_cannot_see_each_other_do_not_answer_each_others_commits() {
-    let mut rivals = [Rival::new(), Rival::new()];
-    let [one, other] = &mut rivals;
+fn two_operators_on_one_folder_do_not_start_a_commit_loop() {
+    let mut installations = [Installation::new(), Installation::new()];
+    let [one, other] = &mut installations;
     one.start();
     other.start();
     let url = one.0.git.url(REPOSITORY);
-    // So that the looks of the other can be counted.
-    let way = Relay::start(one.0.git.address(), |_| Fate::Pass);
+    // A relay, to count the second operator's polls.
+    let relay = Relay::start(one.0.git.address(), |_| Fate::Pass);
     let repository = one.0.git.repository(REPOSITORY).unwrap();
     one.apply("shared", "one's");
     other.apply("shared", "other's");
     one.mirror(&url);
     wait_value(&repository, "shared", "one's");
-    other.mirror(&way.url(&format!("{REPOSITORY}.git")));
+    other.mirror(&relay.url(&format!("{REPOSITORY}.git")));
     wait_value(&repository, "shared", "other's");
-    // What each has seen of the other's commit is no reason to write.
-    let quiet = |one: &Rival| {
+    // Seeing the other operator's commit must not cause a write.
+    let quiet = |one: &Installation| {
         let commits = repository.commits("main").unwrap();
-        let looks = || {
-            let others = way.seen().len();
+        let polls = || {
+            let others = relay.seen().len();
             (one.0.git.requests().len().saturating_sub(others), others)
         };
-        let before = looks();
-        wait::until("each to look several times", wait::GENEROUS, || {
-            let now = looks();
+        let before = polls();
+        wait::until("both to poll several times", wait::GENEROUS, || {
+            let now = polls();
             (now.0 >= before.0 + 4 && now.1 >= before.1 + 4).then_some(())
         })
         .unwrap();
@@ -89,7 +91,7 @@ fn operators_that_cannot_see_each_other_do_not_answer_each_others_commits() {
     one.apply("own", "first");
     wait_value(&repository, "own", "first");
     wait_value(&repository, "shared", "other's");
-    // Who starts again states what its cluster holds, once.
+    // A restarted operator writes its cluster's state once.
     one.0.stop_operator().unwrap();
     one.start();
     wait_value(&repository, "shared", "one's");
@@ -101,7 +103,7 @@ fn operators_that_cannot_see_each_other_do_not_answer_each_others_commits() {
         "the seed, two adoptions, an edit, a start"
     );
     // Both end before the Git host of the first one does.
-    for rival in &mut rivals {
-        rival.0.stop_operator().unwrap();
+    for installation in &mut installations {
+        installation.0.stop_operator().unwrap();
     }
 }

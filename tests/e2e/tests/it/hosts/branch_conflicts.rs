@@ -1,26 +1,25 @@
-//! Two namespaces that want one branch.
+//! Two GitBranches in different namespaces that name the same branch.
 
 use e2e::mirror::Mirror;
 use serde_json::json;
 
-use super::{Tenant, stage};
+use super::{Tenant, start_env};
 
 #[test]
-fn the_second_claim_names_the_holder_and_takes_over_when_the_grant_is_revoked() {
-    let mut stage = stage(&[]);
-    let first = Tenant::seeded(&stage, "first");
+fn a_conflicting_git_branch_takes_over_when_the_owners_grant_is_revoked() {
+    let mut env = start_env(&[]);
+    let first = Tenant::seeded(&env, "first");
     first.start(&first.mirror());
     let second = Tenant {
         name: "second".to_owned(),
-        ..Tenant::again(&stage, "first")
+        ..Tenant::existing(&env, "first")
     };
     let namespace = second.name.clone();
-    stage
-        .start_mirror(&Mirror {
-            namespace,
-            ..first.mirror()
-        })
-        .unwrap();
+    env.start_mirror(&Mirror {
+        namespace,
+        ..first.mirror()
+    })
+    .unwrap();
     second.wait_branch(["False", "BranchConflict", "GitBranch first/main holds"]);
     second.edit("settings", "theirs");
     first.publish("settings", "ours");
@@ -42,13 +41,13 @@ fn the_second_claim_names_the_holder_and_takes_over_when_the_grant_is_revoked() 
         "-p",
         &patch,
     ];
-    stage.admin.run(&revoke).unwrap();
+    env.admin.run(&revoke).unwrap();
     second.wait("settings", "theirs");
     second.wait_ready();
-    let conditions = stage.conditions("first", "gitbranch/main");
+    let conditions = env.conditions("first", "gitbranch/main");
     conditions
         .wait("Stalled", |found| found.status == "True")
         .unwrap();
     first.wait("settings", "ours");
-    stage.stop_operator().unwrap();
+    env.stop_operator().unwrap();
 }
