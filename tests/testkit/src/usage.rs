@@ -184,7 +184,14 @@ mod tests {
     fn cpu_time_includes_reaped_children() {
         let stat = "7 (a) S 1 7 7 0 -1 4194304 98 0 0 0 12 30 5 3 20 0 1 0 5 6 7";
         assert_eq!(times(stat).unwrap(), [12, 30, 5, 3]);
-        assert!(with_children(std::process::id()).unwrap() >= Duration::ZERO);
+
+        let before = of_ended_children().unwrap();
+        let after = wait::until("a child to use a clock tick", wait::GENEROUS, || {
+            let spin = "for i in $(seq 50000); do :; done";
+            Command::new("sh").args(["-c", spin]).status().unwrap();
+            of_ended_children().ok().filter(|after| *after > before)
+        });
+        assert!(with_children(std::process::id()).unwrap() >= after.unwrap());
     }
 
     #[test]

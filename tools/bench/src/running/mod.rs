@@ -52,6 +52,7 @@ fn wait_idle(env: &TestEnv) -> Result<()> {
         last = Some(cpu_time);
         thread::sleep(Duration::from_millis(500));
     }
+    println!("(the operator is still not idle after {IDLE_TIMEOUT:?})");
     Ok(())
 }
 

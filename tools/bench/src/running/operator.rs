@@ -63,6 +63,7 @@ pub(crate) fn run(sizes: &[usize], layouts: &[Layout], program: Option<&Path>) -
 fn measure(program: &Path, layout: Layout, documents: usize) -> Result<()> {
     let files = layout.files(documents);
     if files.iter().any(|(_, text)| text.len() > MAX_FILE_SIZE) {
+        println!("{:<9} {documents:>9} | file too large", layout.name());
         return Ok(());
     }
     let options = EnvOptions {

@@ -4,6 +4,7 @@ mod certificates;
 mod deployment;
 mod service;
 mod suite_replicas;
+mod suite_rolling_update;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,6 +1,7 @@
 //! Failovers and a rolling restart under steady edits.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -13,8 +14,6 @@ use testkit::{ControlPlane, Controllers, wait};
 
 use super::deployment::{API_SERVICE, Change, Deployment, Journal, Pod, USERS};
 
-/// The program that the rolling update starts from; by default the current one.
-const PREVIOUS: &str = "PREVIOUS_OPERATOR";
 /// The author of a state that was found by a snapshot.
 const OPERATOR: &str = "GitOps Reverser";
 /// The author of a change whose audit event had not arrived when its leader stopped.
@@ -187,7 +186,7 @@ fn with_journal_files_ten_failovers_never_put_an_older_state_on_a_newer_one() {
     ten_failovers(Journal::File);
 }
 
-/// Asks the aggregator for discovery until told to stop, and returns the number of rounds and the failures.
+/// Asks the aggregator for discovery until `stop` is set, and returns the number of rounds and the failures.
 fn poll_discovery(api: &Api, stop: &AtomicBool) -> (usize, Vec<String>) {
     let (mut rounds, mut failures) = (0, Vec::new());
     while !stop.load(Ordering::SeqCst) {
@@ -214,12 +213,15 @@ fn poll_discovery(api: &Api, stop: &AtomicBool) -> (usize, Vec<String>) {
 
 #[test]
 #[ignore = "suite replicas"]
-fn during_a_rolling_update_discovery_never_fails_and_a_namespace_is_deleted() {
+fn discovery_and_namespace_deletion_work_during_a_rolling_restart() {
+    check_rollout_from(e2e::operator::program().unwrap());
+}
+
+/// Replaces a replica that runs the binary `previous` with one of this build, under steady edits.
+pub(super) fn check_rollout_from(previous: PathBuf) {
     let control_plane = ControlPlane::builder().controllers(Controllers::Cluster);
     let deployment = Deployment::prepare(control_plane, Journal::File, &OBJECTS);
     let admin = &deployment.env.admin;
-    let previous =
-        std::env::var_os(PREVIOUS).map_or_else(|| e2e::operator::program().unwrap(), Into::into);
     let mut old = deployment.start_program("old", previous);
     deployment.wait_working(&old);
     let available = [
