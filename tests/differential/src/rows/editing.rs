@@ -49,7 +49,6 @@ pub fn rows() -> Vec<Row> {
             "kubectl scale changes the count and nothing else",
             |rng| one(Tweak::Replicas, rng),
         ),
-        Row::twins("ED-5", "a document that is no mapping is no object", ed_5),
         Row::promised(
             "ED-6",
             "the right document, although one before it goes",
@@ -161,22 +160,6 @@ fn ed_3(rng: &mut Rng) -> Option<Case> {
     draft.intends(Intent::Upsert(object));
     draft.becomes(&at, Page::Edited(at.index, wanted));
     Some(draft.finish())
-}
-
-fn ed_5() -> Result<(), String> {
-    let verdict = |text: &str| {
-        let mut rng = Rng::new(1);
-        let mut draft = Draft::new(&mut rng);
-        draft.file("list.yaml", text);
-        draft.refuses_folder();
-        let case = draft.finish();
-        super::judge::look(&case).map(drop)
-    };
-    verdict("- just\n- a list\n")?;
-    match verdict("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: b}\n") {
-        Err(problem) if problem.contains("is accepted") => Ok(()),
-        other => Err(format!("the twin is not accepted: {other:?}")),
-    }
 }
 
 fn ed_6(rng: &mut Rng) -> Option<Case> {

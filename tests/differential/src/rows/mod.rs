@@ -63,16 +63,7 @@ pub struct Row {
     /// Whether the edit must succeed, so that an unexpected refusal fails the test.
     pub promised: bool,
     /// Generates a case; `None` means that the attempt is discarded.
-    pub proof: Proof,
-}
-
-/// How a rule is proved.
-#[derive(Debug, Clone, Copy)]
-pub enum Proof {
-    /// By many cases; a draw that gives none is repeated.
-    Drawn(fn(&mut Rng) -> Option<Case>),
-    /// By one case and its twin; what is wrong with them is returned.
-    Twins(fn() -> Result<(), String>),
+    pub draw: fn(&mut Rng) -> Option<Case>,
 }
 
 impl Row {
@@ -86,7 +77,7 @@ impl Row {
             rules,
             what,
             promised: true,
-            proof: Proof::Drawn(draw),
+            draw,
         }
     }
 
@@ -100,21 +91,7 @@ impl Row {
             rules,
             what,
             promised: false,
-            proof: Proof::Drawn(draw),
-        }
-    }
-
-    /// A rule that no edit can exercise.
-    pub const fn twins(
-        rules: &'static str,
-        what: &'static str,
-        check: fn() -> Result<(), String>,
-    ) -> Self {
-        Self {
-            rules,
-            what,
-            promised: true,
-            proof: Proof::Twins(check),
+            draw,
         }
     }
 }

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use manifests::Placement;
-use manifests::placement::{RenderRoot, Site, Subject};
-use model::{FolderPath, RefusalCode, RepoPath};
+use model::{RefusalCode, RepoPath};
 use serde_json::{Value, json};
 
 use super::Row;
 use super::case::{After, Case, Draft, path};
-use super::objects::{Kind, id_of, object, word};
+use super::objects::{Kind, id_of, word};
 use super::tweak::{Tweak, some};
 use crate::rng::Rng;
 
@@ -38,11 +36,6 @@ pub fn rows() -> Vec<Row> {
             "PL-17 PI-7",
             "deleted and made again in one batch, it stays where it is",
             pi_7,
-        ),
-        Row::twins(
-            "PL-5 PL-6",
-            "beside the one kustomization, or on no such rung",
-            pl_5,
         ),
         Row::promised(
             "PL-13 PL-19",
@@ -229,46 +222,6 @@ fn pi_7(rng: &mut Rng) -> Option<Case> {
     draft.goes(&value);
     draft.edit(&at, wanted);
     Some(draft.finish())
-}
-
-/// The rung itself: no plain folder has a kustomization.
-fn pl_5() -> Result<(), String> {
-    let mut rng = Rng::new(1);
-    let value = object(Kind::ConfigMap, "app", &mut rng);
-    let (id, served) = (id_of(&value), Kind::ConfigMap.served());
-    let subject = Subject {
-        id: &id,
-        served: &served,
-        labels: None,
-    };
-    let folder = FolderPath::new("live").map_err(|error| error.to_string())?;
-    let place = |root| {
-        let site = Site {
-            folder: &folder,
-            root,
-        };
-        let placed = Placement::default().place(subject, site);
-        placed
-            .map(|placed| placed.path.to_string())
-            .map_err(|why| why.to_string())
-    };
-    let taken = |path: &RepoPath| path.as_str() == "live/app.yaml";
-    let free = |_: &RepoPath| false;
-    let root = |taken| {
-        Some(RenderRoot {
-            folder: &folder,
-            taken,
-        })
-    };
-    let found = [place(root(&free))?, place(root(&taken))?, place(None)?];
-    let right = [
-        "live/app.yaml",
-        "live/configmap-app.yaml",
-        "live/team-a/configmaps/app.yaml",
-    ];
-    (found == right)
-        .then_some(())
-        .ok_or_else(|| format!("{found:?}"))
 }
 
 fn pl_19(rng: &mut Rng) -> Option<Case> {

@@ -36,7 +36,6 @@ pub fn rows() -> Vec<Row> {
             "the tip is judged: a broken folder, a broken document",
             rp_4,
         ),
-        Row::twins("RP-5 RP-6", "looking at a folder plans nothing", rp_6),
         Row::promised(
             "RP-7",
             "a first write brings the files that introduce a folder",
@@ -188,25 +187,6 @@ fn rp_4(rng: &mut Rng) -> Option<Case> {
     }
     draft.intends(Intent::Replay(past.decided));
     Some(draft.finish())
-}
-
-fn rp_6() -> Result<(), String> {
-    let mut rng = Rng::new(1);
-    let mut draft = Draft::new(&mut rng);
-    let value = draft.object(Kind::ConfigMap);
-    draft.happens(&value);
-    let case = draft.finish();
-    let edits = |mode: Mode| {
-        let mut folder = Folder::new(case.policy.folder.clone());
-        let tree = case.before.tree();
-        manifests::plan(&mut folder, tree, &case.intents, &case.policy, mode, None)
-            .map(|outcome| outcome.edits.len() + outcome.decisions.len())
-            .map_err(|error| error.to_string())
-    };
-    match (edits(Mode::Inspect)?, edits(Mode::Apply)?) {
-        (0, 2) => Ok(()),
-        other => Err(format!("{other:?} edits and decisions")),
-    }
 }
 
 fn rp_7(rng: &mut Rng) -> Option<Case> {

@@ -5,9 +5,9 @@ use std::fmt;
 
 use anyhow::{Context, Result};
 
+use super::Row;
 use super::case::Case;
 use super::judge::{self, Looked, Question};
-use super::{Proof, Row};
 use crate::oracle::Oracle;
 use crate::rng::Rng;
 
@@ -74,13 +74,7 @@ fn line(row: Row, effort: Effort, oracle: &mut Oracle) -> Result<Line> {
         refused: BTreeMap::new(),
         wrong: Vec::new(),
     };
-    match row.proof {
-        Proof::Drawn(draw) => drawn(&mut line, draw, effort, oracle)?,
-        Proof::Twins(check) => {
-            line.folders = 2;
-            line.wrong.extend(check().err());
-        }
-    }
+    drawn(&mut line, effort, oracle)?;
     Ok(line)
 }
 
@@ -90,18 +84,13 @@ struct Asked {
     questions: Vec<Question>,
 }
 
-fn drawn(
-    line: &mut Line,
-    draw: fn(&mut Rng) -> Option<Case>,
-    effort: Effort,
-    oracle: &mut Oracle,
-) -> Result<()> {
+fn drawn(line: &mut Line, effort: Effort, oracle: &mut Oracle) -> Result<()> {
     let mut asked = Vec::new();
     let mut number = 0;
     while asked.len() + line.wrong.len() < effort.cases {
         number += 1;
         let mut rng = effort.rng(line.row.rules, number);
-        let Some(mut case) = draw(&mut rng) else {
+        let Some(mut case) = (line.row.draw)(&mut rng) else {
             anyhow::ensure!(number < 200_000, "{} draws no cases", line.row.rules);
             continue;
         };

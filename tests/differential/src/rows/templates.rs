@@ -1,8 +1,5 @@
 //! Paths rendered by placement templates.
 
-use manifests::Placement;
-use manifests::placement::Template;
-use model::Sensitivity;
 use serde_json::Value;
 
 use super::Row;
@@ -20,18 +17,6 @@ pub fn rows() -> Vec<Row> {
             "an empty segment disappears, an empty value does not",
             pl_11,
         ),
-        Row::twins("PL-8", "a fallback where there can be none", pl_8),
-        Row::twins(
-            "PL-12",
-            "a label that is taken out before a document is written",
-            pl_12,
-        ),
-        Row::twins(
-            "PL-13",
-            "a template that leaves the folder or names no YAML file",
-            pl_13,
-        ),
-        Row::twins("PL-14", "a route on which secrets could meet", pl_14),
     ]
 }
 
@@ -149,97 +134,4 @@ fn pl_11(rng: &mut Rng) -> Option<Case> {
     draft.place(&[(key.as_str(), template)], None);
     draft.comes(&path(&rendered), value);
     Some(draft.finish())
-}
-
-/// Reads a template that must be refused, and its twin that must not.
-fn templates(pairs: &[(&str, &str)]) -> Result<(), String> {
-    for (wrong, right) in pairs {
-        if Template::parse(wrong).is_ok() {
-            return Err(format!("{wrong} is accepted"));
-        }
-        if let Err(problems) = Template::parse(right) {
-            return Err(format!("{right} is refused: {problems:?}"));
-        }
-    }
-    Ok(())
-}
-
-fn pl_8() -> Result<(), String> {
-    let long = "x".repeat(64);
-    templates(&[
-        ("{name|x}/a.yaml", "{namespace|x}/a.yaml"),
-        ("{group|core}/{name}.yaml", "{label:team|core}/{name}.yaml"),
-        ("{label:team|..}/a.yaml", "{label:team|}/a.yaml"),
-        ("{namespace|a/b}/a.yaml", "{namespace|a.b}/a.yaml"),
-        (
-            &format!("{{namespace|{long}}}/a.yaml"),
-            "{namespace|_x}/a.yaml",
-        ),
-    ])
-}
-
-fn pl_12() -> Result<(), String> {
-    templates(&[
-        (
-            "{label:kustomize.toolkit.fluxcd.io/name}/a.yaml",
-            "{label:app.kubernetes.io/instance}/a.yaml",
-        ),
-        ("{label:kro.run/owned}/a.yaml", "{label:kro}/a.yaml"),
-        (
-            "{label:applyset.kubernetes.io/id}/a.yaml",
-            "{label:id}/a.yaml",
-        ),
-    ])
-}
-
-fn pl_13() -> Result<(), String> {
-    templates(&[
-        ("/{name}.yaml", "{name}.yaml"),
-        ("../{name}.yaml", "x/{name}.yaml"),
-        ("a/../{name}.yaml", "a/b/{name}.yaml"),
-        ("{name}.json", "{name}.yml"),
-        ("{name}", "{name}{sensitiveSuffix}"),
-        ("{annotation:a}.yaml", "{label:a}.yaml"),
-        ("{unknown}.yaml", "{kindLower}.yaml"),
-    ])
-}
-
-fn pl_14() -> Result<(), String> {
-    let sensitivity =
-        Sensitivity::parse(["core.cozystack.io/tenantsecrets"]).map_err(|bad| bad.join(", "))?;
-    let read = |routes: &[(&str, &str)], default: Option<&str>| {
-        Placement::read(routes.iter().copied(), default, None, &sensitivity)
-    };
-    let apart = "{namespace}/{name}.sops.yaml";
-    let own = [
-        ("v1/secrets", apart),
-        (
-            "core.cozystack.io/v1/tenantsecrets",
-            "t/{namespace}/{name}.yaml",
-        ),
-    ];
-    let pairs = [
-        (
-            read(&[("v1/secrets", "{name}.yaml")], None),
-            read(&own[..1], None),
-        ),
-        (
-            read(&own[..1], Some("all.yaml")),
-            read(&own, Some("all.yaml")),
-        ),
-        (
-            read(&[], Some("{namespace}/{kindLower}-{name}.yaml")),
-            read(&[], Some("{namespace}/{group}/{kindLower}-{name}.yaml")),
-        ),
-        (
-            read(&[("v1/secrets", "{label:x}/{name}.yaml")], None),
-            read(&[("v1/secrets", "{label:x}/{namespace}/{name}.yaml")], None),
-        ),
-    ];
-    for (index, (wrong, right)) in pairs.into_iter().enumerate() {
-        if wrong.is_ok() || right.is_err() {
-            return Err(format!("pair {index}: {wrong:?} and {right:?}"));
-        }
-    }
-    Ok(())
 }

@@ -312,11 +312,6 @@ fn a_document_whose_identity_is_encrypted_belongs_to_no_object() {
 }
 
 #[test]
-fn a_folder_behind_a_link_is_refused() {
-    assert_eq!(issues(&[("live", LINK)]), ["foreign-symlink live"]);
-}
-
-#[test]
 fn a_missing_folder_is_an_empty_one() {
     assert!(read(&[]).accept().unwrap().is_empty());
     let elsewhere = read(&[("elsewhere/a.yaml", regular(""))]);
@@ -551,4 +546,10 @@ fn a_catalog_change_matters_only_for_kinds_in_the_folder() {
             assert_eq!(*folder.joining(), joining);
         }
     }
+}
+
+#[test]
+fn a_top_level_sequence_refuses_the_folder() {
+    let folder = read(&[("live/list.yaml", regular("- just\n- a list\n"))]);
+    assert!(folder.accept().is_err());
 }

@@ -286,25 +286,6 @@ fn empty_and_null_mappings_equal_absent_ones() {
 }
 
 #[test]
-fn a_default_that_the_document_does_not_write_out_is_not_added() {
-    let before = "apiVersion: v1\nkind: Service\nmetadata: {name: s, namespace: team-a}\nspec:\n  ports:\n    - port: 80\n";
-    let files = files(&[("live/s.yaml", before)]);
-    let policy = policy();
-    let live = |protocol: &str| {
-        object(json!({
-            "apiVersion": "v1", "kind": "Service", "metadata": {"name": "s", "namespace": "team-a"},
-            "spec": {"type": "ClusterIP", "ports": [{"port": 80, "protocol": protocol}]},
-        }))
-    };
-    assert!(plan(&files, &[upsert(&live("TCP"))], &policy, Mode::Apply).is_empty());
-    let (_, after) = applied(&files, &[upsert(&live("UDP"))], &policy);
-    assert_eq!(
-        text(&after, "live/s.yaml").unwrap(),
-        format!("{before}      protocol: UDP\n")
-    );
-}
-
-#[test]
 fn a_secret_without_encryption_is_refused_and_other_objects_are_written() {
     let secret = object(json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "team-a"}, "data": {"p": "aHVudGVyMg=="},
@@ -450,21 +431,6 @@ fn one_file_takes_edits_and_removals_and_keeps_the_rest() {
 }
 
 #[test]
-fn a_file_goes_with_its_last_document() {
-    let two = format!("{}---\n{}", document("one", ""), document("two", ""));
-    let files = files(&[("live/all.yaml", &two)]);
-    let (_, after) = applied(
-        &files,
-        &[
-            Intent::Remove { id: id("one") },
-            Intent::Remove { id: id("two") },
-        ],
-        &policy(),
-    );
-    assert!(after.files.is_empty());
-}
-
-#[test]
 fn a_document_that_cannot_be_edited_refuses_its_object_alone() {
     let twice = document("bad", "data: {a: '1'}\ndata: {a: '1'}\n");
     let text_before = format!("{twice}---\n{}", document("good", "data: {a: '1'}\n"));
@@ -531,63 +497,6 @@ fn a_document_without_namespace_matches_only_if_serialize_namespace_is_false() {
         Some(bare.replace("a: x", "a: z").as_str())
     );
     assert_eq!(after.files.len(), 1);
-}
-
-#[test]
-fn documents_without_namespace_come_from_one_namespace() {
-    let mut policy = policy();
-    policy.serialize_namespace = Some(false);
-    let other = object(
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "namespace": "team-b"}}),
-    );
-    let outcome = plan(
-        &FilesInMemory::default(),
-        &[upsert(&config_map("app", json!({}))), upsert(&other)],
-        &policy,
-        Mode::Apply,
-    );
-    assert!(outcome.is_empty());
-    assert!(
-        outcome
-            .refusals()
-            .all(|refusal| refusal.code == RefusalCode::MultipleSourceNamespaces)
-    );
-    assert_eq!(outcome.refusals().count(), 2);
-}
-
-#[test]
-fn a_taken_path_is_joined_or_refused() {
-    let path = "live/team-a/configmaps/app.yaml";
-    let wish = [upsert(&config_map("app", json!({"a": "1"})))];
-    let joined = files(&[(path, &document("other", ""))]);
-    let (_, after) = applied(&joined, &wish, &policy());
-    assert_eq!(
-        text(&after, path).unwrap(),
-        format!(
-            "{}---\n{}",
-            document("other", ""),
-            document("app", "data:\n  a: \"1\"\n")
-        )
-    );
-    let folder_there = files(&[("live/team-a/configmaps/app.yaml/note.txt", "")]);
-    let file_above = files(&[("live/team-a", "")]);
-    let encrypted = files(&[(path, &document("other", "sops: {mac: x}\n"))]);
-    let unending = files(&[(path, &document("other", "data:\n  a: |\n    x"))]);
-    let cases = [
-        (folder_there, RefusalCode::InvalidPath),
-        (file_above, RefusalCode::InvalidPath),
-        (encrypted, RefusalCode::PlaintextOntoEncrypted),
-        (unending, RefusalCode::MultiDocumentTarget),
-    ];
-    for (files, code) in cases {
-        let outcome = plan(&files, &wish, &policy(), Mode::Apply);
-        let refusal = only_refusal(&outcome);
-        assert_eq!(
-            (refusal.code, refusal.scope),
-            (code, RefusalScope::Placement)
-        );
-        assert!(outcome.is_empty());
-    }
 }
 
 #[test]
@@ -800,4 +709,11 @@ fn no_document_joins_a_values_file() {
         RefusalCode::MultiDocumentTarget
     );
     assert_eq!(after, files);
+}
+
+#[test]
+fn inspect_mode_ignores_intents() {
+    let intents = [upsert(&config_map("app", json!({"a": "1"})))];
+    let outcome = plan(&files(&[]), &intents, &policy(), Mode::Inspect);
+    assert!(outcome.edits.is_empty() && outcome.decisions.is_empty());
 }

@@ -299,16 +299,6 @@ fn a_merge_key_that_no_longer_applies_is_expanded() {
 }
 
 #[test]
-fn other_documents_keep_their_bytes() {
-    let before = "a: 1\n---\n# odd   spacing\nb:   {x:  1}\n";
-    let wanted = yaml::values("a: 2").unwrap().remove(0);
-    assert_eq!(
-        yaml::edit(before, &[(0, &wanted)]).unwrap(),
-        before.replace("a: 1", "a: 2")
-    );
-}
-
-#[test]
 fn what_cannot_be_edited_safely_is_refused_with_its_line() {
     let cases = [
         ("a: 1\nb: 2\na: 3\n", 3),

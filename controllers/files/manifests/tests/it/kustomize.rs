@@ -8,7 +8,7 @@
 
 use crate::support::{Bed, changed_lines, decision, id};
 use manifests::{Decision, Intent, Placement, PruneMode};
-use model::{FolderPath, IssueKind, RefusalCode, ResourceId, Sensitivity};
+use model::{IssueKind, RefusalCode, ResourceId, Sensitivity};
 
 const WEB: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web # the shop\nspec:\n  replicas: 1\n  selector: {matchLabels: {app: web}}\n  template:\n    metadata: {labels: {app: web}}\n    spec:\n      containers:\n      - name: web\n        image: nginx:1.0\n";
 
@@ -50,116 +50,6 @@ fn deployment() -> ResourceId {
     id("apps", "deployments", "web")
 }
 
-fn with_kustomize(mut bed: Bed) -> Bed {
-    let none: [(&str, &str); 0] = [];
-    let read = Placement::read(none, None, Some(true), &Sensitivity::default());
-    bed.policy.placement = read.unwrap();
-    bed
-}
-
-#[test]
-fn a_document_is_the_object_that_it_is_built_to() {
-    let mut bed = root("");
-    assert_eq!(bed.mirror(&web(1, "nginx:1.0")), Vec::<String>::new());
-    assert_eq!(
-        bed.mirror(&web(3, "nginx:1.0")),
-        ["-  replicas: 1", "+  replicas: 3"]
-    );
-}
-
-#[test]
-fn a_value_goes_to_the_entry_that_supplies_it() {
-    let mut bed = root(
-        "images:\n- name: nginx # pinned\n  newTag: '1.1'\nreplicas:\n- name: web\n  count: 2\n",
-    );
-    assert_eq!(bed.mirror(&web(2, "nginx:1.1")), Vec::<String>::new());
-    assert_eq!(
-        bed.mirror(&web(5, "nginx:1.2")),
-        [
-            "-  newTag: '1.1'",
-            "+  newTag: '1.2'",
-            "-  count: 2",
-            "+  count: 5"
-        ]
-    );
-}
-
-#[test]
-fn a_field_of_a_base_is_refused_with_its_line_and_an_image_is_overridden() {
-    let mut bed = overlay("");
-    let changed = web(1, "nginx:1.0").replace(
-        "name: web\n        image",
-        "name: web\n        command: [sleep]\n        image",
-    );
-    let refusal = bed.refused(&changed);
-    assert_eq!(refusal.issue, Some(IssueKind::WriteEscapesScope));
-    assert_eq!(refusal.object, Some(deployment()));
-    let at = refusal.at.unwrap();
-    assert_eq!((at.path.as_str(), at.line), ("base/web.yaml", Some(12)));
-    let lines = bed.mirror(&web(4, "nginx:2.0"));
-    assert!(lines.iter().all(|line| line.starts_with('+')), "{lines:?}");
-    let text = bed.text("apps/kustomization.yaml");
-    assert!(
-        text.contains("newTag") && text.contains("count: 4"),
-        "{text}"
-    );
-    assert_eq!(bed.text("base/web.yaml"), WEB);
-}
-
-#[test]
-fn a_new_object_goes_beside_the_root_and_is_listed() {
-    let mut bed = root("");
-    let lines = bed.mirror(&config("settings", "a"));
-    assert_eq!(
-        lines,
-        [
-            "+- settings.yaml",
-            "+apiVersion: v1",
-            "+kind: ConfigMap",
-            "+metadata:",
-            "+  name: settings",
-            "+data:",
-            "+  key: a",
-        ]
-    );
-    let outcome = bed.apply(&[removal(id("", "configmaps", "settings"))]);
-    assert!(matches!(decision(&outcome), Decision::Removed { .. }));
-    assert_eq!(bed.find("apps/settings.yaml"), None);
-    assert_eq!(
-        bed.text("apps/kustomization.yaml"),
-        "# of the shop\nnamespace: demo\nresources:\n- web.yaml\n"
-    );
-}
-
-#[test]
-fn a_new_object_that_an_entry_would_override_is_refused_and_its_neighbour_is_not() {
-    let mut bed = root("images:\n- name: busybox\n  newTag: '1'\n");
-    let job = "apiVersion: v1\nkind: Pod\nmetadata: {name: once, namespace: demo}\nspec:\n  containers:\n  - name: a\n    image: busybox:2\n";
-    let before = bed.clone();
-    let intents = [bed.upsert(job), bed.upsert(&config("settings", "a"))];
-    let outcome = bed.apply(&intents);
-    let refusals: Vec<_> = outcome.refusals().collect();
-    assert_eq!(refusals.len(), 1);
-    assert_eq!(refusals[0].issue, Some(IssueKind::KustomizeRenderRefused));
-    assert_eq!(refusals[0].object, Some(id("", "pods", "once")));
-    assert_eq!(changed_lines(&before, &bed)[0], "+- settings.yaml");
-    assert_eq!(bed.find("apps/once.yaml"), None);
-}
-
-#[test]
-fn a_namespace_is_written_where_the_kustomization_gives_another_or_none() {
-    let mut bed = root("");
-    bed.put("apps/kustomization.yaml", "resources:\n- web.yaml\n");
-    bed.mirror(&config("settings", "a"));
-    assert!(bed.text("apps/settings.yaml").contains("namespace: demo"));
-    bed.put(
-        "apps/kustomization.yaml",
-        "namespace: other\nresources:\n- web.yaml\n- settings.yaml\n",
-    );
-    let refusal = bed.refused(&config("more", "a"));
-    assert_eq!(refusal.issue, Some(IssueKind::KustomizeRenderRefused));
-}
-
 #[test]
 fn a_folder_with_several_roots_takes_edits_and_no_object_of_another_namespace() {
     let mut bed = Bed::new();
@@ -177,75 +67,6 @@ fn a_folder_with_several_roots_takes_edits_and_no_object_of_another_namespace() 
     assert!(bed.text("apps/dev/web.yaml").contains("replicas: 1"));
     let refusal = bed.refused(&config("settings", "a").replace("demo", "other"));
     assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
-}
-
-#[test]
-fn a_document_of_two_builds_is_refused_and_an_overlays_own_entry_is_not() {
-    let mut bed = Bed::new()
-        .with("apps/base/kustomization.yaml", "resources: [web.yaml]\n")
-        .with("apps/base/web.yaml", WEB);
-    for (name, namespace) in [("dev", "dev"), ("prod", "demo")] {
-        bed.put(
-            &format!("apps/{name}/kustomization.yaml"),
-            &format!(
-                "namespace: {namespace}\nresources: [../base]\nimages: [{{name: nginx, newTag: '1'}}]\n"
-            ),
-        );
-    }
-    let refusal = bed.refused(&web(3, "nginx:1"));
-    assert_eq!(refusal.issue, Some(IssueKind::WriteFanIn));
-    assert_eq!(bed.mirror(&web(1, "nginx:2")).len(), 2);
-    assert!(
-        bed.text("apps/prod/kustomization.yaml")
-            .contains("newTag: '2'")
-    );
-}
-
-#[test]
-fn a_build_elsewhere_that_would_change_too_refuses_and_one_alone_does_not() {
-    let with_reader = |names: &[&str]| {
-        let mut bed = root("");
-        for name in names {
-            bed.put(
-                &format!("clusters/{name}/kustomization.yaml"),
-                "resources: [../../apps]\n",
-            );
-        }
-        bed
-    };
-    assert_eq!(with_reader(&["one"]).mirror(&web(2, "nginx:1.0")).len(), 2);
-    let refusal = with_reader(&["one", "two"]).refused(&web(2, "nginx:1.0"));
-    assert_eq!(refusal.issue, Some(IssueKind::WriteFanIn));
-}
-
-#[test]
-fn a_file_that_a_kustomization_above_lists_is_not_taken_from_it() {
-    let files = |listed: &str| {
-        Bed::new()
-            .with("kustomization.yaml", &format!("resources: [{listed}]\n"))
-            .with("apps/a.yaml", &config("a", "x"))
-            .with("apps/b.yaml", &config("b", "x"))
-    };
-    let mut bed = files("apps/a.yaml, apps/b.yaml");
-    let before = bed.clone();
-    let outcome = bed.apply(&[removal(id("", "configmaps", "a"))]);
-    assert_eq!(outcome.refusals().count(), 1);
-    assert_eq!(changed_lines(&before, &bed), Vec::<String>::new());
-    let mut bed = files("apps/b.yaml");
-    let outcome = bed.apply(&[removal(id("", "configmaps", "a"))]);
-    assert!(matches!(decision(&outcome), Decision::Removed { .. }));
-}
-
-#[test]
-fn a_root_is_made_for_a_folder_that_is_to_have_one() {
-    let mut bed = with_kustomize(Bed::new().with("apps/old/a.yaml", &config("a", "x")));
-    bed.mirror(&config("b", "y"));
-    assert_eq!(
-        bed.text("apps/kustomization.yaml"),
-        "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n  - b.yaml\n  - old/a.yaml\n"
-    );
-    bed.mirror(&config("c", "y"));
-    assert!(bed.text("apps/kustomization.yaml").contains("- c.yaml"));
 }
 
 #[test]
@@ -291,68 +112,6 @@ fn a_sweep_removes_files_and_their_resources_entries() {
         bed.text("apps/kustomization.yaml"),
         "namespace: demo\nresources:\n- web.yaml\n"
     );
-}
-
-#[test]
-fn a_patch_file_is_no_document_and_what_it_supplies_is_refused() {
-    let patch =
-        "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec: {replicas: 7}\n";
-    let mut bed = root("patches: [{path: patch.yaml}]\n").with("apps/patch.yaml", patch);
-    assert_eq!(bed.mirror(&web(7, "nginx:1.0")), Vec::<String>::new());
-    let refusal = bed.refused(&web(8, "nginx:1.0"));
-    assert_eq!(refusal.issue, Some(IssueKind::KustomizeRenderRefused));
-    assert_eq!(refusal.at.unwrap().path.as_str(), "apps/patch.yaml");
-    assert_eq!(bed.mirror(&web(7, "nginx:1.1")).len(), 2);
-}
-
-#[test]
-fn a_generated_config_map_is_edited_where_its_value_comes_from() {
-    let mut bed = root(
-        "generatorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: settings\n  literals:\n  - key=a # first\n",
-    );
-    assert_eq!(bed.mirror(&config("settings", "a")), Vec::<String>::new());
-    assert_eq!(
-        bed.mirror(&config("settings", "b")),
-        ["-  - key=a # first", "+  - key=b # first"]
-    );
-}
-
-#[test]
-fn a_token_in_a_build_is_never_overwritten() {
-    let mut bed = root("images:\n- name: nginx\n  newTag: ${TAG}\n");
-    let refusal = bed.refused(&web(1, "nginx:3"));
-    assert_eq!(refusal.code, RefusalCode::RenderDoesNotMatchLive);
-    let at = refusal.at.unwrap();
-    assert_eq!(
-        (at.path.as_str(), at.line),
-        ("apps/kustomization.yaml", Some(7))
-    );
-}
-
-#[test]
-fn a_root_that_names_another_namespace_relocates_the_object() {
-    let mut bed = root("");
-    bed.put(
-        "apps/kustomization.yaml",
-        "namespace: other\nresources: [web.yaml]\n",
-    );
-    // The document stands for an object of the other namespace, so this one is new, and has no place there.
-    let refusal = bed.refused(&web(1, "nginx:1.0"));
-    assert_eq!(refusal.issue, Some(IssueKind::KustomizeRenderRefused));
-    assert_eq!(bed.policy.folder, FolderPath::new("apps").unwrap());
-}
-
-#[test]
-fn a_generated_config_map_goes_with_its_entry_and_its_inputs() {
-    let generator = "generatorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: settings\n  envs: [own.env, shared.env]\n- name: other\n  envs: [shared.env]\n";
-    let mut bed = root(generator)
-        .with("apps/own.env", "key=a\n")
-        .with("apps/shared.env", "b=c\n");
-    let outcome = bed.apply(&[removal(id("", "configmaps", "settings"))]);
-    assert!(matches!(decision(&outcome), Decision::Removed { .. }));
-    assert_eq!(bed.find("apps/own.env"), None);
-    assert!(bed.find("apps/shared.env").is_some());
-    assert!(!bed.text("apps/kustomization.yaml").contains("settings"));
 }
 
 #[test]

@@ -16,7 +16,7 @@ mod writer;
 
 use differential::corpus::{module_texts, trees};
 use differential::rows::table::Effort;
-use differential::rows::{self, Proof, keyring};
+use differential::rows::{self, keyring};
 use differential::{built, vectors};
 use serde_json::Value;
 use sops::EncryptedDocument;
@@ -34,14 +34,10 @@ const MOST_DRAWS: u64 = 200_000;
 #[test]
 fn plan_and_operator_write_the_same_tree_for_plain_folders() {
     let effort = Effort::from_environment().unwrap();
-    let drawn = rows::all().into_iter().filter_map(|row| match row.proof {
-        Proof::Drawn(draw) => Some((row.rules, draw)),
-        Proof::Twins(_) => None,
-    });
-    let twins = drawn.flat_map(|(rules, draw)| {
+    let twins = rows::all().into_iter().flat_map(|row| {
         let twins = (1..MOST_DRAWS).filter_map(move |number| {
-            let case = draw(&mut effort.rng(rules, number))?;
-            Some(Twin::of(format!("{rules}, case {number}"), case))
+            let case = (row.draw)(&mut effort.rng(row.rules, number))?;
+            Some(Twin::of(format!("{}, case {number}", row.rules), case))
         });
         twins.take(effort.cases.div_ceil(step()))
     });

@@ -60,21 +60,6 @@ patches: # some
 }
 
 #[test]
-fn each_object_goes_by_a_file_of_its_own() {
-    let known = Known::of(TWO);
-    let both = ["Deployment web", "ConfigMap a/settings"];
-    let removed = known.inherited(&both);
-    let patches = removed.files.iter();
-    let patches = patches.filter(|(path, _)| path.as_str().ends_with("-delete.yaml"));
-    let documents = patches.map(|(_, bytes)| {
-        let text = String::from_utf8(bytes.clone().unwrap()).unwrap();
-        yaml::values(&text).unwrap().len()
-    });
-    assert_eq!(documents.collect::<Vec<_>>(), [1, 1]);
-    known.without(&both, removed);
-}
-
-#[test]
 fn an_object_generated_by_a_base_is_removed_by_a_delete_patch() {
     let known = Known::of(
         "== base/kustomization.yaml

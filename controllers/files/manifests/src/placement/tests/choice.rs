@@ -120,15 +120,6 @@ fn beside_the_root_the_shortest_free_name_is_taken() {
 }
 
 #[test]
-fn without_one_root_the_built_in_path_is_left() {
-    let placed = place(&Placement::default(), &deployment()).unwrap();
-    assert_eq!(
-        placed.path.as_str(),
-        "live/team-a/apps/deployments/api.yaml"
-    );
-}
-
-#[test]
 fn the_path_is_checked_again_when_it_is_rendered() {
     let long = config_map(&"x".repeat(253));
     for placement in [

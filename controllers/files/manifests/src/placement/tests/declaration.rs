@@ -61,8 +61,9 @@ fn a_template_for_a_sensitive_type_needs_namespace_and_name() {
         let problems = read(&[("v1/secrets", bad)], None).unwrap_err();
         assert_eq!(problems.len(), 1);
         assert_eq!(problems[0].field, "spec.placement.byType[v1/secrets]");
-        assert!(problems[0].message.contains("sensitive"), "{}", problems[0]);
-        assert!(problems[0].message.contains(bad), "{}", problems[0]);
+        for part in ["sensitive", "{namespace} and {name}", bad] {
+            assert!(problems[0].message.contains(part), "{}", problems[0]);
+        }
     }
 }
 
@@ -73,6 +74,7 @@ fn a_bundling_default_needs_a_template_for_each_sensitive_type() {
         "{namespace}/{group}/{resource}/{name}.yaml",
         "{namespace|_global}/{groupPath}/{resource}/{name}{sensitiveSuffix}",
         "{namespace}/{apiVersion}/{kind}/{name}.yaml",
+        "{namespace}/{group}/{kindLower}-{name}.yaml",
     ] {
         assert!(read(&[], Some(good)).is_ok(), "{good}");
     }

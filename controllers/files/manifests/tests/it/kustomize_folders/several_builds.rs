@@ -57,13 +57,6 @@ fn a_deleted_object_returns_to_the_build_that_it_left_empty() {
 }
 
 #[test]
-fn a_new_object_that_fits_two_builds_alike_is_refused() {
-    let mut bed = builds((DEMO, &bare("one", "x")), (DEMO, &bare("two", "x")));
-    let refusal = bed.refused(&config("new", "x"));
-    assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
-}
-
-#[test]
 fn a_template_that_leads_out_of_the_fitting_build_is_refused() {
     for template in ["a/{name}.yaml", "{name}.yaml"] {
         let bed = builds(

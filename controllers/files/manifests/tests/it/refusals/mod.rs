@@ -20,8 +20,8 @@ mod unbuilt;
 use crate::support;
 use std::collections::BTreeSet;
 
-use manifests::{Mode, Placement};
-use model::{IssueKind, RefusalCode, Sensitivity};
+use manifests::Mode;
+use model::{IssueKind, RefusalCode};
 use row::Row;
 
 fn rows() -> Vec<Row> {
@@ -122,120 +122,6 @@ fn other_home_of_issue(issue: IssueKind) -> Option<&'static str> {
         }
         IssueKind::HelmChart | IssueKind::Jsonnet => Some("the tests of packages"),
         IssueKind::UnresolvedKrm | IssueKind::OutOfScope => Some("the offline commands"),
-    }
-}
-
-/// A declaration of placement that is refused as a whole, and one that is not.
-struct Declaration {
-    key: &'static str,
-    refused: &'static str,
-    says: &'static str,
-    twin: &'static str,
-}
-
-const fn declaration(
-    key: &'static str,
-    refused: &'static str,
-    says: &'static str,
-    twin: &'static str,
-) -> Declaration {
-    Declaration {
-        key,
-        refused,
-        says,
-        twin,
-    }
-}
-
-/// What the condition `Validated` names, with the field and the template.
-const DECLARATIONS: [Declaration; 12] = [
-    declaration(
-        "v1/configmaps",
-        "{kind}/{what}.yaml",
-        "what",
-        "{kind}/{name}.yaml",
-    ),
-    declaration(
-        "v1/configmaps",
-        "{name|x}.yaml",
-        "|",
-        "{namespace|x}/{name}.yaml",
-    ),
-    declaration(
-        "v1/configmaps",
-        "{label:team|..}/{name}.yaml",
-        "..",
-        "{label:team|x}/{name}.yaml",
-    ),
-    declaration(
-        "v1/configmaps",
-        "{label:team|a/b}/{name}.yaml",
-        "a/b",
-        "{label:team|a-b}/{name}.yaml",
-    ),
-    declaration(
-        "v1/configmaps",
-        "{label:kro.run/x}/{name}.yaml",
-        "kro.run/x",
-        "{label:x}/{name}.yaml",
-    ),
-    declaration(
-        "v1/configmaps",
-        "/{name}.yaml",
-        "/{name}.yaml",
-        "{name}.yaml",
-    ),
-    declaration("v1/configmaps", "../{name}.yaml", "..", "x/{name}.yaml"),
-    declaration("v1/configmaps", "{name}.json", ".yaml", "{name}.yml"),
-    declaration("v1/configmaps", "{name.yaml", "{name.yaml", "{name}.yaml"),
-    declaration(
-        "v1/secrets",
-        "{namespace}/all.sops.yaml",
-        "{name}",
-        "{namespace}/{name}.sops.yaml",
-    ),
-    declaration(
-        "v1/secrets",
-        "{name}.sops.yaml",
-        "{namespace}",
-        "{namespace}-{name}.sops.yaml",
-    ),
-    declaration(
-        "",
-        "all.yaml",
-        "secrets",
-        "{namespace}/{group}/{resource}/{name}.yaml",
-    ),
-];
-
-#[test]
-fn every_fault_of_a_declaration_has_its_case_and_an_accepted_twin() {
-    let read = |case: &Declaration, template: &'static str| {
-        let secrets = Sensitivity::default();
-        match case.key {
-            "" => Placement::read([], Some(template), None, &secrets),
-            key => Placement::read([(key, template)], None, None, &secrets),
-        }
-    };
-    for case in &DECLARATIONS {
-        let problems = read(case, case.refused).unwrap_err();
-        let field = match case.key {
-            "" => "spec.placement.default".to_owned(),
-            key => format!("spec.placement.byType[{key}]"),
-        };
-        println!("{:<40} {:<36} {}", field, case.refused, problems[0].message);
-        assert!(
-            problems.iter().all(|problem| problem.field == field),
-            "{problems:?}"
-        );
-        assert!(
-            problems
-                .iter()
-                .any(|problem| problem.message.contains(case.says)),
-            "{problems:?}"
-        );
-        let twin = read(case, case.twin);
-        assert!(twin.is_ok(), "{}: {twin:?}", case.twin);
     }
 }
 

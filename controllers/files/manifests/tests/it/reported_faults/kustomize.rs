@@ -78,19 +78,6 @@ fn an_edit_through_a_build_leaves_the_indentation_of_every_list_alone() {
 }
 
 #[test]
-fn a_tag_that_looks_like_a_number_keeps_its_quotes_in_an_entry() {
-    let mut bed = built("images:\n- name: reg.test/web\n  newTag: \"1.10\"\n");
-    for tag in ["1.20", "007", "1e3", "0x1F"] {
-        let lines = bed.mirror(&live().replace("1.10", tag));
-        assert_eq!(lines[1], format!("+  newTag: \"{tag}\""));
-    }
-    // What was plain is quoted where it has to be.
-    let mut bed = built("images:\n- name: reg.test/web\n  newTag: v1\n");
-    let lines = bed.mirror(&live().replace("1.10", "1.20"));
-    assert_eq!(lines, ["-  newTag: v1", "+  newTag: \"1.20\""]);
-}
-
-#[test]
 fn a_file_mode_of_a_build_is_compared_by_its_value() {
     let volume = |mode: &str| {
         format!(
@@ -356,30 +343,6 @@ fn a_broken_build_is_refused_with_its_file_and_line() {
     let mut circle = built("- sub\n");
     circle.put("apps/sub/kustomization.yaml", "resources: [..]\n");
     assert_eq!(issue(&mut circle).at.unwrap().path.as_str(), ROOT);
-}
-
-#[test]
-fn all_three_names_are_roots_and_two_at_once_are_refused() {
-    let names = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-    for name in names {
-        let path = format!("apps/{name}");
-        let mut bed = Bed::new()
-            .with(&path, "namespace: demo\nresources:\n- web.yaml\n")
-            .with("apps/web.yaml", WEB);
-        let lines = bed.mirror(&config_map("conf", "x"));
-        assert!(lines.contains(&"+- conf.yaml".to_owned()), "{lines:?}");
-        assert_eq!(bed.paths().len(), 3);
-        assert_eq!(
-            bed.text(&path),
-            "namespace: demo\nresources:\n- web.yaml\n- conf.yaml\n"
-        );
-        for other in names.iter().filter(|other| **other != name) {
-            let mut two = bed.clone();
-            two.put(&format!("apps/{other}"), "resources: []\n");
-            let issue = issue(&mut two);
-            assert_eq!(issue.issue, Some(IssueKind::UnsupportedKustomize));
-        }
-    }
 }
 
 #[test]

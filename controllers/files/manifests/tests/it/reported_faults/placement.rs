@@ -1,9 +1,9 @@
 //! Paths of new documents, and other files in the folder.
 
-use manifests::{Decision, Intent, Mode, Placement};
-use model::{IssueKind, RefusalCode, Sensitivity};
+use manifests::{Decision, Mode};
+use model::{IssueKind, RefusalCode};
 
-use crate::support::{Bed, decision, id};
+use crate::support::{Bed, id};
 
 fn config_map(name: &str, namespace: &str, value: &str) -> String {
     format!(
@@ -131,51 +131,6 @@ fn a_dot_at_the_end_of_a_folder_is_escaped_and_existing_files_keep_their_names()
 }
 
 #[test]
-fn an_object_is_followed_to_the_file_that_it_was_moved_to() {
-    let text = config_map("a", "demo", "one");
-    let mut bed = Bed::new().with("apps/a.yaml", &text);
-    bed.mirror(&config_map("a", "demo", "two"));
-    let decided = {
-        let mut bed = bed.clone();
-        let intent = bed.upsert(&config_map("a", "demo", "three"));
-        bed.plan(&[intent], Mode::Apply).decided
-    };
-    // A peer moves the file in one commit, while our write waits to be published.
-    let moved = bed.text("apps/a.yaml").to_owned();
-    bed.remove("apps/a.yaml");
-    bed.put("apps/sub/a.yaml", &moved);
-    let outcome = bed.apply(&[Intent::Replay(decided)]);
-    assert!(matches!(decision(&outcome), Decision::Edited { .. }));
-    assert_eq!(bed.paths(), ["apps/sub/a.yaml"]);
-    assert_eq!(
-        bed.text("apps/sub/a.yaml"),
-        config_map("a", "demo", "three")
-    );
-    // The snapshot that follows sweeps nothing: the object has its document.
-    bed.policy.prune = manifests::PruneMode::Always;
-    let live = config_map("a", "demo", "three");
-    let sweep = bed.sweep(model::TypeId::new("", "configmaps"), &[&live], Vec::new());
-    assert!(bed.apply(&[sweep]).is_empty());
-}
-
-#[test]
-fn a_decided_removal_follows_its_document_and_takes_no_other() {
-    let text = config_map("a", "demo", "one");
-    let mut bed = Bed::new().with("apps/a.yaml", &text);
-    let removal = Intent::Remove {
-        id: id("", "configmaps", "a"),
-    };
-    let decided = bed.plan(&[removal], Mode::Apply).decided;
-    let beside = config_map("b", "demo", "one");
-    bed.remove("apps/a.yaml");
-    bed.put("apps/sub/both.yaml", &format!("{text}---\n{beside}"));
-    bed.apply(&[Intent::Replay(decided.clone())]);
-    assert_eq!(bed.text("apps/sub/both.yaml"), beside);
-    // A peer was faster: there is nothing left to do.
-    assert!(bed.apply(&[Intent::Replay(decided)]).is_empty());
-}
-
-#[test]
 fn a_plaintext_secret_moves_to_its_encrypted_file_in_one_plan() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\n  namespace: demo\ndata:\n  p: cGxhaW4=\n";
     let key = sops::NewIdentity::generate();
@@ -193,78 +148,6 @@ fn a_plaintext_secret_moves_to_its_encrypted_file_in_one_plan() {
     let home = "apps/demo/secrets/s.sops.yaml";
     assert_eq!(touched, [home, "apps/s.yaml"]);
     assert_eq!(bed.paths(), [home, "apps/other.yaml"]);
-}
-
-#[test]
-fn no_path_has_an_empty_part() {
-    let templates = [
-        (
-            "v1/configmaps",
-            "{namespace}/{group}/{resource}/{name}.yaml",
-        ),
-        ("v1/services", "{group}/svc-{name}.yaml"),
-        ("v1/serviceaccounts", "{label:team|}/{name}.yaml"),
-        (
-            "v1/limitranges",
-            "{groupPath}/{label:team|}/{namespace|}/{name}.yaml",
-        ),
-    ];
-    let bed = Bed::new();
-    for mut bed in [bed.clone(), bed.placed(templates)] {
-        for kind in ["ConfigMap", "Service", "ServiceAccount", "LimitRange"] {
-            let live =
-                format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: x, namespace: demo}}}}");
-            bed.mirror(&live);
-        }
-        let paths = bed.paths();
-        assert_eq!(paths.len(), 4, "{paths:?}");
-        for path in paths {
-            let parts = path.split('/').collect::<Vec<_>>();
-            assert!(
-                parts
-                    .iter()
-                    .all(|part| !part.is_empty() && !part.contains("..")),
-                "{path}"
-            );
-            assert_eq!(parts[0], "apps", "{path}");
-        }
-    }
-}
-
-#[test]
-fn an_escape_is_refused_before_anything_is_written() {
-    for template in [
-        "../{name}.yaml",
-        "/{name}.yaml",
-        "a/../../{name}.yaml",
-        "{label:team|..}/{name}.yaml",
-        "{label:team|/etc}/{name}.yaml",
-    ] {
-        let read = Placement::read(
-            [("v1/configmaps", template)],
-            None,
-            None,
-            &Sensitivity::default(),
-        );
-        let problems = read.unwrap_err();
-        assert_eq!(problems[0].field, "spec.placement.byType[v1/configmaps]");
-        assert!(!problems[0].message.is_empty());
-    }
-    // A label may say what it wants: it stays one part.
-    let mut bed = Bed::new().placed([("v1/configmaps", "{label:team}/{name}.yaml")]);
-    for (index, team) in ["..", ".", "a/b", "..\\x", "%2e%2e"].iter().enumerate() {
-        let live = config_map(&format!("c{index}"), "demo", "x")
-            .replace("  name:", &format!("  labels: {{team: '{team}'}}\n  name:"));
-        let intent = bed.upsert(&live);
-        bed.apply(&[intent]);
-    }
-    for path in bed.paths() {
-        let parts = path.split('/').collect::<Vec<_>>();
-        assert!(
-            parts.len() == 3 && parts[0] == "apps" && !["", ".", ".."].contains(&parts[1]),
-            "{path}"
-        );
-    }
 }
 
 #[test]

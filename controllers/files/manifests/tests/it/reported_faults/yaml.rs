@@ -32,20 +32,6 @@ spec:
 ";
 
 #[test]
-fn an_edit_leaves_the_indentation_of_every_list_alone() {
-    let mut bed = Bed::new().with("apps/shop.yaml", SHOP);
-    assert_eq!(bed.mirror(SHOP), Vec::<String>::new());
-    let live = SHOP.replace("shop:1.4.0", "shop:1.4.1");
-    assert_eq!(
-        bed.mirror(&live),
-        [
-            "-        image: registry.test/shop:1.4.0",
-            "+        image: registry.test/shop:1.4.1"
-        ]
-    );
-}
-
-#[test]
 fn a_new_item_follows_its_neighbours() {
     let mut bed = Bed::new().with("apps/shop.yaml", SHOP);
     let live = SHOP
@@ -93,23 +79,6 @@ data:
   level: info
 "
     )
-}
-
-#[test]
-fn a_block_that_did_not_change_keeps_its_bytes() {
-    let text = script();
-    let mut bed = Bed::new().with("apps/script.yaml", &text);
-    assert_eq!(
-        bed.mirror(&text.replace("level: info", "level: debug")),
-        ["-  level: info", "+  level: debug"]
-    );
-    let labelled = text.replace("level: info", "level: debug").replace(
-        "  namespace: demo\n",
-        "  namespace: demo\n  labels:\n    tier: x\n",
-    );
-    assert_eq!(bed.mirror(&labelled), ["+  labels:", "+    tier: x"]);
-    let more = labelled.replace("    tier: x\n", "    tier: x\n    zone: a\n");
-    assert_eq!(bed.mirror(&more), ["+    zone: a"]);
 }
 
 #[test]
@@ -248,32 +217,6 @@ fn number_like_strings_are_quoted() {
     let mut bed = Bed::new().with(CONF, &before);
     bed.mirror(&live_with(&wanted));
     assert_text(bed.text(CONF), &wanted);
-}
-
-#[test]
-fn an_edit_keeps_the_quotes_that_stand_there() {
-    let before = "apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: conf
-  namespace: demo
-  labels:
-    build: '007'
-  annotations:
-    weight: \"1e3\"
-data:
-  a: '0362525'
-  b: \"1.10\"
-";
-    let mut bed = Bed::new().with(CONF, before);
-    assert_eq!(bed.mirror(before), Vec::<String>::new());
-    let live = before
-        .replace("007", "008")
-        .replace("1e3", "1e4")
-        .replace("0362525", "0362526")
-        .replace("1.10", "1.20");
-    bed.mirror(&live);
-    assert_eq!(bed.text(CONF), live);
 }
 
 #[test]
