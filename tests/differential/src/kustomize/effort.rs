@@ -31,7 +31,8 @@ impl Effort {
     }
 }
 
-fn number<N: FromStr<Err: std::error::Error + Send + Sync + 'static>>(
+/// Reads a number from an environment variable.
+pub fn number<N: FromStr<Err: std::error::Error + Send + Sync + 'static>>(
     name: &str,
     otherwise: N,
 ) -> Result<N> {

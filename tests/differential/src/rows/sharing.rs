@@ -18,7 +18,7 @@ pub fn rows() -> Vec<Row> {
             "an edit of one document leaves the rest of the file",
             md_1,
         ),
-        Row::promised("MD-2", "a file with a gap is refused with its folder", md_2),
+        Row::promised("MD-2", "a non-manifest document refuses the folder", md_2),
         Row::promised(
             "MD-3",
             "edits, removals and new documents in one file",
@@ -52,14 +52,12 @@ fn md_2(rng: &mut Rng) -> Option<Case> {
     let value = draft.object(Kind::ConfigMap);
     let wanted = Tweak::DataAdd.apply(&value, draft.rng)?;
     let is_impure = draft.rng.once_in(2);
-    let gap = draft
-        .rng
-        .one(&["", "# only a remark\n", "just: data\n", "- a list\n"]);
+    let gap = draft.rng.one(&["just: data\n", "- a list\n"]);
     let file = path("gap.yaml");
     if is_impure {
         let style = Style::draw(draft.rng);
         let written = write(value.as_object()?, style, 0, draft.rng);
-        let text = format!("{}---\n{gap}---\n{}", written.text, written.text);
+        let text = format!("{}---\n{gap}", written.text);
         draft.file("gap.yaml", &text);
         draft.happens(&wanted);
         draft.refuses_folder();

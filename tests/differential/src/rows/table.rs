@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use super::Row;
 use super::case::Case;
 use super::judge::{self, Looked, Question};
+use crate::kustomize::effort::number;
 use crate::oracle::Oracle;
 use crate::rng::Rng;
 
@@ -44,13 +45,11 @@ impl Effort {
 
     /// Reads `PLANNER_SEED` and `PLANNER_CASES`.
     pub fn from_environment() -> Result<Self> {
-        let number = |name: &str, default: u64| match std::env::var(name) {
-            Ok(text) => text.parse().with_context(|| format!("{name} is no number")),
-            Err(_) => Ok(default),
-        };
+        let cases = number("ROWS_CASES", 60)?;
+        anyhow::ensure!(cases > 0, "ROWS_CASES must be positive");
         Ok(Self {
             seed: number("ROWS_SEED", 1)?,
-            cases: usize::try_from(number("ROWS_CASES", 60)?)?,
+            cases,
         })
     }
 }

@@ -24,6 +24,7 @@ fn report(name: &str, texts: &[Text], effort: Effort) -> Report {
     .unwrap();
     print!("{report}");
     report.assert_nothing_wrong();
+    assert!(report.documents > 0, "no document was compared");
     report
 }
 

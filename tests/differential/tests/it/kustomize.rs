@@ -418,6 +418,7 @@ struct Change {
 
 /// Asserts that each mutation changes exactly the values that we attribute to the mutated input.
 fn assert_exact(changes: &[Change]) -> Result<()> {
+    assert!(!changes.is_empty(), "no input was mutated");
     let mut oracle = Oracle::start(Version::Followed)?;
     let before = oracle.build(changes.iter().map(|it| (&it.before, it.folder.as_str())))?;
     let after = oracle.build(

@@ -5,6 +5,7 @@
 )]
 
 use anyhow::{Result, bail};
+use differential::kustomize::effort::number;
 use differential::rng::Rng;
 use differential::wording::oracle::Oracle;
 use differential::wording::{commit, source};
@@ -13,16 +14,12 @@ const SEED: u64 = 20_261_130;
 /// The default for `TEMPLATE_CASES`.
 const CASES: usize = 4_000;
 
-fn number<T: std::str::FromStr>(variable: &str, otherwise: T) -> T {
-    std::env::var(variable)
-        .ok()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(otherwise)
-}
-
 #[test]
 fn a_template_prints_what_go_prints_or_is_refused() -> Result<()> {
-    let (seed, cases) = (number("WORDING_SEED", SEED), number("WORDING_CASES", CASES));
+    let (seed, cases) = (
+        number("WORDING_SEED", SEED)?,
+        number("WORDING_CASES", CASES)?,
+    );
     let mut rng = Rng::new(seed);
     let mut oracle = Oracle::start()?;
     let (mut equal, mut blank, mut refused, mut both_fail) = (0, 0, 0, 0);

@@ -58,7 +58,7 @@ pub(super) fn look(case: &Case) -> Result<Looked, String> {
     }
     let refused = refusals(case, &outcome, &mut looked)?;
     let after = committed(&case.before, &outcome)?;
-    for path in paths(&case.before, &after) {
+    for path in paths(case, &after) {
         let wanted = case.after.get(&path);
         file(case, &path, wanted, &after, &refused, &mut looked)
             .map_err(|problem| format!("{path}: {problem}"))?;
@@ -137,8 +137,9 @@ fn committed(before: &FilesInMemory, outcome: &Outcome) -> Result<FilesInMemory,
     Ok(after)
 }
 
-fn paths(before: &FilesInMemory, after: &FilesInMemory) -> Vec<RepoPath> {
-    let mut paths = before.files.paths();
+fn paths(case: &Case, after: &FilesInMemory) -> Vec<RepoPath> {
+    let mut paths = case.before.files.paths();
+    paths.extend(case.after.keys().cloned());
     paths.extend(after.files.paths());
     paths.sort();
     paths.dedup();
@@ -368,6 +369,10 @@ data:
             case.after.insert(path("a.yaml"), After::Gone);
         };
         assert!(problem(gone).contains("still there"));
+        let created = |case: &mut Case| {
+            case.after.insert(path("b.yaml"), After::There);
+        };
+        assert!(problem(created).contains("is missing"));
         let refused = |case: &mut Case| {
             let id = case.intents.iter().find_map(|intent| match intent {
                 Intent::Upsert(object) => Some(object.id().clone()),

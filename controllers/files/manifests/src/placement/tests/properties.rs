@@ -84,7 +84,9 @@ proptest! {
 
     #[test]
     fn parsing_arbitrary_text_succeeds_or_reports_an_error(text in "\\PC{0,40}", odd in "[{}|/a-z:.]{0,24}") {
-        let _read: Vec<_> = [Template::parse(&text), Template::parse(&odd)].into();
-        let _key: Vec<_> = [TypeKey::parse(&text), TypeKey::parse(&odd)].into();
+        for text in [text, odd] {
+            prop_assert!(Template::parse(&text).err().is_none_or(|errors| !errors.is_empty()));
+            prop_assert!(TypeKey::parse(&text).err().is_none_or(|error| !error.to_string().is_empty()));
+        }
     }
 }

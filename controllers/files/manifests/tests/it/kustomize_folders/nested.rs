@@ -231,6 +231,7 @@ fn every_refusal_of_a_build_is_explained() {
     let plain = bed.plan(&intents, Mode::Apply);
     let explained = bed.plan(&intents, Mode::Explain);
     assert_eq!(plain.decisions, explained.decisions);
+    assert_ne!(plain.refusals().count(), 0);
     let refused = plain
         .decisions
         .iter()
