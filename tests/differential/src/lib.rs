@@ -7,13 +7,13 @@
     reason = "the oracle is a program, started on behalf of tests"
 )]
 
-pub mod built;
 pub mod change;
+pub mod commit_templates;
 pub mod corpus;
 pub mod fuzz;
 pub mod kustomize;
+pub mod kustomize_folders;
 pub mod oracle;
+pub mod plain_folders;
 pub mod rng;
-pub mod rows;
 pub mod vectors;
-pub mod wording;

@@ -105,7 +105,7 @@ impl Program {
                     serde_json::to_writer(&mut *questions, question)?;
                     questions.write_all(b"\n")?;
                 }
-                questions.flush().context("the oracle takes no questions")
+                questions.flush().context("cannot write to the oracle")
             });
             let answers = asked.iter().map(|_| answer(answers)).collect();
             match writer.join() {
@@ -123,7 +123,7 @@ fn answer<Answer: DeserializeOwned>(from: &mut BufReader<ChildStdout>) -> Result
     if line.is_empty() {
         bail!("the oracle ended without an answer");
     }
-    serde_json::from_str(&line).context("the oracle's answer is no JSON")
+    serde_json::from_str(&line).context("the oracle's answer is not JSON")
 }
 
 impl Drop for Program {

@@ -19,12 +19,12 @@ const PASSWORD: &str = "correct-horse-battery";
 const ENCODED: &str = "Y29ycmVjdC1ob3JzZS1iYXR0ZXJ5";
 const FILE: &str = "apps/team-a/secrets/login.sops.yaml";
 
-struct Person {
+struct Workdir {
     dir: TempDir,
     recipient: String,
 }
 
-impl Person {
+impl Workdir {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let key = NewIdentity::generate();
@@ -73,10 +73,10 @@ impl Person {
         (output.status.code().unwrap(), report.unwrap())
     }
 
-    fn sops(&self, words: &[&str]) -> Output {
+    fn sops(&self, args: &[&str]) -> Output {
         let tools = Tools::ensure(&[Tool::Sops]).unwrap();
         let output = Command::new(tools.path(Tool::Sops).unwrap())
-            .args(words)
+            .args(args)
             .current_dir(self.dir.path())
             .env("SOPS_AGE_KEY_FILE", self.path("key.txt"))
             .output()
@@ -121,11 +121,11 @@ fn secret(data: &str) -> String {
 
 #[test]
 fn a_secret_is_encrypted_read_by_sops_and_left_alone_until_it_changes() {
-    let person = Person::new();
-    let keys = ["--age-recipient", person.recipient.as_str()];
+    let dir = Workdir::new();
+    let keys = ["--age-recipient", dir.recipient.as_str()];
     let identity = ["--age-identity", "key.txt"];
-    person.put("live.yaml", &secret("  user: YWRtaW4=\n  empty: \"\"\n"));
-    let (code, report) = person.plan(&[&keys[..], &["--write"]].concat());
+    dir.put("live.yaml", &secret("  user: YWRtaW4=\n  empty: \"\"\n"));
+    let (code, report) = dir.plan(&[&keys[..], &["--write"]].concat());
     assert_eq!(code, 0, "{report}");
     assert_eq!(report["edits"][0]["path"], FILE);
     assert!(
@@ -134,84 +134,84 @@ fn a_secret_is_encrypted_read_by_sops_and_left_alone_until_it_changes() {
             .unwrap()
             .contains("Encrypted content")
     );
-    assert_hidden_below(&person.path("apps"));
-    let open = person.decrypted();
+    assert_hidden_below(&dir.path("apps"));
+    let open = dir.decrypted();
     assert_eq!(open["data"]["password"], ENCODED);
     assert_eq!(open["data"]["empty"], "");
     assert_eq!(open["metadata"]["name"], "login");
 
-    let (code, report) = person.plan(&identity);
+    let (code, report) = dir.plan(&identity);
     assert_eq!((code, &report["edits"]), (0, &Value::Array(Vec::new())));
 
-    person.sops(&["set", FILE, "[\"data\"][\"user\"]", "\"cm9vdA==\""]);
-    person.put("live.yaml", &secret("  user: cm9vdA==\n  empty: \"\"\n"));
-    let (code, report) = person.plan(&identity);
+    dir.sops(&["set", FILE, "[\"data\"][\"user\"]", "\"cm9vdA==\""]);
+    dir.put("live.yaml", &secret("  user: cm9vdA==\n  empty: \"\"\n"));
+    let (code, report) = dir.plan(&identity);
     assert_eq!((code, &report["edits"]), (0, &Value::Array(Vec::new())));
 
-    let before = person.read(FILE);
-    person.put("live.yaml", &secret("  user: b3RoZXI=\n  empty: \"\"\n"));
-    assert_eq!(person.plan(&[&identity[..], &["--write"]].concat()).0, 0);
-    assert_eq!(person.decrypted()["data"]["user"], "b3RoZXI=");
+    let before = dir.read(FILE);
+    dir.put("live.yaml", &secret("  user: b3RoZXI=\n  empty: \"\"\n"));
+    assert_eq!(dir.plan(&[&identity[..], &["--write"]].concat()).0, 0);
+    assert_eq!(dir.decrypted()["data"]["user"], "b3RoZXI=");
     let line = |text: &str| {
         let found = text.lines().find(|line| line.contains("password:"));
         found.unwrap().to_owned()
     };
     assert_eq!(
         line(&before),
-        line(&person.read(FILE)),
-        "what stays keeps its ciphertext"
+        line(&dir.read(FILE)),
+        "an unchanged value keeps its ciphertext"
     );
 }
 
 #[test]
 fn without_a_key_the_secret_is_refused_and_the_rest_lands() {
-    let person = Person::new();
+    let dir = Workdir::new();
     let app = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: app, namespace: team-a}\ndata: {a: \"1\"}\n";
-    person.put("live.yaml", &format!("{}{app}", secret("")));
-    let (code, report) = person.plan(&["--write"]);
+    dir.put("live.yaml", &format!("{}{app}", secret("")));
+    let (code, report) = dir.plan(&["--write"]);
     assert_eq!(code, 3);
     assert_eq!(report["refusals"][0]["code"], "EncryptionNotConfigured");
-    assert!(person.path("apps/team-a/configmaps/app.yaml").exists());
-    assert!(!person.path("apps/team-a/secrets").exists());
+    assert!(dir.path("apps/team-a/configmaps/app.yaml").exists());
+    assert!(!dir.path("apps/team-a/secrets").exists());
 }
 
 #[test]
 fn a_plain_secret_in_git_is_replaced_by_an_encrypted_file() {
-    let person = Person::new();
+    let dir = Workdir::new();
     let app = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\n  namespace: team-a\n";
     let plain = secret("").replace("  resourceVersion: \"7\"\n", "");
-    person.put("apps/all.yaml", &format!("{app}---\n{plain}"));
-    person.put("live.yaml", &secret(""));
-    let keys = ["--age-recipient", person.recipient.as_str(), "--write"];
-    let (code, report) = person.plan(&keys);
+    dir.put("apps/all.yaml", &format!("{app}---\n{plain}"));
+    dir.put("live.yaml", &secret(""));
+    let keys = ["--age-recipient", dir.recipient.as_str(), "--write"];
+    let (code, report) = dir.plan(&keys);
     assert_eq!(code, 0, "{report}");
-    assert_eq!(person.read("apps/all.yaml"), app);
-    assert_hidden_below(&person.path("apps"));
-    assert_eq!(person.decrypted()["data"]["password"], ENCODED);
+    assert_eq!(dir.read("apps/all.yaml"), app);
+    assert_hidden_below(&dir.path("apps"));
+    assert_eq!(dir.decrypted()["data"]["password"], ENCODED);
 }
 
 #[test]
 fn a_creation_rule_above_the_folder_sets_the_recipients() {
-    let person = Person::new();
+    let dir = Workdir::new();
     let other = NewIdentity::generate().recipient().as_str().to_owned();
-    let rule = format!("creation_rules:\n  - age: {},{other}\n", person.recipient);
-    person.put(".sops.yaml", &rule);
-    person.put("live.yaml", &secret(""));
-    let keys = ["--age-recipient", person.recipient.as_str(), "--write"];
-    assert_eq!(person.plan(&keys).0, 0);
-    let encrypted = person.read(FILE);
+    let rule = format!("creation_rules:\n  - age: {},{other}\n", dir.recipient);
+    dir.put(".sops.yaml", &rule);
+    dir.put("live.yaml", &secret(""));
+    let keys = ["--age-recipient", dir.recipient.as_str(), "--write"];
+    assert_eq!(dir.plan(&keys).0, 0);
+    let encrypted = dir.read(FILE);
     assert!(
-        encrypted.contains(&other) && encrypted.contains(&person.recipient),
+        encrypted.contains(&other) && encrypted.contains(&dir.recipient),
         "{encrypted}"
     );
 
-    person.put(
+    dir.put(
         ".sops.yaml",
         &format!("creation_rules:\n  - age: {other}\n"),
     );
-    fs::remove_file(person.path(FILE)).unwrap();
-    let (code, report) = person.plan(&keys);
+    fs::remove_file(dir.path(FILE)).unwrap();
+    let (code, report) = dir.plan(&keys);
     assert_eq!(code, 3);
     let message = report["refusals"][0]["message"].as_str().unwrap();
-    assert!(message.contains(&person.recipient), "{message}");
+    assert!(message.contains(&dir.recipient), "{message}");
 }

@@ -2,4 +2,4 @@
 
 mod encrypted;
 mod offline;
-mod twins;
+mod parity;

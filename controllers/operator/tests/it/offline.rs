@@ -30,9 +30,9 @@ fn repository(files: &[(&str, &str)]) -> TempDir {
     dir
 }
 
-fn run(dir: &Path, words: &[&str], input: &str) -> Output {
+fn run(dir: &Path, args: &[&str], input: &str) -> Output {
     let mut child = Command::new(env!("CARGO_BIN_EXE_gitops-reverser"))
-        .args(words)
+        .args(args)
         .current_dir(dir)
         .env("PATH", "/nonexistent")
         .stdin(Stdio::piped())
@@ -76,8 +76,8 @@ fn live(level: &str) -> String {
 #[test]
 fn plan_prints_a_diff_and_writes_only_with_the_write_flag() {
     let dir = repository(&[("apps/x.yaml", APP), ("other/y.yaml", "a: 1\n")]);
-    let words = ["plan", "--path", "apps", "--upsert", "-"];
-    let output = run(dir.path(), &words, &live("debug"));
+    let args = ["plan", "--path", "apps", "--upsert", "-"];
+    let output = run(dir.path(), &args, &live("debug"));
     assert_eq!(code(&output), 0, "{}", text(&output.stderr));
     assert_eq!(
         text(&output.stdout).lines().skip(2).collect::<Vec<_>>(),
@@ -93,21 +93,21 @@ fn plan_prints_a_diff_and_writes_only_with_the_write_flag() {
     let file = dir.path().join("apps/x.yaml");
     assert_eq!(fs::read_to_string(&file).unwrap(), APP);
 
-    let write = [&words[..], &["--write"]].concat();
+    let write = [&args[..], &["--write"]].concat();
     assert_eq!(code(&run(dir.path(), &write, &live("debug"))), 0);
     assert_eq!(
         fs::read_to_string(&file).unwrap(),
         APP.replace("info", "debug")
     );
-    let again = run(dir.path(), &words, &live("debug"));
+    let again = run(dir.path(), &args, &live("debug"));
     assert_eq!((code(&again), text(&again.stdout)), (0, String::new()));
 }
 
 #[test]
 fn plan_reports_the_path_of_a_new_object_as_json() {
     let dir = repository(&[]);
-    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
-    let output = run(dir.path(), &words, &live("info"));
+    let args = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let output = run(dir.path(), &args, &live("info"));
     let report = json(&output);
     assert_eq!(code(&output), 0);
     assert_eq!(report["folder"]["accepted"], true);
@@ -156,8 +156,8 @@ fn plan_removes_and_keeps_by_the_prune_mode() {
         ("Always", true, true),
     ] {
         target(mode);
-        for (words, gone) in [(&remove[..], removed), (&sweep[..], swept)] {
-            let output = run(dir.path(), words, "{\"kind\": \"List\", \"items\": []}");
+        for (args, gone) in [(&remove[..], removed), (&sweep[..], swept)] {
+            let output = run(dir.path(), args, "{\"kind\": \"List\", \"items\": []}");
             let report = json(&output);
             assert_eq!(code(&output), 0, "{report}");
             assert_eq!(
@@ -208,11 +208,11 @@ fn invalid_input_is_reported_with_exit_code_2() {
         (&["plan", "--path", "a", "--sensitive", "a/b/c"], "a/b/c"),
         (&["analyze", "nowhere"], "no such folder"),
     ];
-    for (words, wanted) in cases {
-        let output = run(dir.path(), words, "");
-        let complaint = text(&output.stderr);
-        assert_eq!(code(&output), 2, "{words:?}: {complaint}");
-        assert!(complaint.contains(wanted), "{words:?}: {complaint}");
+    for (args, wanted) in cases {
+        let output = run(dir.path(), args, "");
+        let error = text(&output.stderr);
+        assert_eq!(code(&output), 2, "{args:?}: {error}");
+        assert!(error.contains(wanted), "{args:?}: {error}");
         assert!(output.stdout.is_empty());
     }
     let broken = run(
@@ -233,12 +233,12 @@ fn an_unknown_kind_is_refused_until_its_definition_is_given() {
     let dir = repository(&[]);
     let widget = "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: w, namespace: team-a}\nspec: {size: 1}\n";
     fs::write(dir.path().join("crd.yaml"), WIDGETS).unwrap();
-    let words = ["plan", "--path", ".", "--upsert", "-", "-o", "json"];
-    let output = run(dir.path(), &words, widget);
+    let args = ["plan", "--path", ".", "--upsert", "-", "-o", "json"];
+    let output = run(dir.path(), &args, widget);
     let report = json(&output);
     assert_eq!(code(&output), 3);
     assert_eq!(report["refusals"][0]["code"], "UnknownType");
-    let known = [&words[..], &["--crds", "crd.yaml"]].concat();
+    let known = [&args[..], &["--crds", "crd.yaml"]].concat();
     let output = run(dir.path(), &known, widget);
     let report = json(&output);
     assert_eq!(code(&output), 0, "{report}");
@@ -299,8 +299,8 @@ fn links_and_other_repositories_are_not_followed() {
         .collect();
     assert_eq!(issues, ["foreign-symlink", "foreign-submodule"]);
     for (path, file) in [("linked", "real/x.yaml"), ("module", "module/x.yaml")] {
-        let words = ["plan", "--path", path, "--upsert", "-", "--write"];
-        let output = run(dir.path(), &words, &live("debug"));
+        let args = ["plan", "--path", path, "--upsert", "-", "--write"];
+        let output = run(dir.path(), &args, &live("debug"));
         assert_eq!(code(&output), 3, "{path}");
         let held = fs::read_to_string(dir.path().join(file)).unwrap();
         assert_eq!(held, APP, "{path}");
@@ -319,10 +319,10 @@ fn line_with(text: &str, content: &str) -> usize {
 fn plan_explains_a_refusal_with_its_line_and_fix() {
     let templated = APP.replace("info #", "${LEVEL} #");
     let dir = repository(&[("apps/x.yaml", &templated)]);
-    let words = ["plan", "--path", "apps", "--upsert", "-"];
+    let args = ["plan", "--path", "apps", "--upsert", "-"];
     let output = run(
         dir.path(),
-        &[&words[..], &["-o", "json"]].concat(),
+        &[&args[..], &["-o", "json"]].concat(),
         &live("debug"),
     );
     let report = json(&output);
@@ -352,13 +352,13 @@ fn plan_explains_a_refusal_with_its_line_and_fix() {
         "{fix}"
     );
 
-    let output = run(dir.path(), &words, &live("debug"));
-    let told = text(&output.stderr);
+    let output = run(dir.path(), &args, &live("debug"));
+    let reported = text(&output.stderr);
     assert!(output.stdout.is_empty());
     let wanted = format!(
         "  data.level (apps/x.yaml:{line}): the folder has \"${{LEVEL}}\", the object has \"debug\"\n  fix: write the live value out in line {line} of apps/x.yaml\n    --- a/apps/x.yaml\n"
     );
-    assert!(told.contains(&wanted), "{told}");
+    assert!(reported.contains(&wanted), "{reported}");
 }
 
 #[test]
@@ -370,14 +370,14 @@ fn plan_never_prints_secret_values() {
             fs::create_dir_all(dir.path().join("apps")).unwrap();
             fs::write(dir.path().join(path), secret.replace("aHVudGVyMg", "b2xk")).unwrap();
         }
-        let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
-        let output = run(dir.path(), &words, secret);
+        let args = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+        let output = run(dir.path(), &args, secret);
         let report = json(&output);
         let refusal = &report["refusals"][0];
         assert_eq!(code(&output), 3, "{report}");
-        let told = held.map(|_| "(withheld)");
-        assert_eq!(refusal["expected"].as_str(), told);
-        assert_eq!(refusal["live"].as_str(), told);
+        let reported = held.map(|_| "(withheld)");
+        assert_eq!(refusal["expected"].as_str(), reported);
+        assert_eq!(refusal["live"].as_str(), reported);
         assert_eq!(refusal["fix"]["setting"], "spec.encryption.age.enabled");
         let all = text(&output.stdout) + &text(&output.stderr);
         assert!(
@@ -394,8 +394,8 @@ fn plan_gives_each_issue_of_a_folder_its_line_and_its_fix() {
         ("apps/copy.yaml", APP),
         ("apps/values.yaml", "replicas: 1\n"),
     ]);
-    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
-    let output = run(dir.path(), &words, &live("debug"));
+    let args = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let output = run(dir.path(), &args, &live("debug"));
     let report = json(&output);
     assert_eq!(code(&output), 3);
     let issues = &report["folder"]["issues"];
@@ -410,12 +410,12 @@ fn plan_gives_each_issue_of_a_folder_its_line_and_its_fix() {
     assert_eq!(report["refusals"][0]["scope"], "folder");
     assert_eq!(report["refusals"][0]["fix"], issues[0]["fix"]);
 
-    let output = run(dir.path(), &words[..5], &live("debug"));
-    let told = text(&output.stderr);
-    assert_eq!(told.matches("fix: ").count(), 2, "{told}");
+    let output = run(dir.path(), &args[..5], &live("debug"));
+    let reported = text(&output.stderr);
+    assert_eq!(reported.matches("fix: ").count(), 2, "{reported}");
     assert!(
-        told.starts_with("issue: duplicate-identity: apps/copy.yaml:4: "),
-        "{told}"
+        reported.starts_with("issue: duplicate-identity: apps/copy.yaml:4: "),
+        "{reported}"
     );
 }
 
@@ -424,8 +424,8 @@ fn plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
     let written = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: team-a\nspec:\n  replicas: 2\n";
     let dir = repository(&[("apps/web.yaml", written)]);
     let live = "{\"apiVersion\": \"apps/v1\", \"kind\": \"Deployment\", \"metadata\": {\"name\": \"web\", \"namespace\": \"team-a\", \"managedFields\": [{\"manager\": \"kube-controller-manager\", \"operation\": \"Update\", \"subresource\": \"scale\", \"fieldsV1\": {\"f:spec\": {\"f:replicas\": {}}}}]}, \"spec\": {\"replicas\": 5}}";
-    let words = ["plan", "--path", "apps", "--upsert", "-"];
-    let output = run(dir.path(), &[&words[..], &["-o", "json"]].concat(), live);
+    let args = ["plan", "--path", "apps", "--upsert", "-"];
+    let output = run(dir.path(), &[&args[..], &["-o", "json"]].concat(), live);
     let report = json(&output);
     assert_eq!(code(&output), 0, "{report}");
     assert_eq!(report["edits"].as_array().unwrap().len(), 0);
@@ -438,7 +438,7 @@ fn plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
     assert_eq!(kept["field"], field);
     assert_eq!(report["counts"]["scaled"], 1);
     assert_eq!(report["counts"]["unchanged"], 1);
-    let output = run(dir.path(), &words, live);
+    let output = run(dir.path(), &args, live);
     assert_eq!(
         text(&output.stderr),
         "kept: deployments web in apps/web.yaml (autoscaler: spec.replicas is 2 here, and kube-controller-manager made it 5)\n"
@@ -446,12 +446,12 @@ fn plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
 }
 
 /// Asserts that a command exits with 2, and returns its stderr.
-fn wrong_input(dir: &Path, words: &[&str], input: &str) -> String {
-    let output = run(dir, words, input);
-    let complaint = text(&output.stderr);
-    assert_eq!(code(&output), 2, "{words:?}: {complaint}");
-    assert!(output.stdout.is_empty(), "{words:?}");
-    complaint
+fn invalid_input(dir: &Path, args: &[&str], input: &str) -> String {
+    let output = run(dir, args, input);
+    let error = text(&output.stderr);
+    assert_eq!(code(&output), 2, "{args:?}: {error}");
+    assert!(output.stdout.is_empty(), "{args:?}");
+    error
 }
 
 const ALWAYS: &str = "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmetadata: {name: t}\nspec: {path: apps, prune: {mode: Always}}\n";
@@ -459,7 +459,7 @@ const ALWAYS: &str = "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmet
 #[test]
 fn an_empty_or_partial_snapshot_file_is_rejected() {
     let dir = repository(&[("apps/x.yaml", APP), ("always.yaml", ALWAYS)]);
-    let words = [
+    let args = [
         "plan",
         "--target",
         "always.yaml",
@@ -469,23 +469,23 @@ fn an_empty_or_partial_snapshot_file_is_rejected() {
         "configmaps",
     ];
     for nothing in ["", "\n", "---\n", "# nothing\n", "null"] {
-        let complaint = wrong_input(dir.path(), &words, nothing);
-        assert!(complaint.contains("contains no document"), "{complaint}");
+        let error = invalid_input(dir.path(), &args, nothing);
+        assert!(error.contains("contains no document"), "{error}");
     }
     let part =
         "{\"kind\": \"ConfigMapList\", \"metadata\": {\"continue\": \"abc\"}, \"items\": []}";
     for part in [part, &part.replace("ConfigMapList", "List")] {
-        let complaint = wrong_input(dir.path(), &words, part);
-        assert!(complaint.contains("metadata.continue"), "{complaint}");
+        let error = invalid_input(dir.path(), &args, part);
+        assert!(error.contains("metadata.continue"), "{error}");
     }
     let other = "kind: SecretList\nitems: []\n";
-    let complaint = wrong_input(dir.path(), &words, other);
-    assert!(complaint.contains("contains a SecretList"), "{complaint}");
+    let error = invalid_input(dir.path(), &args, other);
+    assert!(error.contains("contains a SecretList"), "{error}");
     for whole in [
         "{\"kind\": \"List\", \"items\": []}",
         "kind: ConfigMapList\nmetadata: {continue: ''}\nitems: []\n",
     ] {
-        let output = run(dir.path(), &words, whole);
+        let output = run(dir.path(), &args, whole);
         assert_eq!(code(&output), 0, "{}", text(&output.stderr));
         assert!(text(&output.stdout).contains("+++ /dev/null"));
     }
@@ -510,12 +510,9 @@ fn standard_input_can_be_used_only_once() {
         &["plan", "--target", "-", "--remove", "/dev/stdin"],
         &["analyze", ".", "--crds", "-", "--crds", "-"],
     ];
-    for words in cases {
-        let complaint = wrong_input(dir.path(), words, &live("debug"));
-        assert!(
-            complaint.contains("standard input is named 2 times"),
-            "{complaint}"
-        );
+    for args in cases {
+        let error = invalid_input(dir.path(), args, &live("debug"));
+        assert!(error.contains("standard input is named 2 times"), "{error}");
     }
 }
 
@@ -524,18 +521,18 @@ fn a_target_without_a_path_does_not_mean_the_root() {
     let target = "kind: GitTarget\nspec: {prune: {mode: Never}}\n";
     let (dir, elsewhere) = (repository(&[]), repository(&[("target.yaml", target)]));
     let target = elsewhere.path().join("target.yaml");
-    let words = [
+    let args = [
         "plan",
         "--target",
         target.to_str().unwrap(),
         "--upsert",
         "-",
     ];
-    let complaint = wrong_input(dir.path(), &words, &live("debug"));
-    assert!(complaint.contains("spec.path is missing"), "{complaint}");
+    let error = invalid_input(dir.path(), &args, &live("debug"));
+    assert!(error.contains("spec.path is missing"), "{error}");
     for path in ["apps", "."] {
-        let words = [&words[..], &["--path", path]].concat();
-        let output = run(dir.path(), &words, &live("debug"));
+        let args = [&args[..], &["--path", path]].concat();
+        let output = run(dir.path(), &args, &live("debug"));
         assert_eq!(code(&output), 0, "{}", text(&output.stderr));
     }
 }
@@ -543,7 +540,7 @@ fn a_target_without_a_path_does_not_mean_the_root() {
 #[test]
 fn a_target_is_read_strictly() {
     let dir = repository(&[]);
-    let words = ["plan", "--path", "apps", "--target", "-"];
+    let args = ["plan", "--path", "apps", "--target", "-"];
     for (target, wanted) in [
         (
             "kind: GitTarget\nspec: {prunes: {mode: Always}}",
@@ -568,11 +565,11 @@ fn a_target_is_read_strictly() {
             "configbutler.ai/v1alpha3",
         ),
     ] {
-        let complaint = wrong_input(dir.path(), &words, target);
-        assert!(complaint.contains(wanted), "{wanted}: {complaint}");
+        let error = invalid_input(dir.path(), &args, target);
+        assert!(error.contains(wanted), "{wanted}: {error}");
     }
     let served = "apiVersion: configbutler.ai/v1alpha3\nkind: GitTarget\nmetadata: {name: t, namespace: team, uid: '1'}\nspec: {path: apps, gitBranchRef: {name: b, namespace: c}, kubeProviderRef: {name: k}, placement: {byType: {v1/services: 's.yaml'}}, suspend: null, allowedCommitRequests: []}\nstatus: {anything: 1}\n";
-    let output = run(dir.path(), &words, served);
+    let output = run(dir.path(), &args, served);
     assert_eq!(code(&output), 0, "{}", text(&output.stderr));
 }
 
@@ -587,8 +584,8 @@ fn the_target_namespace_counts_as_a_source_namespace() {
         ("theirs.yaml", &bare("team")),
         ("own.yaml", &bare("team-a")),
     ]);
-    let words = ["plan", "--upsert", "-", "-o", "json", "--target"];
-    let theirs = [&words[..], &["theirs.yaml"]].concat();
+    let args = ["plan", "--upsert", "-", "-o", "json", "--target"];
+    let theirs = [&args[..], &["theirs.yaml"]].concat();
     let output = run(dir.path(), &theirs, &live("debug"));
     let report = json(&output);
     assert_eq!(code(&output), 3, "{report}");
@@ -596,7 +593,7 @@ fn the_target_namespace_counts_as_a_source_namespace() {
     assert_eq!(refusal["code"], "MultipleSourceNamespaces");
     let message = refusal["message"].as_str().unwrap();
     assert!(message.ends_with("fed from team, team-a"), "{message}");
-    let own = [&words[..], &["own.yaml"]].concat();
+    let own = [&args[..], &["own.yaml"]].concat();
     let output = run(dir.path(), &own, &live("debug"));
     assert_eq!(code(&output), 0, "{}", json(&output));
 }
@@ -604,7 +601,7 @@ fn the_target_namespace_counts_as_a_source_namespace() {
 #[test]
 fn a_sensitive_type_that_does_not_exist_is_refused() {
     let dir = repository(&[("crd.yaml", WIDGETS)]);
-    let words = ["plan", "--path", "apps", "--upsert", "-", "--sensitive"];
+    let args = ["plan", "--path", "apps", "--upsert", "-", "--sensitive"];
     for (name, wanted) in [
         ("ConfigMap", "the resource is called configmaps"),
         ("configmap", "the resource is called configmaps"),
@@ -614,12 +611,12 @@ fn a_sensitive_type_that_does_not_exist_is_refused() {
         ("cofigmaps", "the type cofigmaps is not known"),
         ("apps/configmaps", "configmaps.apps is not known"),
     ] {
-        let words = [&words[..], &[name, "--crds", "crd.yaml"]].concat();
-        let complaint = wrong_input(dir.path(), &words, &live("debug"));
-        assert!(complaint.contains(wanted), "{name}: {complaint}");
+        let args = [&args[..], &[name, "--crds", "crd.yaml"]].concat();
+        let error = invalid_input(dir.path(), &args, &live("debug"));
+        assert!(error.contains(wanted), "{name}: {error}");
     }
-    let words = [&words[..], &["ConfigMaps,core.cozystack.io/tenantsecrets"]].concat();
-    let output = run(dir.path(), &words, &live("debug"));
+    let args = [&args[..], &["ConfigMaps,core.cozystack.io/tenantsecrets"]].concat();
+    let output = run(dir.path(), &args, &live("debug"));
     assert_eq!(code(&output), 3, "it is sensitive, and there is no key");
 }
 
@@ -631,8 +628,8 @@ fn excluded_kinds_are_left_out() {
     let dir = repository(&[("apps/lease.yaml", lease)]);
     let all = [lease, pod, save].join("---\n");
     for option in ["--upsert", "--remove"] {
-        let words = ["plan", "--path", "apps", option, "-", "-o", "json"];
-        let output = run(dir.path(), &words, &all);
+        let args = ["plan", "--path", "apps", option, "-", "-o", "json"];
+        let output = run(dir.path(), &args, &all);
         let report = json(&output);
         assert_eq!(code(&output), 0, "{report}");
         assert_eq!(report["edits"].as_array().unwrap().len(), 0);
@@ -646,7 +643,7 @@ fn excluded_kinds_are_left_out() {
         let reason = report["leftOut"][0]["reason"].as_str().unwrap();
         assert!(reason.contains("never mirrored"), "{reason}");
     }
-    let words = [
+    let args = [
         "plan",
         "--path",
         "apps",
@@ -655,14 +652,14 @@ fn excluded_kinds_are_left_out() {
         "--collection",
         "leases.coordination.k8s.io",
     ];
-    let complaint = wrong_input(dir.path(), &words, "{\"kind\": \"List\", \"items\": []}");
-    assert!(complaint.contains("never mirrored"), "{complaint}");
+    let error = invalid_input(dir.path(), &args, "{\"kind\": \"List\", \"items\": []}");
+    assert!(error.contains("never mirrored"), "{error}");
 }
 
 #[test]
 fn malformed_objects_are_rejected_as_invalid_input() {
     let dir = repository(&[]);
-    let words = ["plan", "--path", "apps", "--upsert", "-"];
+    let args = ["plan", "--path", "apps", "--upsert", "-"];
     for (given, wanted) in [
         ("a: b\n", "it has no apiVersion"),
         (
@@ -700,9 +697,9 @@ fn malformed_objects_are_rejected_as_invalid_input() {
         ),
         ("apiVersion: v1\nkind: ConfigMap\n", "has no metadata"),
     ] {
-        let complaint = wrong_input(dir.path(), &words, given);
-        assert!(complaint.contains(wanted), "{given}: {complaint}");
-        assert!(complaint.contains("standard input: "), "{complaint}");
+        let error = invalid_input(dir.path(), &args, given);
+        assert!(error.contains(wanted), "{given}: {error}");
+        assert!(error.contains("standard input: "), "{error}");
     }
 }
 
@@ -710,7 +707,7 @@ fn malformed_objects_are_rejected_as_invalid_input() {
 fn an_object_of_another_applier_is_reported_with_that_applier() {
     let dir = repository(&[]);
     let object = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: c\n  namespace: ns\n  annotations: {argocd.argoproj.io/tracking-id: 'guestbook:/ConfigMap:ns/c'}\n";
-    let words = [
+    let args = [
         "plan",
         "--path",
         "apps",
@@ -721,7 +718,7 @@ fn an_object_of_another_applier_is_reported_with_that_applier() {
         "-o",
         "json",
     ];
-    let report = json(&run(dir.path(), &words, object));
+    let report = json(&run(dir.path(), &args, object));
     let left_out = &report["leftOut"][0];
     assert_eq!(left_out["reason"], "Application guestbook applies it");
     assert_eq!(left_out["kind"], "ConfigMap");
@@ -733,9 +730,9 @@ fn names_of_up_to_250_characters_are_written() {
     let object = |name: &str| {
         format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: a}}\n")
     };
-    let words = ["plan", "--path", "apps", "--write", "--upsert", "-"];
+    let args = ["plan", "--path", "apps", "--write", "--upsert", "-"];
     for length in [240, 250] {
-        let output = run(dir.path(), &words, &object(&"n".repeat(length)));
+        let output = run(dir.path(), &args, &object(&"n".repeat(length)));
         assert_eq!(code(&output), 0, "{}", text(&output.stderr));
     }
     let held = fs::read_dir(dir.path().join("apps/a/configmaps")).unwrap();
@@ -770,8 +767,8 @@ fn a_yaml_file_with_an_invalid_path_is_refused_by_name() {
     fs::create_dir(apps.join("odd\t")).unwrap();
     fs::write(apps.join("odd\t/x.yaml"), APP).unwrap();
     fs::write(apps.join("odd\t/notes\t.txt"), "").unwrap();
-    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
-    let output = run(dir.path(), &words, &live("debug"));
+    let args = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let output = run(dir.path(), &args, &live("debug"));
     let report = json(&output);
     assert_eq!(code(&output), 3, "{report}");
     assert_eq!(report["edits"].as_array().unwrap().len(), 0);
@@ -792,7 +789,7 @@ fn a_yaml_file_with_an_invalid_path_is_refused_by_name() {
     let output = run(dir.path(), &["analyze", "apps", "-o", "json"], "");
     assert_eq!(issues(&json(&output)).len(), 1, "{}", json(&output));
     fs::remove_file(apps.join("b/tab\t.yml")).unwrap();
-    let output = run(dir.path(), &words, &live("debug"));
+    let output = run(dir.path(), &args, &live("debug"));
     assert_eq!(code(&output), 0, "{}", json(&output));
 }
 
@@ -808,7 +805,7 @@ fn plan_never_writes_a_file_above_the_read_limit() {
     let target =
         "kind: GitTarget\nspec: {path: apps, placement: {byType: {v1/configmaps: 'all.yaml'}}}\n";
     fs::write(dir.path().join("target.yaml"), target).unwrap();
-    let words = [
+    let args = [
         "plan",
         "--target",
         "target.yaml",
@@ -817,29 +814,29 @@ fn plan_never_writes_a_file_above_the_read_limit() {
         "-",
     ];
     let many: Vec<String> = ["a", "b", "c"].map(|name| object(name, 1_000_000)).into();
-    let output = run(dir.path(), &words, &many.join("---\n"));
+    let output = run(dir.path(), &args, &many.join("---\n"));
     assert_eq!(code(&output), 0, "{}", text(&output.stderr));
-    let output = run(dir.path(), &words, &object("b", 10));
+    let output = run(dir.path(), &args, &object("b", 10));
     assert_eq!(code(&output), 0, "{}", text(&output.stderr));
 
     let held = fs::read(dir.path().join("apps/all.yaml")).unwrap();
     let larger = ["c", "d"].map(|name| object(name, 8_000_000)).join("---\n");
-    let output = run(dir.path(), &words, &larger);
-    let told = text(&output.stderr);
-    assert_eq!(code(&output), 3, "{told}");
+    let output = run(dir.path(), &args, &larger);
+    let reported = text(&output.stderr);
+    assert_eq!(code(&output), 3, "{reported}");
     assert_eq!(
-        told.matches("would be larger than 8 MiB").count(),
+        reported.matches("would be larger than 8 MiB").count(),
         2,
-        "{told}"
+        "{reported}"
     );
     assert_eq!(fs::read(dir.path().join("apps/all.yaml")).unwrap(), held);
     fs::write(dir.path().join("apps/more.yaml"), object("e", 9_000_000)).unwrap();
-    let output = run(dir.path(), &words, &object("a", 10));
-    let told = text(&output.stderr);
+    let output = run(dir.path(), &args, &object("a", 10));
+    let reported = text(&output.stderr);
     assert_eq!(code(&output), 3);
     assert!(
-        told.contains("apps/more.yaml: the file is larger than 8 MiB"),
-        "{told}"
+        reported.contains("apps/more.yaml: the file is larger than 8 MiB"),
+        "{reported}"
     );
 }
 
@@ -869,10 +866,10 @@ fn analyze_reports_invalid_manifests_with_their_lines() {
         .map(|issue| issue["line"].as_i64().unwrap())
         .collect();
     assert_eq!(lines, [6, 5, 5, 5], "{report}");
-    let told = issues(&report);
+    let reported = issues(&report);
     for (at, field) in [(2, "metadata.name"), (3, "metadata.namespace")] {
         let wanted = format!("its {field} is true, false or a number, and must be a string");
-        assert!(told[at].contains(&wanted), "{told:?}");
+        assert!(reported[at].contains(&wanted), "{reported:?}");
     }
     let report = json(&run(dir.path(), &["analyze", "b", "-o", "json"], ""));
     let notes = report["diagnostics"].as_array().unwrap();
@@ -882,10 +879,10 @@ fn analyze_reports_invalid_manifests_with_their_lines() {
         "{report}"
     );
     let report = json(&run(dir.path(), &["analyze", "c", "-o", "json"], ""));
-    let told = issues(&report);
+    let reported = issues(&report);
     assert!(
-        told[0].contains("the pattern \"*\" hides everything in the folder"),
-        "{told:?}"
+        reported[0].contains("the pattern \"*\" hides everything in the folder"),
+        "{reported:?}"
     );
 }
 
@@ -897,9 +894,9 @@ fn a_named_pipe_is_reported_as_a_foreign_file() {
         .status();
     assert!(made.unwrap().success());
     let report = json(&run(dir.path(), &["analyze", ".", "-o", "json"], ""));
-    let told = issues(&report);
+    let reported = issues(&report);
     assert_eq!(
-        told,
+        reported,
         ["foreign-file - \"x.yaml\" cannot be read: it must be a file, a link or a folder"]
     );
 }
@@ -908,11 +905,11 @@ fn a_named_pipe_is_reported_as_a_foreign_file() {
 fn the_git_directory_is_rejected_as_a_repository() {
     let dir = repository(&[(".git/x/a.yaml", APP), ("work/.git", "gitdir: x\n")]);
     for inside in [".git", ".git/x"] {
-        let words = ["plan", "--repository", inside, "--path", "x"];
-        let complaint = wrong_input(dir.path(), &words, "");
-        assert!(complaint.contains("belongs to Git itself"), "{complaint}");
-        let complaint = wrong_input(dir.path(), &["analyze", inside], "");
-        assert!(complaint.contains("belongs to Git itself"), "{complaint}");
+        let args = ["plan", "--repository", inside, "--path", "x"];
+        let error = invalid_input(dir.path(), &args, "");
+        assert!(error.contains("belongs to Git itself"), "{error}");
+        let error = invalid_input(dir.path(), &["analyze", inside], "");
+        assert!(error.contains("belongs to Git itself"), "{error}");
     }
     // The root contains a submodule; the submodule itself is a valid repository.
     assert_eq!(code(&run(dir.path(), &["analyze", "."], "")), 3);
@@ -922,7 +919,7 @@ fn the_git_directory_is_rejected_as_a_repository() {
 #[test]
 fn removing_a_left_out_object_keeps_its_document() {
     let dir = repository(&[("apps/x.yaml", APP), ("apps/.gitkeep", "")]);
-    let words = [
+    let args = [
         "plan",
         "--path",
         "apps",
@@ -946,7 +943,7 @@ fn removing_a_left_out_object_keeps_its_document() {
         let metadata = format!("metadata:\n  deletionTimestamp: now\n  {more}");
         let report = json(&run(
             dir.path(),
-            &words,
+            &args,
             &APP.replace("metadata:", &metadata),
         ));
         let counts = ["edits", "leftOut"].map(|list| report[list].as_array().unwrap().len());
@@ -957,7 +954,7 @@ fn removing_a_left_out_object_keeps_its_document() {
 #[test]
 fn plan_warns_about_missing_managed_fields() {
     let dir = repository(&[]);
-    for (more, is_told) in [("", true), (", managedFields: []", false)] {
+    for (more, warns) in [("", true), (", managedFields: []", false)] {
         let service = format!(
             "apiVersion: v1\nkind: Service\nmetadata: {{name: a, namespace: b, uid: c{more}}}\nspec: {{type: NodePort}}\n"
         );
@@ -968,7 +965,7 @@ fn plan_warns_about_missing_managed_fields() {
         );
         assert_eq!(
             text(&output.stderr).contains("--show-managed-fields"),
-            is_told
+            warns
         );
     }
 }
@@ -977,8 +974,8 @@ fn plan_warns_about_missing_managed_fields() {
 fn a_snapshot_with_objects_outside_its_collection_is_rejected() {
     let target = "kind: GitTarget\nspec: {path: apps, prune: {mode: Always}}\n";
     let dir = repository(&[("apps/x.yaml", APP), ("target", target)]);
-    let words = "plan --target target --snapshot - --collection configmaps@team-a --write";
-    let words: Vec<_> = words.split(' ').collect();
+    let args = "plan --target target --snapshot - --collection configmaps@team-a --write";
+    let args: Vec<_> = args.split(' ').collect();
     let owned = "team-b\n  ownerReferences: [{kind: A, name: a, controller: true}]";
     for (from, to) in [
         ("ConfigMap", "Pod"),
@@ -986,12 +983,12 @@ fn a_snapshot_with_objects_outside_its_collection_is_rejected() {
         ("  namespace: team-a\n", ""),
         ("team-a", owned),
     ] {
-        let output = run(dir.path(), &words, &APP.replace(from, to));
+        let output = run(dir.path(), &args, &APP.replace(from, to));
         assert_eq!(code(&output), 2, "{to}: {}", text(&output.stderr));
         assert!(dir.path().join("apps/x.yaml").exists(), "{to}");
     }
     let other = APP.replace("name: app", "name: other");
-    assert_eq!(code(&run(dir.path(), &words, &other)), 0);
+    assert_eq!(code(&run(dir.path(), &args, &other)), 0);
     assert!(!dir.path().join("apps/x.yaml").exists());
 }
 
@@ -999,8 +996,8 @@ fn a_snapshot_with_objects_outside_its_collection_is_rejected() {
 fn plan_reads_a_stream_of_json_objects() {
     let dir = repository(&[]);
     let both = live("info") + "\n" + &live("info").replace("\"app\"", "\"other\"");
-    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
-    let report = json(&run(dir.path(), &words, &both));
+    let args = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let report = json(&run(dir.path(), &args, &both));
     assert_eq!(report["edits"].as_array().unwrap().len(), 2);
 }
 
@@ -1017,14 +1014,14 @@ fn a_value_of_a_secret_that_the_build_overrides_is_refused() {
         ("apps/kustomization.yaml", kustomization),
         ("apps/db.yaml", &secret("", "data: {own: YQ==}")),
         ("apps/p.yaml", &secret("", "stringData: {patched: b}")),
-        ("key", &differential::rows::keyring::entry()),
+        ("key", &differential::plain_folders::keyring::entry()),
     ]);
-    let words = "plan --path apps --upsert - --age-identity key --write -o json";
-    let words: Vec<_> = words.split(' ').collect();
+    let args = "plan --path apps --upsert - --age-identity key --write -o json";
+    let args: Vec<_> = args.split(' ').collect();
     let plan = |labels, data: &str| {
         json(&run(
             dir.path(),
-            &words,
+            &args,
             &secret(labels, &format!("data: {{{data}}}")),
         ))
     };
@@ -1039,10 +1036,10 @@ fn a_value_of_a_secret_that_the_build_overrides_is_refused() {
             let report = plan(labels, data);
             assert_eq!(report["refusals"][0]["file"], file, "{report}");
             assert!(report["edits"][0].is_null(), "{report}");
-            let told = report.to_string();
+            let reported = report.to_string();
             assert!(
-                !told.contains("aHVudGVy") && !told.contains("hunter"),
-                "{told}"
+                !reported.contains("aHVudGVy") && !reported.contains("hunter"),
+                "{reported}"
             );
         }
         let report = plan(labels, &format!("own: {own}, patched: Yg=="));
@@ -1068,13 +1065,13 @@ fn a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands
             "apps/p.yaml",
             &secret(", labels: {old: null}", "data: {gone: null, never: null}"),
         ),
-        ("key", &differential::rows::keyring::entry()),
+        ("key", &differential::plain_folders::keyring::entry()),
     ]);
-    let words = "plan --path apps --upsert - --age-identity key --write -o json";
-    let words: Vec<_> = words.split(' ').collect();
+    let args = "plan --path apps --upsert - --age-identity key --write -o json";
+    let args: Vec<_> = args.split(' ').collect();
     let plan = |metadata, key: &str| {
         let live = secret(metadata, &format!("data: {{own: YQ==, {key}: aHVudGVy}}"));
-        json(&run(dir.path(), &words, &live))
+        json(&run(dir.path(), &args, &live))
     };
     // The document is plain in the first round and encrypted in the second.
     for new in ["first", "second"] {
@@ -1086,10 +1083,10 @@ fn a_field_of_a_secret_that_a_patch_removes_is_refused_and_another_new_one_lands
             let report = plan(metadata, key);
             assert_eq!(report["refusals"][0]["field"], field, "{report}");
             assert!(report["edits"][0].is_null(), "{report}");
-            let told = report.to_string();
+            let reported = report.to_string();
             assert!(
-                !told.contains("aHVudGVy") && !told.contains("hunter"),
-                "{told}"
+                !reported.contains("aHVudGVy") && !reported.contains("hunter"),
+                "{reported}"
             );
         }
         let report = plan(", labels: {new: x}", new);
@@ -1135,12 +1132,12 @@ fn a_secret_key_is_refused_only_if_a_patch_removes_it_from_the_written_field() {
             ),
             ("apps/db.yaml", &secret(held)),
             ("apps/p.yaml", &secret(patch)),
-            ("key", &differential::rows::keyring::entry()),
+            ("key", &differential::plain_folders::keyring::entry()),
         ]);
-        let words = "plan --path apps --upsert - --age-identity key -o json";
-        let words: Vec<_> = words.split(' ').collect();
+        let args = "plan --path apps --upsert - --age-identity key -o json";
+        let args: Vec<_> = args.split(' ').collect();
         let live = secret((metadata, "data: {a: eA==, b: eQ==}"));
-        let report = json(&run(dir.path(), &words, &live));
+        let report = json(&run(dir.path(), &args, &live));
         let field = report["refusals"][0]["field"].as_str();
         assert_eq!(field, is_refused.then_some("data.b"), "{patch:?}: {report}");
         assert_eq!(report["edits"][0].is_null(), is_refused, "{patch:?}");
@@ -1164,20 +1161,20 @@ fn a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
             "apps/p.yaml",
             &secret("stringData:\n  a: b\n  word: ${WORD}"),
         ),
-        ("key", &differential::rows::keyring::entry()),
+        ("key", &differential::plain_folders::keyring::entry()),
     ]);
-    let words = "plan --path apps --upsert - --age-identity key -o json";
-    let words: Vec<_> = words.split(' ').collect();
+    let args = "plan --path apps --upsert - --age-identity key -o json";
+    let args: Vec<_> = args.split(' ').collect();
     let live = secret("data: {own: YQ==, a: eA==, word: aHVudGVy}");
-    let report = json(&run(dir.path(), &words, &live));
+    let report = json(&run(dir.path(), &args, &live));
     let refusal = &report["refusals"][0];
     assert_eq!(refusal["code"], "RenderDoesNotMatchLive", "{report}");
     assert_eq!(refusal["file"], "apps/p.yaml", "{report}");
     assert_eq!(refusal["line"], 6, "{report}");
-    let told = report.to_string();
+    let reported = report.to_string();
     assert!(
-        !told.contains("aHVudGVy") && !told.contains("hunter"),
-        "{told}"
+        !reported.contains("aHVudGVy") && !reported.contains("hunter"),
+        "{reported}"
     );
 }
 
@@ -1185,8 +1182,8 @@ fn a_token_that_a_patch_gives_a_secret_is_refused_as_a_token() {
 fn a_parser_panic_is_reported_as_a_refusal_with_its_line() {
     let broken = format!("{APP}paths: [\n  'so! ',\n  !tmp,\n  src]\nmore: 1\n");
     let dir = repository(&[("apps/x.yaml", &broken)]);
-    let words = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
-    let output = run(dir.path(), &words, &live("debug"));
+    let args = ["plan", "--path", "apps", "--upsert", "-", "-o", "json"];
+    let output = run(dir.path(), &args, &live("debug"));
     assert_eq!(code(&output), 3);
     assert_eq!(json(&output)["folder"]["issues"][0]["line"], 10);
     assert!(!text(&output.stderr).contains("panicked"));
@@ -1207,11 +1204,11 @@ fn the_recipients_of_the_target_apply() {
         );
         let dir = repository(&[
             ("t.yaml", &target),
-            ("key", &differential::rows::keyring::entry()),
+            ("key", &differential::plain_folders::keyring::entry()),
         ]);
-        let words = format!("plan --target t.yaml --upsert - --write {more}");
-        let words: Vec<_> = words.split_whitespace().collect();
-        let output = run(dir.path(), &words, &secret);
+        let args = format!("plan --target t.yaml --upsert - --write {more}");
+        let args: Vec<_> = args.split_whitespace().collect();
+        let output = run(dir.path(), &args, &secret);
         assert_eq!(code(&output), if recipients == 0 { 3 } else { 0 });
         let encrypted = fs::read_to_string(dir.path().join("apps/team-a/secrets/app.sops.yaml"));
         let encrypted = encrypted.unwrap_or_default();
@@ -1228,10 +1225,10 @@ fn the_recipients_of_the_target_apply() {
 fn a_left_out_live_object_protects_its_document_from_removal() {
     let owner = "metadata:\n  ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: a, uid: u, controller: true}]\n";
     let dir = repository(&[("apps/x.yaml", APP), ("gone.yaml", APP)]);
-    let words: Vec<_> = "plan --path apps --upsert - --remove gone.yaml -o json"
+    let args: Vec<_> = "plan --path apps --upsert - --remove gone.yaml -o json"
         .split(' ')
         .collect();
-    let report = json(&run(dir.path(), &words, &APP.replace("metadata:\n", owner)));
+    let report = json(&run(dir.path(), &args, &APP.replace("metadata:\n", owner)));
     assert_eq!(report["leftOut"][0]["name"], "app", "{report}");
     assert!(report["edits"][0].is_null(), "{report}");
 }
@@ -1262,7 +1259,7 @@ fn plan_counts_the_files_that_keep_a_removed_recipient() {
     let dir = repository(&[("apps/app.yaml", APP)]);
     let plan = |recipient: &str| {
         let secret = "{apiVersion: v1, kind: Secret, metadata: {name: s, namespace: team-a}, data: {a: b25l}}";
-        let words = [
+        let args = [
             "plan",
             "--repository",
             ".",
@@ -1276,7 +1273,7 @@ fn plan_counts_the_files_that_keep_a_removed_recipient() {
         ];
         json(&run(
             dir.path(),
-            &[&words[..], &["--age-recipient", recipient]].concat(),
+            &[&args[..], &["--age-recipient", recipient]].concat(),
             secret,
         ))
     };
@@ -1323,8 +1320,8 @@ fn with_an_applier_only_what_the_folder_supplies_is_planned() {
     let before = applied(&serde_json::json!({"level": "patched"}), &[]);
     let dir = repository(&[("apps/x.yaml", APP), ("before.json", &before)]);
     let plan = |more: &str, object: &str| {
-        let words = format!("plan --applier Kustomization/flux/ours --upsert - -o json {more}");
-        let output = run(dir.path(), &words.split(' ').collect::<Vec<_>>(), object);
+        let args = format!("plan --applier Kustomization/flux/ours --upsert - -o json {more}");
+        let output = run(dir.path(), &args.split(' ').collect::<Vec<_>>(), object);
         (code(&output), json(&output))
     };
     let added = |report: &Value| {

@@ -1,13 +1,13 @@
 //! Random edits over a corpus of YAML files: generated [`trees`], and the files in the pinned Go modules.
 
-mod judge;
 mod modules;
 mod report;
 pub mod trees;
+mod verify;
 
-pub use judge::{Effort, judge};
 pub use modules::module_texts;
 pub use report::Report;
+pub use verify::{Effort, verify};
 
 /// A named YAML file.
 #[derive(Debug, Clone)]

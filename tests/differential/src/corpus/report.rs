@@ -69,7 +69,7 @@ impl fmt::Display for Report {
             writeln!(f, "  {:>6} refused: {reason}, first {first}", edits.len())?;
         }
         for (reason, count) in &self.not_taken {
-            writeln!(f, "  {count:>6} texts not taken: {reason}")?;
+            writeln!(f, "  {count:>6} files rejected: {reason}")?;
         }
         Ok(())
     }

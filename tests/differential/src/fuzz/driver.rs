@@ -23,7 +23,7 @@ pub struct Failure {
 }
 
 /// An input that takes longer than this counts as a hang.
-const HANGS: Duration = Duration::from_secs(60);
+const HANG_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a target on random inputs and returns the first failure.
 pub fn drive(target: Target, seed: u64, time: Duration) -> Result<Run, Failure> {
@@ -37,7 +37,7 @@ pub fn drive(target: Target, seed: u64, time: Duration) -> Result<Run, Failure> 
         let now = current.lock().unwrap_or_else(PoisonError::into_inner);
         if now.0 != last.0 {
             last = (now.0, Instant::now());
-        } else if last.1.elapsed() > HANGS {
+        } else if last.1.elapsed() > HANG_TIMEOUT {
             let input = now.1.clone();
             return Err(Failure {
                 input,

@@ -16,7 +16,7 @@ pub fn check(bytes: &[u8]) -> Result<(), String> {
         yaml::parse_with(text, &fields),
     );
     ensure(read == parsed, || {
-        "the reader of simple texts and the parser differ".to_owned()
+        "the fast path and the parser disagree".to_owned()
     })?;
     let Ok(readings) = yaml::read(text) else {
         ensure(
@@ -43,7 +43,7 @@ pub fn check(bytes: &[u8]) -> Result<(), String> {
         })?;
         let same = yaml::edit(text, &[(index, &reading.value)]);
         ensure(same.as_deref() == Ok(text), || {
-            format!("nothing to do in document {index} gives {same:?}")
+            format!("a no-op edit of document {index} gives {same:?}")
         })?;
     }
     let past = yaml::edit(text, &[(values.len(), &Value::Null)]);

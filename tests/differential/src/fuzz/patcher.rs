@@ -47,7 +47,7 @@ fn edit(text: &str, readings: &[Reading], index: usize, wanted: &Value) -> Resul
     for (other, value) in values.iter().enumerate() {
         if other == index {
             ensure(yaml::same(value, wanted), || {
-                context("the document says something else")
+                context("the document has the wrong value")
             })?;
         } else {
             ensure(before[other] == now[other], || {
@@ -90,7 +90,7 @@ fn append(text: &str, readings: &[Reading], rng: &mut Rng) -> Result<(), String>
         return Ok(());
     };
     ensure(after.starts_with(text), || {
-        format!("what stood before changed: {after:?}")
+        format!("appending changed existing text: {after:?}")
     })?;
     let mut expected: Vec<Value> = readings
         .iter()

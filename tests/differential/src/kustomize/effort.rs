@@ -37,7 +37,9 @@ pub fn number<N: FromStr<Err: std::error::Error + Send + Sync + 'static>>(
     otherwise: N,
 ) -> Result<N> {
     match env::var(name) {
-        Ok(text) => text.parse().with_context(|| format!("{name} is no number")),
+        Ok(text) => text
+            .parse()
+            .with_context(|| format!("{name} is not a number")),
         Err(_) => Ok(otherwise),
     }
 }

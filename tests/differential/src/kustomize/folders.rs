@@ -1,7 +1,7 @@
 //! Random repositories of layered kustomizations.
 
 use super::archive::Files;
-use super::kinds::{KINDS, Kind, NAMES, NAMESPACES, Taste};
+use super::kinds::{KINDS, Kind, NAMES, NAMESPACES, Validity};
 use super::written::Written;
 use crate::rng::Rng;
 
@@ -15,7 +15,7 @@ pub fn repository(rng: &mut Rng) -> Files {
     let bases = rng.below(4);
     let mut files = Files::new();
     // The folders that no kustomization reads yet, with the objects below them.
-    let mut unread: Vec<(String, Vec<Known>)> = Vec::new();
+    let mut unread: Vec<(String, Vec<ObjectRef>)> = Vec::new();
     // The name of a ConfigMap that a base generates.
     let mut generated = None;
     // From the lowest base up, so that a kustomization knows what is below it.
@@ -53,7 +53,7 @@ pub fn repository(rng: &mut Rng) -> Files {
 
 /// The identity by which patches and entries refer to an object.
 #[derive(Clone)]
-struct Known {
+struct ObjectRef {
     kind: Kind,
     name: &'static str,
     namespace: Option<&'static str>,
@@ -85,7 +85,7 @@ impl Kustomization<'_> {
         self.entries.push(("resources".to_owned(), bases));
     }
 
-    fn resources(&mut self, objects: &mut Vec<Known>, is_alone: bool) {
+    fn resources(&mut self, objects: &mut Vec<ObjectRef>, is_alone: bool) {
         let count = self.rng.below(4) + usize::from(is_alone);
         for at in 0..count {
             let mut text = String::new();
@@ -93,12 +93,12 @@ impl Kustomization<'_> {
                 if document > 0 {
                     text.push_str("---\n");
                 }
-                let known = Known {
+                let known = ObjectRef {
                     kind: self.rng.one(&KINDS),
                     name: self.rng.one(&NAMES),
                     namespace: self.rng.once_in(3).then(|| self.rng.one(&NAMESPACES)),
                 };
-                let mut object = known.kind.object(self.rng, Taste::Tame, known.name);
+                let mut object = known.kind.object(self.rng, Validity::Valid, known.name);
                 place(&mut object, known.namespace);
                 text.push_str(&object.yaml());
                 objects.push(known);
@@ -160,7 +160,7 @@ impl Kustomization<'_> {
         self.put("generatorOptions", options);
     }
 
-    fn component(&mut self, objects: &[Known]) {
+    fn component(&mut self, objects: &[ObjectRef]) {
         if !self.rng.once_in(4) {
             return;
         }
@@ -194,7 +194,7 @@ impl Kustomization<'_> {
     }
 
     /// Returns the entry of a JSON 6902 patch.
-    fn operations(&mut self, name: &str, known: &Known) -> Written {
+    fn operations(&mut self, name: &str, known: &ObjectRef) -> Written {
         const OPERATIONS: [&str; 5] = [
             "- {op: add, path: /metadata/labels, value: {patched: here}}\n",
             "- op: replace\n  path: /metadata/generateName\n  value: some\n",
@@ -214,7 +214,7 @@ impl Kustomization<'_> {
         entry
     }
 
-    fn patches(&mut self, objects: &[Known]) {
+    fn patches(&mut self, objects: &[ObjectRef]) {
         let (mut patches, mut merges, mut late) = (Vec::new(), Vec::new(), Vec::new());
         for at in 0..self.rng.below(3) {
             let Some(known) = self.rng.pick(objects).cloned() else {
@@ -230,7 +230,7 @@ impl Kustomization<'_> {
                 list.push(self.operations(&name, &known));
                 continue;
             }
-            let mut patch = known.kind.patch(self.rng, Taste::Tame, known.name);
+            let mut patch = known.kind.patch(self.rng, Validity::Valid, known.name);
             let mut selected = None;
             let is_targeted = self.rng.once_in(3);
             if is_targeted {
@@ -249,7 +249,7 @@ impl Kustomization<'_> {
             let other = self.rng.pick(objects).cloned();
             let is_followed = self.rng.once_in(if is_targeted { 50 } else { 4 });
             if let Some(other) = other.filter(|_| is_followed) {
-                let mut patch = other.kind.patch(self.rng, Taste::Tame, other.name);
+                let mut patch = other.kind.patch(self.rng, Validity::Valid, other.name);
                 place(&mut patch, other.namespace);
                 text.push_str("---\n");
                 text.push_str(&patch.yaml());
@@ -276,7 +276,7 @@ impl Kustomization<'_> {
         }
     }
 
-    fn entries(&mut self, objects: &[Known]) {
+    fn entries(&mut self, objects: &[ObjectRef]) {
         if self.rng.once_in(4) {
             let namespace = self.rng.one(&["space", "new"]);
             self.put("namespace", Written::bare(namespace));
@@ -325,7 +325,7 @@ impl Kustomization<'_> {
     }
 
     /// Adds a replacement or a var that copies the name of an object into annotations.
-    fn copies(&mut self, objects: &[Known]) {
+    fn copies(&mut self, objects: &[ObjectRef]) {
         let (Some(source), Some(target)) = (self.rng.pick(objects), self.rng.pick(objects)) else {
             return;
         };

@@ -18,11 +18,11 @@ pub struct Kind {
 
 /// Whether a generated object follows its schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Taste {
+pub enum Validity {
     /// Every value has the type of its field.
-    Tame,
+    Valid,
     /// Nulls, numbers and booleans appear anywhere, and list items may lack their merge key.
-    Wild,
+    Malformed,
 }
 
 type Fields = &'static [(&'static str, Grammar)];
@@ -234,23 +234,23 @@ impl Kind {
     }
 
     /// Makes an object with a name.
-    pub fn object(&self, rng: &mut Rng, taste: Taste, name: &str) -> Written {
-        self.make(rng, taste, name, false)
+    pub fn object(&self, rng: &mut Rng, validity: Validity, name: &str) -> Written {
+        self.make(rng, validity, name, false)
     }
 
     /// Makes a patch for the object with a name.
-    pub fn patch(&self, rng: &mut Rng, taste: Taste, name: &str) -> Written {
-        let mut patch = self.make(rng, taste, name, true);
+    pub fn patch(&self, rng: &mut Rng, validity: Validity, name: &str) -> Written {
+        let mut patch = self.make(rng, validity, name, true);
         if rng.once_in(15) {
-            patch.set("$patch", Written::bare(rng.one(&ORDERS)));
+            patch.set("$patch", Written::bare(rng.one(&DIRECTIVES)));
         }
         patch
     }
 
-    fn make(&self, rng: &mut Rng, taste: Taste, name: &str, is_patch: bool) -> Written {
+    fn make(&self, rng: &mut Rng, validity: Validity, name: &str, is_patch: bool) -> Written {
         let mut maker = Maker {
             rng,
-            taste,
+            validity,
             is_patch,
         };
         let mut object = Written::map([
@@ -280,7 +280,7 @@ impl Kind {
     }
 }
 
-const ORDERS: [&str; 3] = ["delete", "replace", "merge"];
+const DIRECTIVES: [&str; 3] = ["delete", "replace", "merge"];
 
 /// Images as people write them.
 const IMAGES: [&str; 10] = [
@@ -298,7 +298,7 @@ const IMAGES: [&str; 10] = [
 
 struct Maker<'d> {
     rng: &'d mut Rng,
-    taste: Taste,
+    validity: Validity,
     is_patch: bool,
 }
 
@@ -306,9 +306,9 @@ impl Maker<'_> {
     fn value(&mut self, grammar: Grammar) -> Written {
         if self.is_null(grammar) {
             // In a flow collection, kustomize turns an empty null into an empty string.
-            let null = match self.taste {
-                Taste::Tame => self.rng.one(&["null", "~"]),
-                Taste::Wild => self.rng.one(&["null", "~", ""]),
+            let null = match self.validity {
+                Validity::Valid => self.rng.one(&["null", "~"]),
+                Validity::Malformed => self.rng.one(&["null", "~", ""]),
             };
             return Written::plain(null, Value::Null);
         }
@@ -348,13 +348,15 @@ impl Maker<'_> {
     }
 
     fn is_null(&mut self, grammar: Grammar) -> bool {
-        let times = match (self.taste, self.is_patch) {
+        let times = match (self.validity, self.is_patch) {
             _ if matches!(grammar, Texts) => return false,
-            (Taste::Tame, false) => return false,
-            (Taste::Tame, true) if matches!(grammar, Name | Namespace | Subject) => return false,
-            (Taste::Tame, true) => 25,
-            (Taste::Wild, false) => 25,
-            (Taste::Wild, true) => 10,
+            (Validity::Valid, false) => return false,
+            (Validity::Valid, true) if matches!(grammar, Name | Namespace | Subject) => {
+                return false;
+            }
+            (Validity::Valid, true) => 25,
+            (Validity::Malformed, false) => 25,
+            (Validity::Malformed, true) => 10,
         };
         self.rng.once_in(times)
     }
@@ -364,7 +366,7 @@ impl Maker<'_> {
         for (field, grammar) in fields {
             if !self.rng.once_in(3) {
                 let value = self.value(*grammar);
-                let value = if self.taste == Taste::Tame && self.rng.once_in(12) {
+                let value = if self.validity == Validity::Valid && self.rng.once_in(12) {
                     Written::Flow(Box::new(value))
                 } else {
                     value
@@ -386,11 +388,11 @@ impl Maker<'_> {
                 Object(_) | List | Listed(_) | Name => self.value(grammar),
                 _ => Written::bare(self.rng.one(&["x", "y", "z"])),
             };
-            if self.taste == Taste::Tame && taken.contains(&text) {
+            if self.validity == Validity::Valid && taken.contains(&text) {
                 continue;
             }
             taken.push(text.clone());
-            if self.taste == Taste::Tame || !self.rng.once_in(100) {
+            if self.validity == Validity::Valid || !self.rng.once_in(100) {
                 element.set(key, text);
             }
             if key.ends_with("ort") && self.rng.once_in(3) {
@@ -400,7 +402,7 @@ impl Maker<'_> {
         }
         if self.is_patch && self.rng.once_in(10) {
             let at = self.rng.below(elements.len() + 1);
-            let order = Written::bare(self.rng.one(&ORDERS));
+            let order = Written::bare(self.rng.one(&DIRECTIVES));
             elements.insert(at, Written::map([("$patch", order)]));
         }
         Written::List(elements)
@@ -408,20 +410,20 @@ impl Maker<'_> {
 
     /// Sometimes adds a `$patch` directive to a mapping of a patch.
     fn order(&mut self, mut mapping: Written) -> Written {
-        let times = match self.taste {
-            Taste::Tame => 40,
-            Taste::Wild => 12,
+        let times = match self.validity {
+            Validity::Valid => 40,
+            Validity::Malformed => 12,
         };
         if self.is_patch && self.rng.once_in(times) {
-            mapping.set("$patch", Written::bare(self.rng.one(&ORDERS)));
+            mapping.set("$patch", Written::bare(self.rng.one(&DIRECTIVES)));
         }
         mapping
     }
 
     fn word(&mut self) -> Written {
         match self.rng.below(8) {
-            0 if self.taste == Taste::Wild => self.number(),
-            1 if self.taste == Taste::Wild => Written::plain("true", true),
+            0 if self.validity == Validity::Malformed => self.number(),
+            1 if self.validity == Validity::Malformed => Written::plain("true", true),
             2 | 3 => Written::quoted(self.rng.one(&["x", "8080", "true", "two words", ""])),
             _ => Written::bare(self.rng.one(&["x", "y", "z", "w"])),
         }

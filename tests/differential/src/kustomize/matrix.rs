@@ -341,7 +341,7 @@ struct Field {
 }
 
 /// The path to a list: each step is a field and its merge keys, if any.
-type Way = Vec<(String, Vec<String>)>;
+type ListPath = Vec<(String, Vec<String>)>;
 
 /// Every list of every built-in kind that is merged by keys: two elements, patched by one of them and a new one.
 pub fn merged_lists() -> Result<Vec<Files>> {
@@ -358,38 +358,43 @@ pub fn merged_lists() -> Result<Vec<Files>> {
         .collect();
     let mut folders = Vec::new();
     for line in &lines {
-        let mut ways = Vec::new();
-        find_lists(line, &types, &mut Way::new(), &mut ways);
+        let mut list_paths = Vec::new();
+        find_lists(line, &types, &mut ListPath::new(), &mut list_paths);
         for kind in line
             .kinds
             .iter()
             .filter(|kind| !kind.ends_with(" Kustomization"))
         {
-            folders.extend(ways.iter().map(|way| patched_list(kind, way)));
+            folders.extend(list_paths.iter().map(|steps| patched_list(kind, steps)));
         }
     }
     Ok(folders)
 }
 
-fn find_lists(line: &Line, types: &BTreeMap<&str, &Line>, way: &mut Way, found: &mut Vec<Way>) {
+fn find_lists(
+    line: &Line,
+    types: &BTreeMap<&str, &Line>,
+    steps: &mut ListPath,
+    found: &mut Vec<ListPath>,
+) {
     for (key, field) in &line.fields {
-        way.push((key.clone(), field.keys.clone()));
+        steps.push((key.clone(), field.keys.clone()));
         if !field.keys.is_empty() {
-            found.push(way.clone());
+            found.push(steps.clone());
         }
         let below = field.object.as_deref().or(field.list.as_deref());
         if let Some(below) = below.and_then(|below| types.get(below))
-            && way.len() < MAX_DEPTH
+            && steps.len() < MAX_DEPTH
         {
-            find_lists(below, types, way, found);
+            find_lists(below, types, steps, found);
         }
-        way.pop();
+        steps.pop();
     }
 }
 
-fn patched_list(kind: &str, way: &Way) -> Files {
+fn patched_list(kind: &str, steps: &ListPath) -> Files {
     let object = |elements: [(&str, &str); 2]| {
-        let last = way
+        let last = steps
             .last()
             .map(|(_, keys)| keys.as_slice())
             .unwrap_or_default();
@@ -399,14 +404,16 @@ fn patched_list(kind: &str, way: &Way) -> Files {
             Value::Object(element)
         });
         let mut value = Value::from(elements.to_vec());
-        for (at, (key, _)) in way.iter().enumerate().rev() {
-            let mut around = match at.checked_sub(1).map(|above| way[above].1.as_slice()) {
+        for (at, (key, _)) in steps.iter().enumerate().rev() {
+            let mut around = match at.checked_sub(1).map(|above| steps[above].1.as_slice()) {
                 Some(keys) if !keys.is_empty() => element(keys, "same"),
                 _ => Map::new(),
             };
             around.insert(key.clone(), value);
             value = match at.checked_sub(1) {
-                Some(above) if !way[above].1.is_empty() => Value::from(vec![Value::Object(around)]),
+                Some(above) if !steps[above].1.is_empty() => {
+                    Value::from(vec![Value::Object(around)])
+                }
                 _ => Value::Object(around),
             };
         }

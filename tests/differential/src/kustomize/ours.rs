@@ -10,7 +10,7 @@ use super::archive::Files;
 /// Renders a folder of some files.
 pub fn render(files: &Files, folder: &str) -> Result<Render, String> {
     let tree = tree(files)?;
-    let render = build(tree.tree(), &root(folder)?).map_err(|error| told(&error))?;
+    let render = build(tree.tree(), &root(folder)?).map_err(|error| describe(&error))?;
     match render.unrendered.inputs.first() {
         Some(input) => Err(format!(
             "remote-base or another input is not rendered: {}",
@@ -22,7 +22,7 @@ pub fn render(files: &Files, folder: &str) -> Result<Render, String> {
 
 /// Renders a folder apart from its charts, remote files and plugins.
 pub fn render_open(files: &Files, folder: &str) -> Result<Render, String> {
-    build(tree(files)?.tree(), &root(folder)?).map_err(|error| told(&error))
+    build(tree(files)?.tree(), &root(folder)?).map_err(|error| describe(&error))
 }
 
 /// Validates the root of some files as a folder.
@@ -80,6 +80,6 @@ pub fn objects(files: &Files, folder: &str) -> Result<Vec<Value>, String> {
         .collect())
 }
 
-fn told(error: &BuildError) -> String {
+fn describe(error: &BuildError) -> String {
     error.to_string()
 }

@@ -1,7 +1,7 @@
 //! Random objects and patches for them.
 
 use super::archive::Files;
-use super::kinds::{KINDS, Taste};
+use super::kinds::{KINDS, Validity};
 use super::written::Written;
 use crate::rng::Rng;
 
@@ -22,8 +22,8 @@ pub fn patched(rng: &mut Rng) -> Patched {
         }
     };
     Patched {
-        base: kind.object(rng, Taste::Wild, "it"),
-        patch: kind.patch(rng, Taste::Wild, "it"),
+        base: kind.object(rng, Validity::Malformed, "it"),
+        patch: kind.patch(rng, Validity::Malformed, "it"),
     }
 }
 

@@ -26,14 +26,14 @@ pub struct Removal {
     pub files: Files,
     /// The folder that is built.
     pub folder: String,
-    way: Way,
+    method: Method,
     kind: String,
     namespace: Option<String>,
     name: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Method {
     Patch,
     Generator,
 }
@@ -65,8 +65,8 @@ pub fn removals() -> Result<Vec<Removal>> {
 fn read(case: &str) -> Result<Removal> {
     let (head, files) = case.split_once('\n').context("has no files")?;
     let (head, title) = head.split_once(": ").context("has no title")?;
-    let [way, kind, name, "of", folder] = head.split(' ').collect::<Vec<_>>()[..] else {
-        bail!("does not say what goes: {head}");
+    let [method, kind, name, "of", folder] = head.split(' ').collect::<Vec<_>>()[..] else {
+        bail!("has an invalid header: {head}");
     };
     let (namespace, name) = match name.split_once('/') {
         Some((namespace, name)) => (Some(namespace.to_owned()), name),
@@ -76,10 +76,10 @@ fn read(case: &str) -> Result<Removal> {
         title: title.to_owned(),
         files: archive::files(files),
         folder: folder.to_owned(),
-        way: match way {
-            "patch" => Way::Patch,
-            "generator" => Way::Generator,
-            other => bail!("nothing is taken away by a {other}"),
+        method: match method {
+            "patch" => Method::Patch,
+            "generator" => Method::Generator,
+            other => bail!("unknown removal method {other}"),
         },
         kind: kind.to_owned(),
         namespace,
@@ -99,9 +99,9 @@ impl Removal {
             title: format!("{} {}", object.id.kind, object.id.name),
             files: files.clone(),
             folder: folder.to_owned(),
-            way: match object.origin.generated && is_here {
-                true => Way::Generator,
-                false => Way::Patch,
+            method: match object.origin.generated && is_here {
+                true => Method::Generator,
+                false => Method::Patch,
             },
             kind: object.id.kind.clone(),
             namespace: object.namespace().map(str::to_owned),
@@ -110,7 +110,7 @@ impl Removal {
     }
 
     /// Removes and restores the object, or returns the refusal.
-    pub fn play(&self) -> Result<Result<Outcome, Refusal>> {
+    pub fn run(&self) -> Result<Result<Outcome, Refusal>> {
         let root = FolderPath::new(&self.folder)?;
         let tree = ours::tree(&self.files).map_err(anyhow::Error::msg)?;
         let render = build(tree.tree(), &root)?;
@@ -133,9 +133,9 @@ impl Removal {
         }) {
             return Ok(Err(issue.refusal()));
         }
-        let back = match self.way {
-            Way::Patch => Some(self.restored(&without, &root, &render.objects[at])?),
-            Way::Generator => None,
+        let back = match self.method {
+            Method::Patch => Some(self.restored(&without, &root, &render.objects[at])?),
+            Method::Generator => None,
         };
         Ok(Ok(Outcome {
             at,
@@ -161,12 +161,12 @@ impl Removal {
     ) -> Result<Result<(Changes, bool), Refusal>> {
         let graph = graph(tree.tree(), root)?;
         let object = &render.objects[at];
-        let (removed, going) = match self.way {
-            Way::Patch => {
+        let (removed, going) = match self.method {
+            Method::Patch => {
                 let removed = inherited(tree.tree(), &graph, (root, render), &[object])?;
                 (removed, RemovedObject::Patched(object))
             }
-            Way::Generator => {
+            Method::Generator => {
                 let removed = generated(tree.tree(), &graph, root, render, &[object])?;
                 (removed, RemovedObject::Source(object))
             }
@@ -201,8 +201,8 @@ impl Removal {
         };
         match restore(tree.tree(), &graph, root, &key, &mut Cache::default())? {
             Some(Ok(changes)) => Ok(changed(without, &changes)),
-            Some(Err(refusal)) => bail!("it is not brought back: {refusal}"),
-            None => bail!("no patch keeps it away"),
+            Some(Err(refusal)) => bail!("the restore is refused: {refusal}"),
+            None => bail!("no delete patch was found"),
         }
     }
 }

@@ -157,13 +157,13 @@ impl fmt::Display for Difference {
         write!(
             f,
             "{folder}\nours: {}\ntheirs: {}",
-            told(&self.ours),
-            told(&self.theirs)
+            describe(&self.ours),
+            describe(&self.theirs)
         )
     }
 }
 
-fn told(answer: &Answer) -> String {
+fn describe(answer: &Answer) -> String {
     match answer {
         Ok(objects) => Value::from(objects.clone()).to_string(),
         Err(error) => error.clone(),

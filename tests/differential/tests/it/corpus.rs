@@ -5,7 +5,7 @@
     reason = "a test reports a failure by panicking, and prints what it counted"
 )]
 
-use differential::corpus::{Effort, Report, Text, judge, module_texts, trees};
+use differential::corpus::{Effort, Report, Text, module_texts, trees, verify};
 use differential::fuzz::noise::Noise;
 use differential::oracle::Oracle;
 use differential::rng::Rng;
@@ -14,7 +14,7 @@ const SEED: u64 = 1;
 
 fn report(name: &str, texts: &[Text], effort: Effort) -> Report {
     let mut report = Report::new(name);
-    judge(
+    verify(
         texts,
         effort,
         SEED,
@@ -62,7 +62,7 @@ fn edits_of_the_files_of_the_pinned_tools_are_right_or_refused() {
 #[ignore = "takes minutes"]
 fn edits_of_every_file_of_the_pinned_tools_are_right_or_refused() {
     let (texts, not_text) = module_texts().unwrap();
-    println!("{not_text} files are no UTF-8");
+    println!("{not_text} files are not UTF-8");
     report("modules", &texts, Effort::Every);
 }
 
@@ -79,7 +79,7 @@ fn mutated_yaml_is_parsed_as_by_kubernetes_or_rejected() {
     let report = report("noise", &texts, Effort::Some(1));
     assert!(
         report.unreadable * 4 < texts.len() * 3,
-        "most of it must say something: {report}"
+        "too few inputs parse: {report}"
     );
 }
 

@@ -89,7 +89,7 @@ fn any_value_reads_back_from_its_canonical_text() {
 
 #[test]
 fn templates_render_deterministically_within_the_size_limit() {
-    fuzz("wording");
+    fuzz("commit_templates");
 }
 
 #[test]

@@ -208,7 +208,7 @@ fn an_edited_folder_builds_to_the_live_objects_or_is_unchanged() -> Result<()> {
         let is_idle = outcome.landed > 0 || outcome.files == live.files;
         if !is_right || !is_idle {
             wrong.push(format!(
-                "{}\nbecame\n{}\nwishes: {:?}\nrefused: {:?}\nbuilt: {built:?}",
+                "{}\nbecame\n{}\ndesired: {:?}\nrefused: {:?}\nbuilt: {built:?}",
                 archive::text(&live.files),
                 archive::text(&outcome.files),
                 live.desired_changes,
@@ -248,7 +248,7 @@ fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
     };
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
-    let mut played = Vec::new();
+    let mut runs = Vec::new();
     for _ in 0..effort.cases {
         let files = repository(&mut rng);
         let folder = rng.one(&[ROOT, "base1"]);
@@ -269,7 +269,7 @@ fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
             };
             let outcome = live.follow(ROOT).map_err(|error| anyhow!(error))?;
             if outcome.files != open {
-                played.push((
+                runs.push((
                     files.clone(),
                     whole.clone(),
                     file.clone(),
@@ -279,21 +279,21 @@ fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
         }
     }
     let mut oracle = Oracle::start(Version::Followed)?;
-    let before = oracle.build(played.iter().map(|it| (&it.0, ROOT)))?;
-    let after = oracle.build(played.iter().map(|it| (&it.3, ROOT)))?;
+    let before = oracle.build(runs.iter().map(|it| (&it.0, ROOT)))?;
+    let after = oracle.build(runs.iter().map(|it| (&it.3, ROOT)))?;
     for ((files, whole, file, edited), (before, after)) in
-        played.iter().zip(before.into_iter().zip(after))
+        runs.iter().zip(before.into_iter().zip(after))
     {
-        let told = format!(
+        let details = format!(
             "seed {}, {file} is hidden in\n{}\nwhich became\n{}",
             effort.seed,
             archive::text(files),
             archive::text(edited)
         );
         let (Ok(before), Ok(after), Ok(now)) = (before, &after, ours::render(edited, ROOT)) else {
-            bail!("{after:?}\n{told}");
+            bail!("{after:?}\n{details}");
         };
-        assert_eq!(before.len(), after.len(), "{told}");
+        assert_eq!(before.len(), after.len(), "{details}");
         // References to a hashed ConfigMap follow its name, as they should.
         let [before, after] =
             [&before, after].map(|objects| ours::without_hashes(objects, &[whole, &now]));
@@ -302,38 +302,38 @@ fn no_edit_changes_an_object_that_is_not_rendered() -> Result<()> {
                 .source(object)
                 .is_some_and(|path| path.as_str() == file)
             {
-                assert_eq!(before[at], after[at], "{told}");
+                assert_eq!(before[at], after[at], "{details}");
             }
         }
     }
     println!(
         "seed {}: {} edits landed in open builds",
         effort.seed,
-        played.len()
+        runs.len()
     );
-    assert!(played.len() * 20 > effort.cases, "few edits land");
+    assert!(runs.len() * 20 > effort.cases, "few edits land");
     Ok(())
 }
 
 #[test]
 fn remove_and_restore_leave_other_objects_unchanged_in_fixed_folders() -> Result<()> {
-    let mut played = Vec::new();
+    let mut runs = Vec::new();
     for removal in removals()? {
-        match removal.play() {
-            Ok(Ok(outcome)) => played.push((removal, outcome)),
+        match removal.run() {
+            Ok(Ok(outcome)) => runs.push((removal, outcome)),
             Ok(Err(refusal)) => bail!("{}: {refusal}", removal.title),
             Err(error) => bail!("{}: {error:#}", removal.title),
         }
     }
-    assert_removed(Version::Followed, &played)?;
-    assert_removed(Version::Older, &played)
+    assert_removed(Version::Followed, &runs)?;
+    assert_removed(Version::Older, &runs)
 }
 
 #[test]
 fn remove_and_restore_leave_other_objects_unchanged_in_random_folders() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();
-    let mut played = Vec::new();
+    let mut runs = Vec::new();
     let (mut moved, mut refused) = (0, 0);
     for _ in 0..effort.cases {
         let files = repository(&mut rng);
@@ -343,7 +343,7 @@ fn remove_and_restore_leave_other_objects_unchanged_in_random_folders() -> Resul
         let Some(removal) = Removal::pick(&files, ROOT, &render, &mut rng) else {
             continue;
         };
-        let outcome = match removal.play() {
+        let outcome = match removal.run() {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => {
                 refused += 1;
@@ -355,14 +355,14 @@ fn remove_and_restore_leave_other_objects_unchanged_in_random_folders() -> Resul
         others.remove(outcome.at);
         let others: Vec<Value> = others.iter().map(|it| it.node.to_value()).collect();
         match ours::objects(&outcome.without, ROOT) {
-            Ok(without) if are_equal(&others, &without) => played.push((removal, outcome)),
+            Ok(without) if are_equal(&others, &without) => runs.push((removal, outcome)),
             // The removal changes references in other objects.
             Ok(_) => moved += 1,
             Err(error) => bail!("{error}\n{}", archive::text(&outcome.without)),
         }
     }
-    assert_removed(Version::Followed, &played)?;
-    let landed = played.len();
+    assert_removed(Version::Followed, &runs)?;
+    let landed = runs.len();
     println!(
         "seed {}: {landed} objects left, {refused} stayed, {moved} would move others",
         effort.seed
@@ -372,11 +372,11 @@ fn remove_and_restore_leave_other_objects_unchanged_in_random_folders() -> Resul
 }
 
 /// Checks with kustomize's library the builds before removal, after removal and after restoring.
-fn assert_removed(version: Version, played: &[(Removal, Outcome)]) -> Result<()> {
+fn assert_removed(version: Version, runs: &[(Removal, Outcome)]) -> Result<()> {
     let mut oracle = Oracle::start(version)?;
     let mut build = |files: &dyn Fn(&(Removal, Outcome)) -> Files| -> Result<Vec<Vec<Value>>> {
-        let folders: Vec<Files> = played.iter().map(files).collect();
-        let roots = played.iter().map(|(removal, _)| removal.folder.as_str());
+        let folders: Vec<Files> = runs.iter().map(files).collect();
+        let roots = runs.iter().map(|(removal, _)| removal.folder.as_str());
         let answers = oracle.build(folders.iter().zip(roots))?.into_iter();
         let answers = answers.zip(&folders);
         answers
@@ -391,7 +391,7 @@ fn assert_removed(version: Version, played: &[(Removal, Outcome)]) -> Result<()>
         let back = outcome.back.as_ref();
         back.unwrap_or(&removal.files).clone()
     })?;
-    for (at, (removal, outcome)) in played.iter().enumerate() {
+    for (at, (removal, outcome)) in runs.iter().enumerate() {
         let mut others = before[at].clone();
         others.remove(outcome.at);
         let text = archive::text(&outcome.without);

@@ -1,12 +1,12 @@
 //! The integration tests of this crate, in one binary so that it is linked once.
 
 mod accepted_by_kustomize;
-mod built;
+mod commit_templates;
 mod corpus;
 mod fuzz;
 mod kustomize;
+mod kustomize_folders;
 mod kustomize_undo;
+mod plain_folders;
 mod reuse;
-mod rows;
 mod vectors;
-mod wording;

@@ -15,9 +15,9 @@ use model::{
 const EDITS: u32 = 5;
 const SIZES: [usize; 3] = [50, 500, 5_000];
 /// How long `kustomize build` may take; its cost grows with the square of the overlay.
-const LONGEST_BUILD: Duration = Duration::from_secs(30);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How many objects each of many overlays has.
-const FEW: usize = 5;
+const OBJECTS_PER_OVERLAY: usize = 5;
 
 /// Overlays over one base.
 struct Repository {
@@ -31,7 +31,7 @@ pub(crate) fn run(sizes: &[usize]) -> Result<()> {
         measure("one overlay", 1, *objects)?;
         Repository::new(1, *objects)?.build_with_kustomize()?;
     }
-    measure("200 overlays", 200, FEW)
+    measure("200 overlays", 200, OBJECTS_PER_OVERLAY)
 }
 
 fn measure(what: &str, overlays: usize, objects: usize) -> Result<()> {
@@ -95,7 +95,7 @@ impl Repository {
     /// Plans an image of another tag and commits it.
     fn set_image(&mut self, folder: &mut Folder, policy: &Policy, round: u32) -> Result<()> {
         let tag = (round + 2).to_string();
-        let object = live(&deployment(FEW - 1, Some("team-0"), &tag))?;
+        let object = live(&deployment(OBJECTS_PER_OVERLAY - 1, Some("team-0"), &tag))?;
         let intents = [Intent::Upsert(object)];
         let tree = self.files.tree();
         let outcome = manifests::plan(folder, tree, &intents, policy, Mode::Apply, None)?;
@@ -124,7 +124,7 @@ impl Repository {
             .stdout(Stdio::null());
         let start = Instant::now();
         let mut child = command.spawn()?;
-        while start.elapsed() < LONGEST_BUILD {
+        while start.elapsed() < BUILD_TIMEOUT {
             if let Some(status) = child.try_wait()? {
                 anyhow::ensure!(status.success(), "kustomize build failed");
                 self.line("one overlay: kustomize build", start, 1);

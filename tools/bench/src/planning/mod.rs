@@ -9,8 +9,8 @@ mod live_edit;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use differential::built::{self, table};
-use differential::rows::table::Effort;
+use differential::kustomize_folders::{self, table};
+use differential::plain_folders::table::Effort;
 use manifests::{Folder, Intent, Mode, Policy, PruneMode, TypeCatalog};
 use model::{Collection, FolderPath, Scope, Selector, Sensitivity};
 
@@ -76,8 +76,8 @@ fn large_file(documents: usize) -> Result<()> {
 /// Prints the share of generated edits in kustomize folders that is accepted, per rule.
 fn accepted() -> Result<()> {
     let effort = Effort { seed: 1, cases: 40 };
-    println!("\nedits in folders that kustomize builds, judged by its own library");
-    print!("{}", table::run(&built::all(), effort)?);
+    println!("\nedits in folders that kustomize builds, checked with its own library");
+    print!("{}", table::run(&kustomize_folders::all(), effort)?);
     Ok(())
 }
 
@@ -154,11 +154,11 @@ fn edit_one(
     round: usize,
 ) -> Result<()> {
     let index = round * 7 % generated.documents;
-    let wish = Intent::Upsert(config_map(index, round + 2)?);
+    let intent = Intent::Upsert(config_map(index, round + 2)?);
     let outcome = manifests::plan(
         folder,
         generated.files.tree(),
-        &[wish],
+        &[intent],
         policy,
         Mode::Apply,
         None,

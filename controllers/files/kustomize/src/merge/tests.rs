@@ -131,9 +131,9 @@ fn lists_of_built_in_kinds_are_merged_by_their_keys() {
         ),
     ];
     for (base, patch, expected) in cases {
-        let told = patch.to_string();
+        let context = patch.to_string();
         let found = spec(DEPLOYMENT, pod(base), pod(patch)).unwrap();
-        assert_eq!(found, pod(expected), "{told}");
+        assert_eq!(found, pod(expected), "{context}");
     }
 }
 

@@ -18,7 +18,10 @@ fn unsupported_fields_are_refused_by_name() {
             ("app/r.yaml", CONFIG_MAP),
         ];
         let issues = refused(&files, "app");
-        assert_eq!(told(&issues), [format!("{field} app/kustomization.yaml:2")]);
+        assert_eq!(
+            summary(&issues),
+            [format!("{field} app/kustomization.yaml:2")]
+        );
         assert_eq!(issues[0].actor, Actor::Nobody, "{field}");
         let refusal = issues[0].refusal();
         assert!(refusal.message.starts_with(field), "{refusal}");
@@ -60,7 +63,7 @@ fn an_invalid_kustomization_is_refused_at_its_line() {
     ] {
         let issues = refused(&[("app/kustomization.yaml", text)], "app");
         let expected = format!("unparseable app/kustomization.yaml{line}");
-        assert_eq!(told(&issues), [expected], "{text}");
+        assert_eq!(summary(&issues), [expected], "{text}");
         assert_eq!(issues[0].actor, Actor::Author);
     }
     // An empty list and an anchored list are accepted.
@@ -119,7 +122,7 @@ fn operations_that_change_the_kind_are_refused() {
     };
     let operations = "- op: replace\n  path: /kind\n  value: Secret\n";
     let issues = refused(&files(operations), "app");
-    assert_eq!(told(&issues), ["patches-json6902 app/p.yaml:1"]);
+    assert_eq!(summary(&issues), ["patches-json6902 app/p.yaml:1"]);
     assert_eq!(issues[0].actor, Actor::Nobody);
     assert_eq!(objects(&files(CONFIG_MAP)).len(), 1);
 }
@@ -129,7 +132,7 @@ fn one_unfixable_issue_marks_all_issues_of_the_file_unfixable() {
     let text = "resources: [1]\ncrds: [x]\nimages: [{newTag: 1}]\n";
     let issues = refused(&[("app/kustomization.yaml", text)], "app");
     assert_eq!(
-        told(&issues),
+        summary(&issues),
         [
             "unparseable app/kustomization.yaml:1",
             "crds app/kustomization.yaml:2",
@@ -154,7 +157,7 @@ fn a_remote_component_and_an_address_that_kustomize_cannot_fetch_are_refused() {
         let text = format!("{list}:\n- {spelled}\n");
         let issues = refused(&[("app/kustomization.yaml", &text)], "app");
         assert_eq!(
-            told(&issues),
+            summary(&issues),
             ["remote-base app/kustomization.yaml:2"],
             "{spelled}"
         );
@@ -184,7 +187,7 @@ fn each_kustomization_file_name_is_read_but_two_at_once_are_refused() {
         ("app/Kustomization", "resources: []\n"),
     ];
     assert_eq!(
-        told(&refused(&two, "app")),
+        summary(&refused(&two, "app")),
         ["render-failed app/Kustomization:1"]
     );
 }

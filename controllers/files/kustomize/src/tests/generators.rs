@@ -84,6 +84,10 @@ fn an_invalid_generator_is_refused_at_its_line() {
     ] {
         let kustomization = GENERATOR.replace(from, to);
         let issues = refused(&files(&kustomization), "app");
-        assert_eq!(told(&issues), [format!("render-failed {expected}")], "{to}");
+        assert_eq!(
+            summary(&issues),
+            [format!("render-failed {expected}")],
+            "{to}"
+        );
     }
 }

@@ -109,20 +109,20 @@ fn a_cycle_is_reported_at_the_same_file_from_every_root() {
     for root in ["a", "b", "c", "d"] {
         let issues = refused(&circle, root);
         assert_eq!(
-            told(&issues),
+            summary(&issues),
             ["render-failed a/kustomization.yaml:2"],
             "{root}"
         );
     }
     // A cycle that no other kustomization reads is reported too.
     let issues = graph_of(&circle[..3], ".").issues(&folder("."));
-    assert_eq!(told(&issues), ["render-failed a/kustomization.yaml:2"]);
+    assert_eq!(summary(&issues), ["render-failed a/kustomization.yaml:2"]);
     let itself = [
         ("a/kustomization.yaml", "resources:\n- r.yaml\n- .\n"),
         ("a/r.yaml", CONFIG_MAP),
     ];
     assert_eq!(
-        told(&refused(&itself, "a")),
+        summary(&refused(&itself, "a")),
         ["render-failed a/kustomization.yaml:3"]
     );
     let above = [
@@ -131,7 +131,7 @@ fn a_cycle_is_reported_at_the_same_file_from_every_root() {
         ("c/kustomization.yaml", "resources: [..]\n"),
     ];
     assert_eq!(
-        told(&refused(&above, "a/b")),
+        summary(&refused(&above, "a/b")),
         [
             "render-failed a/b/kustomization.yaml:1",
             "render-failed c/kustomization.yaml:1"
@@ -144,7 +144,7 @@ fn issues_in_a_base_use_the_path_relative_to_the_overlay() {
     let mut files = LAYERS;
     files[2].1 = "resources: [d.yaml]\ncrds: [x]\n";
     let issues = refused(&files, "apps/x");
-    assert_eq!(told(&issues), ["crds base/kustomization.yaml:2"]);
+    assert_eq!(summary(&issues), ["crds base/kustomization.yaml:2"]);
     assert!(
         issues[0].message.contains("../../base/kustomization.yaml"),
         "{}",
@@ -153,7 +153,10 @@ fn issues_in_a_base_use_the_path_relative_to_the_overlay() {
     // The same applies to errors found during the build.
     files[2].1 = "resources: [d.yaml]\nreplicas: [{name: x, count: 1}]\n";
     let issues = refused(&files, "apps/x");
-    assert_eq!(told(&issues), ["render-failed base/kustomization.yaml:2"]);
+    assert_eq!(
+        summary(&issues),
+        ["render-failed base/kustomization.yaml:2"]
+    );
     assert!(issues[0].message.contains("../../base"), "{}", issues[0]);
 }
 
@@ -182,7 +185,7 @@ fn nothing_leaves_the_repository_or_follows_a_link() {
             panic!("{entry} is built");
         };
         assert_eq!(
-            told(&issues),
+            summary(&issues),
             ["render-failed app/kustomization.yaml:2"],
             "{entry}"
         );
@@ -207,7 +210,7 @@ impl Contents for Broken {
                 id: *id,
                 source: "the disk is gone".into(),
             }),
-            _ => panic!("nobody thought of this"),
+            _ => panic!("injected panic"),
         }
     }
 }
@@ -227,7 +230,10 @@ fn a_read_error_is_retryable_and_a_panic_is_a_refusal() {
     let Err(BuildError::Refused(issues)) = build(tree, &folder("base")) else {
         panic!("it is built");
     };
-    assert_eq!(told(&issues), ["render-failed base/kustomization.yaml:1"]);
+    assert_eq!(
+        summary(&issues),
+        ["render-failed base/kustomization.yaml:1"]
+    );
 }
 
 #[test]

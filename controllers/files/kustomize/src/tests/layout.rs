@@ -9,7 +9,7 @@ fn layout_of(files: &[(&str, &str)], path: &str) -> Layout {
 }
 
 /// A layout as mode, render root and bases; several roots as their folders.
-fn told(files: &[(&str, &str)], path: &str) -> String {
+fn summary(files: &[(&str, &str)], path: &str) -> String {
     let layout = layout_of(files, path);
     let roots: Vec<_> = layout.roots().iter().map(FolderPath::as_str).collect();
     let Some(mode) = layout.mode() else {
@@ -20,9 +20,9 @@ fn told(files: &[(&str, &str)], path: &str) -> String {
         return mode.as_str().to_owned();
     };
     assert_eq!(roots, [root.folder.as_str()]);
-    let told = [mode.as_str(), &root.below].into_iter();
+    let summary = [mode.as_str(), &root.below].into_iter();
     let bases = root.read_only_bases.iter().map(String::as_str);
-    told.chain(bases).collect::<Vec<_>>().join(" ")
+    summary.chain(bases).collect::<Vec<_>>().join(" ")
 }
 
 /// A base and two environments, one of which has a part of its own.
@@ -55,14 +55,14 @@ fn a_folder_is_plain_a_root_an_overlay_or_covers_several_roots() {
         ("app", "app/overlays/prod app/overlays/test"),
         (".", "app/overlays/prod app/overlays/test"),
     ] {
-        assert_eq!(told(&ENVIRONMENTS, path), expected, "{path}");
+        assert_eq!(summary(&ENVIRONMENTS, path), expected, "{path}");
     }
     let plain = [
         ("app/r.yaml", CONFIG_MAP),
         ("kustomization.yaml", "resources: [app/r.yaml]\n"),
     ];
     assert_eq!(
-        told(&plain, "app"),
+        summary(&plain, "app"),
         "Plain",
         "the kustomization stands outside"
     );
@@ -75,11 +75,11 @@ fn nested_bases_inside_the_folder_count_as_one_root() {
         ("app/live/middle/kustomization.yaml", "resources: [base]\n"),
         ("app/live/middle/base/kustomization.yaml", "resources: []\n"),
     ];
-    assert_eq!(told(&files, "app"), "KustomizeRoot live");
-    assert_eq!(told(&files, "."), "KustomizeRoot app/live");
+    assert_eq!(summary(&files, "app"), "KustomizeRoot live");
+    assert_eq!(summary(&files, "."), "KustomizeRoot app/live");
     let other = ("app/x/kustomization.yaml", "resources: []\n");
     let unrelated = [files[0], files[1], files[2], other];
-    assert_eq!(told(&unrelated, "app"), "app/live app/x");
+    assert_eq!(summary(&unrelated, "app"), "app/live app/x");
 }
 
 #[test]
@@ -105,16 +105,16 @@ fn base_paths_are_relative_to_the_root() {
     ];
     let bases = "../../x/../one ../../files ../..//two";
     assert_eq!(
-        told(&files, "a/b"),
+        summary(&files, "a/b"),
         format!("KustomizeOverlay . {bases} ../../three ..")
     );
     assert_eq!(
-        told(&files, "a"),
+        summary(&files, "a"),
         format!("KustomizeOverlay b {bases} ../../three"),
         "what lies in the folder is no base"
     );
     assert_eq!(
-        told(&files, "a/b/sub"),
+        summary(&files, "a/b/sub"),
         "KustomizeOverlay . ../../../two ../.."
     );
 }
@@ -130,5 +130,5 @@ fn patch_and_generator_inputs_are_not_bases() {
         ("p.yaml", CONFIG_MAP),
         ("e.env", ""),
     ];
-    assert_eq!(told(&files, "a"), "KustomizeRoot .");
+    assert_eq!(summary(&files, "a"), "KustomizeRoot .");
 }

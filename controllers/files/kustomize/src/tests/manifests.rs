@@ -150,7 +150,7 @@ fn a_duplicate_object_is_refused() {
         ("app/c/r.yaml", CONFIG_MAP),
     ];
     assert_eq!(
-        told(&refused(&diamond, "app")),
+        summary(&refused(&diamond, "app")),
         ["render-failed app/kustomization.yaml:1"]
     );
     let mut apart = diamond;

@@ -63,7 +63,7 @@ fn refused(files: &[(&str, &str)], root: &str) -> Vec<Issue> {
 }
 
 /// Returns the issues as `feature path:line`.
-fn told(issues: &[Issue]) -> Vec<String> {
+fn summary(issues: &[Issue]) -> Vec<String> {
     let place = |issue: &Issue| {
         let line = issue
             .at
@@ -77,7 +77,7 @@ fn told(issues: &[Issue]) -> Vec<String> {
 /// Builds a kustomization that reads one file, `r.yaml`, and returns its issues.
 fn refused_one(kustomization: &str, manifests: &str) -> Vec<String> {
     let kustomization = format!("resources: [r.yaml]\n{kustomization}");
-    told(&refused(
+    summary(&refused(
         &[
             ("app/kustomization.yaml", &kustomization),
             ("app/r.yaml", manifests),

@@ -4,19 +4,19 @@ use super::*;
 use crate::node::{ImagePart, Node, Site, Supplier};
 
 /// Describes the supplier of the value at a field path.
-fn supplied(files: &[(&str, &str)], way: &[&str]) -> String {
+fn supplied(files: &[(&str, &str)], steps: &[&str]) -> String {
     let render = rendered(files, "app");
     let mut node = &render.objects[0].node;
-    for step in way {
+    for step in steps {
         node = match step.parse::<usize>() {
             Ok(index) => &node.items().unwrap()[index],
             Err(_) => node.get(step).unwrap(),
         };
     }
-    told_of(files, &render, node)
+    describe(files, &render, node)
 }
 
-fn told_of(files: &[(&str, &str)], render: &Render, node: &Node) -> String {
+fn describe(files: &[(&str, &str)], render: &Render, node: &Node) -> String {
     let at = |site: &Site| {
         let path = &render.files[usize::try_from(site.file.0).unwrap()];
         let text = files
@@ -67,7 +67,7 @@ fn the_supplier_is_the_last_input_that_set_the_value() {
         ]
     };
     let plain = "resources: [d.yaml]\n";
-    for (overlay, base, way, expected) in [
+    for (overlay, base, steps, expected) in [
         (
             "resources: [../base]\n",
             plain,
@@ -173,7 +173,7 @@ fn the_supplier_is_the_last_input_that_set_the_value() {
         ),
     ] {
         assert_eq!(
-            supplied(&with(overlay, base), way),
+            supplied(&with(overlay, base), steps),
             expected,
             "{overlay}{base}"
         );

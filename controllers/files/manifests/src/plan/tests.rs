@@ -148,11 +148,11 @@ fn applied(files: &FilesInMemory, intents: &[Intent], policy: &Policy) -> (Outco
     assert_eq!(
         again,
         plan(&after, intents, policy, Mode::Apply),
-        "what is kept of a folder"
+        "the cached folder differs from a fresh scan"
     );
     assert!(
         again.is_empty(),
-        "st-10: not settled:\n{}",
+        "a second plan is not empty:\n{}",
         again.diff(after.tree()).unwrap()
     );
     assert!(again.decided.is_empty());
@@ -165,12 +165,12 @@ fn applied(files: &FilesInMemory, intents: &[Intent], policy: &Policy) -> (Outco
             .map(|edit| edit.path.clone())
             .collect::<Vec<_>>()
     };
-    assert_eq!(beside(&replayed.edits), beside(&outcome.edits), "rp-1");
-    assert_eq!(committed(files, &replayed), after, "rp-1");
+    assert_eq!(beside(&replayed.edits), beside(&outcome.edits), "replay");
+    assert_eq!(committed(files, &replayed), after, "replay");
     assert_eq!(
         plan(files, intents, policy, Mode::Preview),
         outcome,
-        "e6: preview is the deed"
+        "the preview differs from the applied plan"
     );
     (outcome, after)
 }
@@ -190,8 +190,8 @@ fn only_refusal(outcome: &Outcome) -> model::Refusal {
 fn an_object_is_edited_where_its_document_is_and_one_line_changes() {
     let before = document("app", "# why\ndata:\n  a: \"1\" # first\n  b: two\n");
     let files = files(&[("live/anywhere/x.yaml", &before)]);
-    let wish = config_map("app", json!({"a": "2", "b": "two"}));
-    let (outcome, after) = applied(&files, &[upsert(&wish)], &policy());
+    let desired = config_map("app", json!({"a": "2", "b": "two"}));
+    let (outcome, after) = applied(&files, &[upsert(&desired)], &policy());
     assert_eq!(
         text(&after, "live/anywhere/x.yaml").unwrap(),
         before.replace("\"1\" # first", "\"2\" # first")
@@ -208,13 +208,13 @@ fn an_object_is_edited_where_its_document_is_and_one_line_changes() {
 
 #[test]
 fn a_new_object_goes_to_the_built_in_path_in_the_canonical_form() {
-    let wish = config_map("app", json!({"b": "on", "a": "x\ny\n"}));
-    let (outcome, after) = applied(&FilesInMemory::default(), &[upsert(&wish)], &policy());
+    let desired = config_map("app", json!({"b": "on", "a": "x\ny\n"}));
+    let (outcome, after) = applied(&FilesInMemory::default(), &[upsert(&desired)], &policy());
     assert_eq!(
         text(&after, "live/team-a/configmaps/app.yaml").unwrap(),
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\n  namespace: team-a\ndata:\n  a: |\n    x\n    y\n  b: \"on\"\n"
     );
-    assert_eq!(after.files.len(), 1, "d57: nothing else is written");
+    assert_eq!(after.files.len(), 1, "nothing else is written");
     assert!(matches!(
         &outcome.decisions[0].decision,
         Decision::Created {
@@ -228,8 +228,8 @@ fn a_new_object_goes_to_the_built_in_path_in_the_canonical_form() {
 fn bootstrap_files_are_added_only_by_the_first_write_to_an_empty_folder() {
     let mut policy = policy();
     policy.bootstrap = true;
-    let wish = [upsert(&config_map("app", json!({"a": "1"})))];
-    let (_, after) = applied(&FilesInMemory::default(), &wish, &policy);
+    let desired = [upsert(&config_map("app", json!({"a": "1"})))];
+    let (_, after) = applied(&FilesInMemory::default(), &desired, &policy);
     let paths = after.files.paths();
     let paths: Vec<&str> = paths.iter().map(RepoPath::as_str).collect();
     assert_eq!(
@@ -242,7 +242,7 @@ fn bootstrap_files_are_added_only_by_the_first_write_to_an_empty_folder() {
     );
     assert!(plan(&FilesInMemory::default(), &[], &policy, Mode::Apply).is_empty());
     let adopted = files(&[("live/x.yaml", &document("old", ""))]);
-    let (_, after) = applied(&adopted, &wish, &policy);
+    let (_, after) = applied(&adopted, &desired, &policy);
     assert_eq!(after.files.len(), 2);
 }
 
@@ -279,10 +279,10 @@ fn sanitized_fields_are_neither_added_nor_removed() {
 fn empty_and_null_mappings_equal_absent_ones() {
     let before = document("app", "  labels: {}\n  annotations:\ndata: {}\n");
     let files = files(&[("live/x.yaml", &before)]);
-    let wish = object(
+    let desired = object(
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "app", "namespace": "team-a"}}),
     );
-    assert!(plan(&files, &[upsert(&wish)], &policy(), Mode::Apply).is_empty());
+    assert!(plan(&files, &[upsert(&desired)], &policy(), Mode::Apply).is_empty());
 }
 
 #[test]
@@ -485,13 +485,13 @@ fn another_version_is_refused_only_when_an_edit_is_needed() {
 fn a_document_without_namespace_matches_only_if_serialize_namespace_is_false() {
     let bare = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: app\ndata:\n  a: x\n";
     let files = files(&[("live/x.yaml", bare)]);
-    let wish = [upsert(&config_map("app", json!({"a": "z"})))];
-    let (_, after) = applied(&files, &wish, &policy());
+    let desired = [upsert(&config_map("app", json!({"a": "z"})))];
+    let (_, after) = applied(&files, &desired, &policy());
     assert_eq!(text(&after, "live/x.yaml"), Some(bare));
     assert_eq!(after.files.len(), 1);
     let mut policy = policy();
     policy.serialize_namespace = Some(false);
-    let (_, after) = applied(&files, &wish, &policy);
+    let (_, after) = applied(&files, &desired, &policy);
     assert_eq!(
         text(&after, "live/x.yaml"),
         Some(bare.replace("a: x", "a: z").as_str())
@@ -599,8 +599,8 @@ fn a_substitution_token_is_never_overwritten_and_other_objects_are_written() {
 #[test]
 fn an_ignored_path_is_not_written() {
     let files = files(&[("live/.gittargetignore", "# ours\nteam-a/\n")]);
-    let wish = config_map("app", json!({"a": "1"}));
-    let (outcome, after) = applied(&files, &[upsert(&wish)], &policy());
+    let desired = config_map("app", json!({"a": "1"}));
+    let (outcome, after) = applied(&files, &[upsert(&desired)], &policy());
     assert_eq!(after, files);
     let refusal = only_refusal(&outcome);
     assert_eq!(refusal.code, RefusalCode::IgnoreShadowsManagedPath);
@@ -702,8 +702,8 @@ fn no_document_joins_a_values_file() {
     let templates = [("v1/configmaps", "values.yaml")];
     policy.placement =
         crate::Placement::read(templates, None, None, &model::Sensitivity::default()).unwrap();
-    let wish = [upsert(&config_map("app", json!({"a": "1"})))];
-    let (outcome, after) = applied(&files, &wish, &policy);
+    let desired = [upsert(&config_map("app", json!({"a": "1"})))];
+    let (outcome, after) = applied(&files, &desired, &policy);
     assert_eq!(
         only_refusal(&outcome).code,
         RefusalCode::MultiDocumentTarget

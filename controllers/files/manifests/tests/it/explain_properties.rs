@@ -162,14 +162,14 @@ proptest! {
                 let line = lines[usize::try_from(at.line.unwrap() - 1).unwrap()];
                 prop_assert!(line_shows(line, field, true), "{field} {line:?}");
             }
-            let wish = intents.iter().filter(|intent| matches!(intent, Intent::Upsert(object) if *object.id() == id));
-            let wish: Vec<Intent> = wish.cloned().collect();
+            let desired = intents.iter().filter(|intent| matches!(intent, Intent::Upsert(object) if *object.id() == id));
+            let desired: Vec<Intent> = desired.cloned().collect();
             prop_assert!(explanation.fix.is_some(), "{refusal}");
             if let Some(Change::File(edit)) = explanation.fix.as_ref().map(|fix| &fix.change) {
                 let FileContent::Plain(bytes) = &edit.content else { continue };
                 let mut fixed = files.clone();
                 fixed.put(&edit.path, bytes.as_slice());
-                let lands = plan(&fixed, &wish, Mode::Apply);
+                let lands = plan(&fixed, &desired, Mode::Apply);
                 prop_assert_eq!(lands.refusals().next(), None);
             }
         }

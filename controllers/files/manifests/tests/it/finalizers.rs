@@ -2,7 +2,7 @@
 
 use sops::NewIdentity;
 
-use crate::support::Bed;
+use crate::support::TestRepo;
 
 const MANAGERS: &str = r#"  uid: u
   managedFields:
@@ -23,19 +23,19 @@ fn live(kind: &str, finalizers: &str, value: &str) -> String {
 
 #[test]
 fn a_new_document_gets_the_finalizers_of_users_and_keeps_them_as_they_are() {
-    let plain = Bed::new().encrypted_for(&NewIdentity::generate());
+    let plain = TestRepo::new().encrypted_for(&NewIdentity::generate());
     let root = "namespace: demo\nnameSuffix: ''\nresources: []\n";
-    let built = plain.clone().with("apps/kustomization.yaml", root);
-    for bed in [plain, built] {
+    let kustomized = plain.clone().with("apps/kustomization.yaml", root);
+    for repo in [plain, kustomized] {
         for kind in ["ConfigMap", "Secret"] {
-            let mut bed = bed.clone();
-            let created = bed.mirror(&live(kind, "user/a, operator/x, user/b", "eA=="));
+            let mut repo = repo.clone();
+            let created = repo.mirror(&live(kind, "user/a, operator/x, user/b", "eA=="));
             let created = created.join("\n");
             assert!(created.contains("- user/a") && created.contains("- user/b"));
             assert!(!created.contains("operator/x"), "{created}");
             let reordered = live(kind, "operator/x, user/b, user/a", "eA==");
-            assert_eq!(bed.mirror(&reordered), [""; 0]);
-            let edited = bed.mirror(&live(kind, "user/a, user/b, operator/x", "eQ=="));
+            assert_eq!(repo.mirror(&reordered), [""; 0]);
+            let edited = repo.mirror(&live(kind, "user/a, user/b, operator/x", "eQ=="));
             assert!(!edited.is_empty() && !edited.concat().contains("user/"));
         }
     }
@@ -44,15 +44,15 @@ fn a_new_document_gets_the_finalizers_of_users_and_keeps_them_as_they_are() {
 #[test]
 fn an_existing_document_is_not_rewritten_for_its_finalizers() {
     for held in ["", "  finalizers: [operator/x, user/a]\n"] {
-        let mut bed = Bed::new().with("apps/a.yaml", &object("ConfigMap", held, "x"));
-        let lines = bed.mirror(&live("ConfigMap", "user/a, operator/x", "z"));
+        let mut repo = TestRepo::new().with("apps/a.yaml", &object("ConfigMap", held, "x"));
+        let lines = repo.mirror(&live("ConfigMap", "user/a, operator/x", "z"));
         assert_eq!(lines, ["-  key: x", "+  key: z"]);
     }
 }
 
 #[test]
 fn a_stored_object_keeps_its_finalizers_and_an_older_record_is_read() {
-    let object = Bed::new().desired(&live("ConfigMap", "user/a", "x"));
+    let object = TestRepo::new().desired(&live("ConfigMap", "user/a", "x"));
     let mut record = serde_json::to_value(&*object).unwrap();
     let read = |record| serde_json::from_value::<model::DesiredObject>(record).unwrap();
     assert_eq!(read(record.clone()).user_finalizers(), ["user/a"]);

@@ -19,7 +19,7 @@ mod packages;
 mod plan_properties;
 mod recipients;
 mod refusals;
-mod reported_faults;
+mod regressions;
 mod sanitize;
 mod scaling;
 mod shared_folders;

@@ -6,7 +6,7 @@ use model::IssueKind;
 use serde_json::Value;
 use sops::NewIdentity;
 
-use crate::support::{Bed, id, line_of, path_of};
+use crate::support::{TestRepo, id, line_of, path_of};
 
 const ROOT: &str = "apps/kustomization.yaml";
 const FILE: &str = "apps/app.yaml";
@@ -38,8 +38,8 @@ fn remove(name: &str) -> Intent {
 }
 
 /// The same file in a plain folder and in a kustomization.
-fn folders(path: &str, bytes: &[u8]) -> [Bed; 2] {
-    let mut plain = Bed::new();
+fn folders(path: &str, bytes: &[u8]) -> [TestRepo; 2] {
+    let mut plain = TestRepo::new();
     plain.files.put(&path_of(path), bytes);
     let root = format!("resources:\n- {}\n", path.trim_start_matches("apps/"));
     [plain.clone(), plain.with(ROOT, &root)]
@@ -72,10 +72,10 @@ fn unusual_framing_gets_the_same_one_line_edit() {
         (FILE, format!("{other}---\n{}", list(&[&app]))),
         ("apps/app.json", JSON.to_owned()),
     ] {
-        for mut bed in folders(path, text.as_bytes()) {
-            assert_eq!(bed.mirror(&app), [""; 0], "{text}");
-            bed.mirror(&map("app", "debug"));
-            assert_eq!(bed.text(path), text.replace("info", "debug"));
+        for mut repo in folders(path, text.as_bytes()) {
+            assert_eq!(repo.mirror(&app), [""; 0], "{text}");
+            repo.mirror(&map("app", "debug"));
+            assert_eq!(repo.text(path), text.replace("info", "debug"));
         }
     }
 }
@@ -84,11 +84,11 @@ fn unusual_framing_gets_the_same_one_line_edit() {
 fn utf16_is_edited_and_stays_utf16() {
     for unit in [u16::to_le_bytes, u16::to_be_bytes] {
         let text = |level| utf16(&map("app", level).replace('\n', "\r\n"), unit);
-        for mut bed in folders(FILE, &text("info")) {
-            let before = bed.clone();
-            let outcome = bed.apply(&[bed.upsert(&map("app", "d\u{e9}bug"))]);
+        for mut repo in folders(FILE, &text("info")) {
+            let before = repo.clone();
+            let outcome = repo.apply(&[repo.upsert(&map("app", "d\u{e9}bug"))]);
             assert_eq!(
-                bed.files.bytes(&path_of(FILE)).unwrap()[..],
+                repo.files.bytes(&path_of(FILE)).unwrap()[..],
                 text("d\u{e9}bug")[..]
             );
             let diff = outcome.diff(before.files.tree()).unwrap();
@@ -116,7 +116,7 @@ fn latin1_is_edited_and_keeps_its_other_bytes() {
         (FILE, yaml("info"), yaml("debug")),
         ("apps/app.json", json("info"), json("debug")),
     ] {
-        let [mut plain, mut built] = folders(path, &latin1(&before));
+        let [mut plain, mut kustomized] = folders(path, &latin1(&before));
         // kubectl replaces the non-UTF-8 byte with U+FFFD.
         let live = |level: &str| map("app", &format!("{level}\n  city: K\u{fffd}ln"));
         assert!(
@@ -132,7 +132,7 @@ fn latin1_is_edited_and_keeps_its_other_bytes() {
         assert_eq!(edit.path.as_str(), path);
         assert!(matches!(&edit.content, FileContent::Plain(bytes) if *bytes == latin1(&after)));
         // Kustomize does not read it.
-        let outcome = built.plan(&[], Mode::Inspect);
+        let outcome = kustomized.plan(&[], Mode::Inspect);
         assert!(outcome.folder.issues()[0].message.contains("UTF-8"));
     }
 }
@@ -140,53 +140,54 @@ fn latin1_is_edited_and_keeps_its_other_bytes() {
 #[test]
 fn an_unusual_kustomization_lists_a_new_file() {
     let root = "resources:\n- app.yaml\n---\n";
-    let mut bed = Bed::new().with(FILE, &map("app", "info"));
-    bed.files.put(&path_of(ROOT), utf16(root, u16::to_le_bytes));
-    bed.apply(&[bed.upsert(&map("new", "info"))]);
+    let mut repo = TestRepo::new().with(FILE, &map("app", "info"));
+    repo.files
+        .put(&path_of(ROOT), utf16(root, u16::to_le_bytes));
+    repo.apply(&[repo.upsert(&map("new", "info"))]);
     let after = utf16(&root.replace("---", "- new.yaml\n---"), u16::to_le_bytes);
-    assert_eq!(bed.files.bytes(&path_of(ROOT)).unwrap()[..], after[..]);
+    assert_eq!(repo.files.bytes(&path_of(ROOT)).unwrap()[..], after[..]);
 }
 
 #[test]
 fn a_file_with_empty_documents_takes_new_documents_and_goes_with_its_last() {
     let (app, new) = (map("app", "info"), map("new", "info"));
-    let shared = || Bed::new().placed([("v1/configmaps", "app.yaml")]);
+    let shared = || TestRepo::new().placed([("v1/configmaps", "app.yaml")]);
     for (end, separator) in [("---\n", ""), ("---\n# gone\n", "---\n")] {
-        let mut bed = shared().with(FILE, &format!("{app}{end}"));
-        bed.mirror(&new);
-        assert_eq!(bed.text(FILE), format!("{app}{end}{separator}{new}"));
-        bed.apply(&[remove("app"), remove("new")]);
-        assert_eq!(bed.paths(), [""; 0]);
+        let mut repo = shared().with(FILE, &format!("{app}{end}"));
+        repo.mirror(&new);
+        assert_eq!(repo.text(FILE), format!("{app}{end}{separator}{new}"));
+        repo.apply(&[remove("app"), remove("new")]);
+        assert_eq!(repo.paths(), [""; 0]);
     }
 }
 
 #[test]
 fn items_of_a_list_are_edited_and_removed_in_one_batch() {
     let [a, b, c] = ["a", "b", "c"].map(|name| map(name, "info"));
-    for mut bed in folders(FILE, list(&[&a, &b, &c]).as_bytes()) {
+    for mut repo in folders(FILE, list(&[&a, &b, &c]).as_bytes()) {
         let edited = map("c", "debug");
-        bed.apply(&[remove("a"), bed.upsert(&edited)]);
-        assert_eq!(bed.text(FILE), list(&[&b, &edited]));
-        bed.apply(&[remove("b"), remove("c")]);
-        assert_eq!(bed.find(FILE), None);
+        repo.apply(&[remove("a"), repo.upsert(&edited)]);
+        assert_eq!(repo.text(FILE), list(&[&b, &edited]));
+        repo.apply(&[remove("b"), remove("c")]);
+        assert_eq!(repo.find(FILE), None);
     }
 }
 
 #[test]
 fn items_of_a_typed_list_keep_inheriting_their_type() {
     let text = "apiVersion: v1\nkind: ConfigMapList\nitems:\n- metadata: {name: app, namespace: demo}\n  data: {level: info}\n";
-    let mut bed = Bed::new().with(FILE, text);
-    bed.mirror(&map("app", "debug"));
-    assert_eq!(bed.text(FILE), text.replace("info", "debug"));
+    let mut repo = TestRepo::new().with(FILE, text);
+    repo.mirror(&map("app", "debug"));
+    assert_eq!(repo.text(FILE), text.replace("info", "debug"));
 }
 
 #[test]
 fn a_duplicate_in_a_list_is_reported_at_its_own_line() {
     let text = list(&[&map("other", "a"), &map("app", "a")]);
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with("apps/a.yaml", &map("app", "a"))
         .with(FILE, &text);
-    let outcome = bed.plan(&[], Mode::Explain);
+    let outcome = repo.plan(&[], Mode::Explain);
     let at = outcome.folder.issues()[0].at.clone().unwrap();
     assert_eq!(at.line, Some(line_of(&text, "name: app")));
 }
@@ -194,36 +195,36 @@ fn a_duplicate_in_a_list_is_reported_at_its_own_line() {
 #[test]
 fn a_plain_secret_leaves_its_list_for_an_encrypted_file() {
     let app = map("app", "info");
-    let bed = Bed::new().encrypted_for(&NewIdentity::generate());
-    let mut bed = bed.with(FILE, &list(&[SECRET, &app]));
-    bed.mirror(SECRET);
-    assert_eq!(bed.text(FILE), list(&[&app]));
+    let repo = TestRepo::new().encrypted_for(&NewIdentity::generate());
+    let mut repo = repo.with(FILE, &list(&[SECRET, &app]));
+    repo.mirror(SECRET);
+    assert_eq!(repo.text(FILE), list(&[&app]));
     assert!(
-        bed.text("apps/demo/secrets/login.sops.yaml")
+        repo.text("apps/demo/secrets/login.sops.yaml")
             .contains("password: ENC[")
     );
 }
 
 #[test]
 fn a_hook_with_generate_name_outlives_the_documents_beside_it() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with("apps/hook.yaml", HOOK)
         .with(FILE, &format!("{HOOK}---\n{}", map("app", "info")));
     assert_eq!(
-        bed.mirror(&map("app", "debug")),
+        repo.mirror(&map("app", "debug")),
         ["-  level: info", "+  level: debug"]
     );
-    bed.apply(&[remove("app")]);
-    assert_eq!([bed.text(FILE), bed.text("apps/hook.yaml")], [HOOK; 2]);
+    repo.apply(&[remove("app")]);
+    assert_eq!([repo.text(FILE), repo.text("apps/hook.yaml")], [HOOK; 2]);
 }
 
 #[test]
 fn json_stays_json_whatever_is_written_into_it() {
     let live = "apiVersion: example.org/v1\nkind: Widget\nmetadata: {name: w, namespace: demo, labels: {a: b}}\nspec: {size: big, list: [1, {a: x}, y], text: \"\\e\\0\\n\", empty: {k: v}}\n";
     let text = r#"{"apiVersion": "example.org/v1", "kind": "Widget", "metadata": {"name": "w", "namespace": "demo"}, "spec": {"size": 1, "list": [1], "empty": {}}}"#;
-    for mut bed in folders("apps/w.json", text.as_bytes()) {
-        bed.mirror(live);
-        let written: Value = serde_json::from_str(bed.text("apps/w.json")).unwrap();
+    for mut repo in folders("apps/w.json", text.as_bytes()) {
+        repo.mirror(live);
+        let written: Value = serde_json::from_str(repo.text("apps/w.json")).unwrap();
         assert_eq!(written, manifests::yaml::values(live).unwrap()[0]);
     }
 }
@@ -233,16 +234,16 @@ fn json_streams_and_escapes_are_read_and_other_json_is_left_alone() {
     let other = JSON
         .replace("app", "other")
         .replace("info", r"\/ \ud83d\ude00");
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with("apps/all.json", &format!("{other}{JSON}"))
         .with(
             "apps/dashboard.json",
             r#"{"kind": "panel", "metadata": {}}"#,
         )
         .with("apps/broken.json", "{kind: [metadata");
-    assert_eq!(bed.mirror(&map("other", "/ \u{1f600}")), [""; 0]);
-    bed.apply(&[remove("other"), bed.upsert(&map("app", "debug"))]);
-    assert_eq!(bed.text("apps/all.json"), JSON.replace("info", "debug"));
+    assert_eq!(repo.mirror(&map("other", "/ \u{1f600}")), [""; 0]);
+    repo.apply(&[remove("other"), repo.upsert(&map("app", "debug"))]);
+    assert_eq!(repo.text("apps/all.json"), JSON.replace("info", "debug"));
 }
 
 #[test]
@@ -253,8 +254,8 @@ fn aliases_of_a_long_string_are_refused_by_name() {
         map("big", "a"),
         "x".repeat(200_000)
     );
-    for mut bed in folders(FILE, text.as_bytes()) {
-        let refusal = bed.refused(&map("app", "debug"));
+    for mut repo in folders(FILE, text.as_bytes()) {
+        let refusal = repo.refused(&map("app", "debug"));
         assert!(refusal.message.contains("aliases expand"), "{refusal}");
         assert_eq!(refusal.at.unwrap().path.as_str(), FILE);
     }
@@ -263,7 +264,7 @@ fn aliases_of_a_long_string_are_refused_by_name() {
 #[test]
 fn a_document_without_a_namespace_is_not_duplicated() {
     let bare = map("app", "info").replace("  namespace: demo\n", "");
-    let overlay = Bed::new()
+    let overlay = TestRepo::new()
         .with("base/app.yaml", &bare)
         .with("base/kustomization.yaml", "resources: [app.yaml]\n")
         .with(ROOT, "resources: [../base]\n");
@@ -277,14 +278,14 @@ fn a_document_without_a_namespace_is_not_duplicated() {
             .as_str(),
         "base/app.yaml"
     );
-    for mut bed in folders(FILE, bare.as_bytes()) {
-        let refusal = bed.refused(&map("app", "debug"));
+    for mut repo in folders(FILE, bare.as_bytes()) {
+        let refusal = repo.refused(&map("app", "debug"));
         assert!(
             refusal.remedy.contains("serializeNamespace: false"),
             "{refusal}"
         );
         assert_eq!(refusal.at.unwrap().path.as_str(), FILE);
-        let outcome = bed.plan(&[bed.upsert(&map("app", "debug"))], Mode::Explain);
+        let outcome = repo.plan(&[repo.upsert(&map("app", "debug"))], Mode::Explain);
         let fix = outcome
             .explanations
             .objects
@@ -295,16 +296,16 @@ fn a_document_without_a_namespace_is_not_duplicated() {
         assert!(
             matches!(fix.unwrap().change, Change::Setting { name, .. } if name == "spec.serializeNamespace")
         );
-        assert!(!bed.clone().mirror(&map("other", "debug")).is_empty());
-        bed.policy.serialize_namespace = Some(false);
+        assert!(!repo.clone().mirror(&map("other", "debug")).is_empty());
+        repo.policy.serialize_namespace = Some(false);
         assert_eq!(
-            bed.mirror(&map("app", "debug")),
+            repo.mirror(&map("app", "debug")),
             ["-  level: info", "+  level: debug"]
         );
     }
-    let mut bed = Bed::new().with(FILE, &map("app", "info").replace("demo", "${NAMESPACE}"));
+    let mut repo = TestRepo::new().with(FILE, &map("app", "info").replace("demo", "${NAMESPACE}"));
     assert!(
-        bed.refused(&map("app", "info"))
+        repo.refused(&map("app", "info"))
             .message
             .contains("placeholder")
     );
@@ -321,7 +322,7 @@ fn no_fix_ignores_a_file_that_may_hold_objects() {
         ("apps/values.yaml", "replicas: 2\n".to_owned(), true),
         ("apps/values.yaml", "replicas: [\n".to_owned(), true),
     ] {
-        let outcome = Bed::new().with(path, &text).plan(&[], Mode::Explain);
+        let outcome = TestRepo::new().with(path, &text).plan(&[], Mode::Explain);
         let remedy = &outcome.folder.issues()[0].remedy;
         assert_eq!(remedy.contains(".gittargetignore"), is_offered, "{text}");
         assert_eq!(
@@ -336,16 +337,16 @@ fn no_fix_ignores_a_file_that_may_hold_objects() {
 fn a_new_secret_enters_a_kustomization_leaves_it_and_comes_back() {
     for settings in ["", "namespace: demo\n"] {
         let root = format!("{settings}resources:\n  - app.yaml\n");
-        let bed = Bed::new().encrypted_for(&NewIdentity::generate());
-        let mut bed = bed.with(ROOT, &root).with(FILE, &map("app", "info"));
+        let repo = TestRepo::new().encrypted_for(&NewIdentity::generate());
+        let mut repo = repo.with(ROOT, &root).with(FILE, &map("app", "info"));
         for _ in 0..2 {
-            bed.mirror(SECRET);
-            assert_eq!(bed.text(ROOT), format!("{root}  - login.sops.yaml\n"));
-            assert!(bed.text("apps/login.sops.yaml").contains("password: ENC["));
-            bed.apply(&[Intent::Remove {
+            repo.mirror(SECRET);
+            assert_eq!(repo.text(ROOT), format!("{root}  - login.sops.yaml\n"));
+            assert!(repo.text("apps/login.sops.yaml").contains("password: ENC["));
+            repo.apply(&[Intent::Remove {
                 id: id("", "secrets", "login"),
             }]);
-            assert_eq!(bed.text(ROOT), root);
+            assert_eq!(repo.text(ROOT), root);
         }
     }
 }
@@ -354,8 +355,8 @@ fn a_new_secret_enters_a_kustomization_leaves_it_and_comes_back() {
 fn a_new_secret_that_the_kustomization_would_change_is_refused() {
     let labelled = SECRET.replace("  name:", "  labels: {team: a}\n  name:");
     for settings in ["namespace: elsewhere", "commonLabels: {team: b}"] {
-        let bed = Bed::new().encrypted_for(&NewIdentity::generate());
-        let refusal = bed
+        let repo = TestRepo::new().encrypted_for(&NewIdentity::generate());
+        let refusal = repo
             .with(ROOT, &format!("{settings}\nresources: []\n"))
             .refused(&labelled);
         assert_eq!(
@@ -369,7 +370,7 @@ fn a_new_secret_that_the_kustomization_would_change_is_refused() {
 #[test]
 fn a_shared_base_is_protected_whatever_its_readers_use() {
     let base = || {
-        Bed::new()
+        TestRepo::new()
             .with(ROOT, "resources: [app.yaml]\n")
             .with(FILE, &map("app", "info"))
     };
@@ -381,20 +382,20 @@ fn a_shared_base_is_protected_whatever_its_readers_use() {
         "components: [../component]\n",
         "secretGenerator: [{name: s, files: [key=../apps/app.yaml]}]\n",
     ] {
-        let mut bed = base().with("live/kustomization.yaml", reader);
+        let mut repo = base().with("live/kustomization.yaml", reader);
         if reader.contains("component") {
-            bed.put("component/kustomization.yaml", component);
+            repo.put("component/kustomization.yaml", component);
         }
         // An overlay and its base are one build. A generator that reads the file is a second one already.
         if !reader.contains("secretGenerator") {
             assert_eq!(
-                bed.clone().mirror(&map("app", "debug")).len(),
+                repo.clone().mirror(&map("app", "debug")).len(),
                 2,
                 "{reader}"
             );
         }
-        bed.put("test/kustomization.yaml", reader);
-        let refusal = bed.refused(&map("app", "debug"));
+        repo.put("test/kustomization.yaml", reader);
+        let refusal = repo.refused(&map("app", "debug"));
         assert_eq!(refusal.issue, Some(IssueKind::WriteFanIn), "{reader}");
     }
 }
@@ -418,10 +419,10 @@ fn documents_of_a_large_file_are_edited_like_those_of_a_small_one() {
     };
     // With a comment after it, the separator does not split the file.
     for separator in ["---\n", "---\n---\n", "--- # next\n"] {
-        let mut bed = Bed::new().with(FILE, &file(600, "info", separator));
-        bed.apply(&[0, 7, 599].map(|at| bed.upsert(&map(&format!("app-{at}"), "debug"))));
+        let mut repo = TestRepo::new().with(FILE, &file(600, "info", separator));
+        repo.apply(&[0, 7, 599].map(|at| repo.upsert(&map(&format!("app-{at}"), "debug"))));
         assert!(
-            bed.text(FILE) == file(600, "debug", separator),
+            repo.text(FILE) == file(600, "debug", separator),
             "{separator}"
         );
     }

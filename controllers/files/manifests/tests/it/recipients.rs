@@ -6,7 +6,7 @@ use manifests::folder::RecipientSource;
 use manifests::{Folder, Mode, plan};
 use sops::{EncryptedDocument, NewIdentity};
 
-use crate::support::{Bed, path_of};
+use crate::support::{TestRepo, path_of};
 
 const FILE: &str = "apps/demo/secrets/s.sops.yaml";
 
@@ -21,17 +21,17 @@ fn rule(key: &NewIdentity) -> String {
 }
 
 /// A Secret that is encrypted for `old`, under a target that names `new`.
-fn rotated(old: &NewIdentity, new: &NewIdentity) -> Bed {
-    let mut bed = Bed::new().encrypted_for(old);
-    bed.mirror(&secret("b25l"));
-    bed.encryption.as_mut().unwrap().recipients = BTreeSet::from([new.recipient()]);
-    bed
+fn rotated(old: &NewIdentity, new: &NewIdentity) -> TestRepo {
+    let mut repo = TestRepo::new().encrypted_for(old);
+    repo.mirror(&secret("b25l"));
+    repo.encryption.as_mut().unwrap().recipients = BTreeSet::from([new.recipient()]);
+    repo
 }
 
-fn stale(bed: &Bed, folder: &mut Folder) -> Vec<RecipientSource> {
-    let tree = bed.files.tree();
-    plan(folder, tree, &[], &bed.policy, Mode::Inspect, None).unwrap();
-    let recipients = &bed.encryption.as_ref().unwrap().recipients;
+fn stale(repo: &TestRepo, folder: &mut Folder) -> Vec<RecipientSource> {
+    let tree = repo.files.tree();
+    plan(folder, tree, &[], &repo.policy, Mode::Inspect, None).unwrap();
+    let recipients = &repo.encryption.as_ref().unwrap().recipients;
     folder
         .stale_recipients(tree, recipients)
         .unwrap()
@@ -40,27 +40,27 @@ fn stale(bed: &Bed, folder: &mut Folder) -> Vec<RecipientSource> {
         .collect()
 }
 
-fn opens(bed: &Bed, key: &NewIdentity) -> bool {
-    let document = EncryptedDocument::read(bed.text(FILE)).unwrap();
+fn opens(repo: &TestRepo, key: &NewIdentity) -> bool {
+    let document = EncryptedDocument::read(repo.text(FILE)).unwrap();
     document.open(&key.identities()).is_ok()
 }
 
 #[test]
 fn without_a_rule_the_file_keeps_its_recipients_and_is_reported() {
     let (old, new) = (NewIdentity::generate(), NewIdentity::generate());
-    let mut bed = rotated(&old, &new);
-    let mut folder = Folder::new(bed.policy.folder.clone());
-    bed.mirror(&secret("dHdv"));
-    assert!(opens(&bed, &old));
-    assert_eq!(stale(&bed, &mut folder), [RecipientSource::Target]);
+    let mut repo = rotated(&old, &new);
+    let mut folder = Folder::new(repo.policy.folder.clone());
+    repo.mirror(&secret("dHdv"));
+    assert!(opens(&repo, &old));
+    assert_eq!(stale(&repo, &mut folder), [RecipientSource::Target]);
     // A rule comes before the target, wherever it appears, and so does a changed target.
     for config in [".sops.yaml", "apps/demo/.sops.yaml"] {
-        bed.put(config, &rule(&old));
-        assert_eq!(stale(&bed, &mut folder), []);
-        bed.remove(config);
-        assert_eq!(stale(&bed, &mut folder), [RecipientSource::Target]);
+        repo.put(config, &rule(&old));
+        assert_eq!(stale(&repo, &mut folder), []);
+        repo.remove(config);
+        assert_eq!(stale(&repo, &mut folder), [RecipientSource::Target]);
     }
-    assert_eq!(stale(&bed.encrypted_for(&old), &mut folder), []);
+    assert_eq!(stale(&repo.encrypted_for(&old), &mut folder), []);
 }
 
 #[test]
@@ -68,31 +68,31 @@ fn a_write_follows_the_matching_rule_with_a_new_data_key() {
     let (old, new) = (NewIdentity::generate(), NewIdentity::generate());
     let ours = sops::sops_config::bootstrap(&BTreeSet::from([old.recipient()]));
     for (config, has_key) in [(rule(&new), true), (rule(&new), false), (ours, true)] {
-        let mut bed = rotated(&old, &new).with(".sops.yaml", &config);
+        let mut repo = rotated(&old, &new).with(".sops.yaml", &config);
         if !has_key {
-            bed.encryption.as_mut().unwrap().identities = Default::default();
+            repo.encryption.as_mut().unwrap().identities = Default::default();
         }
-        let mut folder = Folder::new(bed.policy.folder.clone());
+        let mut folder = Folder::new(repo.policy.folder.clone());
         assert_eq!(
-            stale(&bed, &mut folder),
+            stale(&repo, &mut folder),
             [RecipientSource::Rule(path_of(".sops.yaml"))]
         );
-        assert_eq!(bed.mirror(&secret("b25l")), [""; 0]);
-        let changed = bed.mirror(&secret("dHdv"));
+        assert_eq!(repo.mirror(&secret("b25l")), [""; 0]);
+        let changed = repo.mirror(&secret("dHdv"));
         assert!(
             changed.iter().any(|line| line.starts_with("+  b: ENC[")),
             "{changed:?}"
         );
-        assert!(opens(&bed, &new) && !opens(&bed, &old));
-        assert_eq!(stale(&bed, &mut folder), []);
+        assert!(opens(&repo, &new) && !opens(&repo, &old));
+        assert_eq!(stale(&repo, &mut folder), []);
     }
 }
 
 #[test]
 fn a_changed_rule_that_lacks_a_recipient_of_the_target_refuses_the_write() {
-    let mut bed = rotated(&NewIdentity::generate(), &NewIdentity::generate())
+    let mut repo = rotated(&NewIdentity::generate(), &NewIdentity::generate())
         .with(".sops.yaml", &rule(&NewIdentity::generate()));
-    let refusal = bed.refused(&secret("dHdv"));
+    let refusal = repo.refused(&secret("dHdv"));
     assert!(
         refusal.message.contains("creation rule 1 lacks"),
         "{refusal}"

@@ -6,7 +6,7 @@ use manifests::plan::{accept_scaling_by, with_manual_scaling};
 use manifests::{Intent, Mode};
 use model::{Author, FieldPath, Identity};
 
-use crate::support::Bed;
+use crate::support::TestRepo;
 
 const WEB: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: demo\nspec:\n  paused: true\n";
 
@@ -26,27 +26,31 @@ fn autoscaler(target: &str) -> String {
 #[test]
 fn a_count_is_written_only_if_no_autoscaler_targets_the_workload() {
     for document in [WEB.to_owned(), format!("{WEB}  replicas: 2\n")] {
-        let mut bed = Bed::new().with("apps/web.yaml", &document);
-        let intents = [bed.upsert(&scaled(4))];
-        let outcome = bed.plan(&intents, Mode::Apply);
+        let mut repo = TestRepo::new().with("apps/web.yaml", &document);
+        let intents = [repo.upsert(&scaled(4))];
+        let outcome = repo.plan(&intents, Mode::Apply);
         assert!(outcome.is_empty());
-        let of = |target| Ok(vec![Arc::unwrap_or_clone(bed.desired(&autoscaler(target)))]);
+        let of = |target| {
+            Ok(vec![Arc::unwrap_or_clone(
+                repo.desired(&autoscaler(target)),
+            )])
+        };
         let again = |listed: Result<_, String>| {
             with_manual_scaling(&intents, &outcome, &mut |_, _, _| listed.clone())
         };
         assert_eq!(again(of("web")), None);
         assert_eq!(again(Err("forbidden".to_owned())), None);
         let intents = again(of("other")).unwrap();
-        bed.apply(&intents);
-        assert!(bed.text("apps/web.yaml").contains("replicas: 4"));
+        repo.apply(&intents);
+        assert!(repo.text("apps/web.yaml").contains("replicas: 4"));
     }
 }
 
 #[test]
 fn the_cluster_is_not_asked_about_the_default_count() {
-    let mut bed = Bed::new().with("apps/web.yaml", WEB);
-    let intents = [bed.upsert(&scaled(1))];
-    let outcome = bed.plan(&intents, Mode::Apply);
+    let mut repo = TestRepo::new().with("apps/web.yaml", WEB);
+    let intents = [repo.upsert(&scaled(1))];
+    let outcome = repo.plan(&intents, Mode::Apply);
     assert_eq!(
         with_manual_scaling(&intents, &outcome, &mut |_, _, _| panic!("asked")),
         None
@@ -62,11 +66,11 @@ fn a_count_that_a_known_person_changed_is_written() {
         (controller, replicas, false),
         ("ada", None, false),
     ] {
-        let mut bed = Bed::new().with("apps/web.yaml", WEB);
+        let mut repo = TestRepo::new().with("apps/web.yaml", WEB);
         let mut intents = [Intent::Upsert(
-            bed.desired(&scaled(4)).restricted_to(fields).into(),
+            repo.desired(&scaled(4)).restricted_to(fields).into(),
         )];
         accept_scaling_by(&Author::Actor(Identity::named(user)), &mut intents);
-        assert_eq!(bed.apply(&intents).is_empty(), !is_written, "{user}");
+        assert_eq!(repo.apply(&intents).is_empty(), !is_written, "{user}");
     }
 }

@@ -10,7 +10,7 @@ use model::{DesiredObject, FieldPath, FolderPath, Refusal, RefusalCode, Sharing}
 use serde_json::{Map, Value, json};
 use sops::NewIdentity;
 
-use crate::support::{Bed, changed_lines, decision, id};
+use crate::support::{TestRepo, changed_lines, decision, id};
 
 const WEB: &str = "\
 apiVersion: apps/v1
@@ -38,24 +38,24 @@ fn secret(content: &str) -> String {
     format!("apiVersion: v1\nkind: Secret\nmetadata:\n  name: s\n  namespace: demo\n{content}\n")
 }
 
-fn shared(document: &str) -> Bed {
-    let mut bed = Bed::new().with("apps/a.yaml", document);
-    bed.policy.sharing = Some(Sharing::default());
-    bed
+fn shared(document: &str) -> TestRepo {
+    let mut repo = TestRepo::new().with("apps/a.yaml", document);
+    repo.policy.sharing = Some(Sharing::default());
+    repo
 }
 
 /// Returns a plain folder and a kustomize folder with one document.
-fn both(document: &str) -> [Bed; 2] {
+fn both(document: &str) -> [TestRepo; 2] {
     let plain = shared(document);
-    let built = plain
+    let kustomized = plain
         .clone()
         .with("apps/kustomization.yaml", "resources: [a.yaml]\n");
-    [plain, built]
+    [plain, kustomized]
 }
 
-fn substituting(mut bed: Bed) -> Bed {
-    bed.policy.sharing.as_mut().unwrap().substitutes = true;
-    bed
+fn substituting(mut repo: TestRepo) -> TestRepo {
+    repo.policy.sharing.as_mut().unwrap().substitutes = true;
+    repo
 }
 
 /// Returns the managed fields of a manager that owns all of a value.
@@ -80,8 +80,8 @@ fn field_set(value: &Value) -> Value {
 }
 
 /// Returns an object as Flux applied it.
-fn applied(bed: &Bed, yaml: &str) -> DesiredObject {
-    let mut live = bed.live(yaml);
+fn applied(repo: &TestRepo, yaml: &str) -> DesiredObject {
+    let mut live = repo.live(yaml);
     let fields = field_set(&live.value.clone().into());
     let metadata = &mut live.value["metadata"];
     metadata["labels"]["kustomize.toolkit.fluxcd.io/name"] = "apps".into();
@@ -93,19 +93,19 @@ fn applied(bed: &Bed, yaml: &str) -> DesiredObject {
 }
 
 /// Returns a user's edit of an applied object, as a watch delivers it.
-fn edit(bed: &Bed, before: &str, after: &str) -> DesiredObject {
-    as_edit(&applied(bed, before), &applied(bed, after))
+fn edit(repo: &TestRepo, before: &str, after: &str) -> DesiredObject {
+    as_edit(&applied(repo, before), &applied(repo, after))
 }
 
 /// Commits an object. Returns the outcome and the changed lines.
-fn write(bed: &mut Bed, object: DesiredObject) -> (Outcome, Vec<String>) {
-    let before = bed.clone();
-    let outcome = bed.apply(&[Intent::Upsert(Arc::new(object))]);
-    (outcome, changed_lines(&before, bed))
+fn write(repo: &mut TestRepo, object: DesiredObject) -> (Outcome, Vec<String>) {
+    let before = repo.clone();
+    let outcome = repo.apply(&[Intent::Upsert(Arc::new(object))]);
+    (outcome, changed_lines(&before, repo))
 }
 
-fn refused(bed: &mut Bed, object: DesiredObject) -> Refusal {
-    let (outcome, lines) = write(bed, object);
+fn refused(repo: &mut TestRepo, object: DesiredObject) -> Refusal {
+    let (outcome, lines) = write(repo, object);
     assert_eq!(lines, [""; 0]);
     let Decision::Refused(refusal) = decision(&outcome) else {
         panic!("{:?}", outcome.decisions);
@@ -128,9 +128,9 @@ fn an_applied_object_without_a_document_is_left_out_and_its_edit_refused() {
         (secret("data: {k: YQ==}"), secret("data: {k: Yg==}")),
     ];
     for (before, after) in objects {
-        for mut bed in both(WEB) {
-            let object = applied(&bed, &before);
-            let (outcome, lines) = write(&mut bed, object.clone());
+        for mut repo in both(WEB) {
+            let object = applied(&repo, &before);
+            let (outcome, lines) = write(&mut repo, object.clone());
             assert_eq!(lines, [""; 0]);
             assert!(matches!(
                 decision(&outcome),
@@ -139,8 +139,8 @@ fn an_applied_object_without_a_document_is_left_out_and_its_edit_refused() {
                 }
             ));
             let created = object.restricted_to(Some(vec![FieldPath::default()]));
-            for object in [edit(&bed, &before, &after), created] {
-                let refusal = refused(&mut bed, object);
+            for object in [edit(&repo, &before, &after), created] {
+                let refusal = refused(&mut repo, object);
                 assert_eq!(refusal.code, RefusalCode::AppliedElsewhere);
                 assert!(refusal.message.contains("Kustomization flux-system/apps"));
             }
@@ -150,27 +150,27 @@ fn an_applied_object_without_a_document_is_left_out_and_its_edit_refused() {
 
 #[test]
 fn an_edit_of_another_appliers_object_is_refused_although_it_has_a_document() {
-    let mut bed = shared(&map("k: a"));
-    let object = edit(&bed, &map("k: a"), &map("k: b")).of_other_applier();
+    let mut repo = shared(&map("k: a"));
+    let object = edit(&repo, &map("k: a"), &map("k: b")).of_other_applier();
     assert_eq!(
-        refused(&mut bed, object).code,
+        refused(&mut repo, object).code,
         RefusalCode::AppliedElsewhere
     );
 }
 
 #[test]
 fn a_document_without_a_namespace_gets_its_own_remedy() {
-    let mut bed = shared(&map("k: a").replace("  namespace: demo\n", ""));
-    let object = edit(&bed, &map("k: a"), &map("k: b"));
-    let refusal = refused(&mut bed, object);
+    let mut repo = shared(&map("k: a").replace("  namespace: demo\n", ""));
+    let object = edit(&repo, &map("k: a"), &map("k: b"));
+    let refusal = refused(&mut repo, object);
     assert_eq!(refusal.code, RefusalCode::AppliedElsewhere);
     assert!(refusal.remedy.contains("serializeNamespace"));
 }
 
 #[test]
 fn scaling_an_object_without_a_document_is_no_edit() {
-    let mut bed = shared(&map("k: a"));
-    let mut live = bed.live(WEB);
+    let mut repo = shared(&map("k: a"));
+    let mut live = repo.live(WEB);
     live.value["metadata"]["managedFields"] = json!([
         {"manager": "kustomize-controller", "fieldsV1": {}},
         {"manager": "kube-controller-manager", "subresource": "scale", "fieldsV1": {"f:spec": {"f:replicas": {}}}},
@@ -180,7 +180,7 @@ fn scaling_an_object_without_a_document_is_no_edit() {
         .with_ownership(&Ownership::of(&live.value));
     let scaled = object.restricted_to(Some(vec![FieldPath::of_keys(&["spec", "replicas"])]));
     assert!(matches!(
-        decision(&write(&mut bed, scaled).0),
+        decision(&write(&mut repo, scaled).0),
         Decision::LeftOut { .. }
     ));
 }
@@ -189,13 +189,22 @@ fn scaling_an_object_without_a_document_is_no_edit() {
 fn an_applied_generation_is_edited_in_its_generator() {
     let root =
         "namespace: demo\nconfigMapGenerator:\n- name: a\n  literals:\n  - k=a\n  - host=${HOST}\n";
-    let mut bed = shared("").with("apps/kustomization.yaml", root);
-    bed.remove("apps/a.yaml");
+    let mut repo = shared("").with("apps/kustomization.yaml", root);
+    repo.remove("apps/a.yaml");
     let live = |data: &str| map(data).replace("name: a", "name: a-t8g2cdf5bk");
-    let object = edit(&bed, &live("k: a\n  host: one"), &live("k: b\n  host: two"));
+    let object = edit(
+        &repo,
+        &live("k: a\n  host: one"),
+        &live("k: b\n  host: two"),
+    );
     let id = object.id().clone();
-    let outcome = bed.plan(&[Intent::Upsert(object.into())], Mode::Apply);
-    assert!(outcome.diff(bed.files.tree()).unwrap().contains("+  - k=b"));
+    let outcome = repo.plan(&[Intent::Upsert(object.into())], Mode::Apply);
+    assert!(
+        outcome
+            .diff(repo.files.tree())
+            .unwrap()
+            .contains("+  - k=b")
+    );
     assert_eq!(
         outcome.supplied,
         [(id, FieldPath::of_keys(&["data", "host"]))]
@@ -204,38 +213,38 @@ fn an_applied_generation_is_edited_in_its_generator() {
 
 #[test]
 fn a_replay_restores_a_document_that_git_removed_meanwhile() {
-    let mut bed = shared(&map("k: a"));
-    let object = edit(&bed, &map("k: a"), &map("k: b"));
-    let (outcome, _) = write(&mut bed, object);
+    let mut repo = shared(&map("k: a"));
+    let object = edit(&repo, &map("k: a"), &map("k: b"));
+    let (outcome, _) = write(&mut repo, object);
     let replay = [Intent::Replay(outcome.decided)];
-    bed.put("apps/a.yaml", &map("k: pushed"));
+    repo.put("apps/a.yaml", &map("k: pushed"));
     assert!(matches!(
-        decision(&bed.apply(&replay)),
+        decision(&repo.apply(&replay)),
         Decision::Edited { .. }
     ));
-    bed.remove("apps/a.yaml");
+    repo.remove("apps/a.yaml");
     assert!(matches!(
-        decision(&bed.apply(&replay)),
+        decision(&repo.apply(&replay)),
         Decision::Created { .. }
     ));
 }
 
 #[test]
 fn an_overridden_field_is_refused_and_the_rest_of_the_edit_is_written() {
-    for mut bed in both(WEB) {
+    for mut repo in both(WEB) {
         let before = WEB.replace("web:1", "web:hunter2");
         let after = WEB
             .replace("web:1", "web:8")
             .replace("replicas: 1", "replicas: 2");
-        let object = edit(&bed, &before, &after);
-        let explained = bed.plan(&[Intent::Upsert(object.clone().into())], Mode::Explain);
+        let object = edit(&repo, &before, &after);
+        let explained = repo.plan(&[Intent::Upsert(object.clone().into())], Mode::Explain);
         assert_eq!(
             explained.explanations.objects[object.id()]
                 .differences
                 .len(),
             1
         );
-        let outcome = bed.plan(&[Intent::Upsert(object.clone().into())], Mode::Apply);
+        let outcome = repo.plan(&[Intent::Upsert(object.clone().into())], Mode::Apply);
         let [refusal] = outcome.refusals().collect::<Vec<_>>()[..] else {
             panic!("{outcome:?}");
         };
@@ -248,10 +257,10 @@ fn an_overridden_field_is_refused_and_the_rest_of_the_edit_is_written() {
         assert!(!format!("{explained:?}").contains("hunter2"));
         assert_eq!(supplied(&outcome).len(), 1);
         // A replay omits the refused field too.
-        let before = bed.clone();
-        bed.apply(&[Intent::Replay(outcome.decided)]);
+        let before = repo.clone();
+        repo.apply(&[Intent::Replay(outcome.decided)]);
         assert_eq!(
-            changed_lines(&before, &bed),
+            changed_lines(&before, &repo),
             ["-  replicas: 1", "+  replicas: 2"]
         );
     }
@@ -290,9 +299,9 @@ fn what_the_applier_supplies_depends_on_the_folder_not_on_notation_or_defaults()
         (with(""), with(""), with(SIDECAR), true),
     ];
     for (document, before, after, is_written) in cases {
-        for mut bed in both(&document) {
-            let object = edit(&bed, &before, &after);
-            let outcome = bed.plan(&[Intent::Upsert(object.into())], Mode::Apply);
+        for mut repo in both(&document) {
+            let object = edit(&repo, &before, &after);
+            let outcome = repo.plan(&[Intent::Upsert(object.into())], Mode::Apply);
             assert_eq!(outcome.edits.is_empty(), !is_written, "{after}");
             assert_eq!(outcome.supplied.is_empty(), is_written, "{after}");
         }
@@ -302,20 +311,24 @@ fn what_the_applier_supplies_depends_on_the_folder_not_on_notation_or_defaults()
 #[test]
 fn an_edit_of_a_substituted_value_is_refused_whether_tokens_are_kept_or_not() {
     for keeps in [false, true] {
-        for mut bed in both(&map("host: ${DOMAIN}\n  k: a")) {
-            bed.policy.kustomize.keep_substitutions = keeps;
+        for mut repo in both(&map("host: ${DOMAIN}\n  k: a")) {
+            repo.policy.kustomize.keep_substitutions = keeps;
             for after in ["host: other.org\n  k: a", "k: a"] {
-                let object = edit(&bed, &map("host: example.org\n  k: a"), &map(after));
-                let refusal = refused(&mut bed, object);
+                let object = edit(&repo, &map("host: example.org\n  k: a"), &map(after));
+                let refusal = refused(&mut repo, object);
                 assert_eq!(refusal.code, RefusalCode::SuppliedByApplier);
                 assert_eq!(refusal.at.unwrap().field.unwrap(), "data.host");
             }
         }
-        let mut bed = shared(&secret("stringData:\n  k: ${PASSWORD}"));
-        bed.policy.kustomize.keep_substitutions = keeps;
-        let object = edit(&bed, &secret("data: {k: YQ==}"), &secret("data: {k: Yg==}"));
+        let mut repo = shared(&secret("stringData:\n  k: ${PASSWORD}"));
+        repo.policy.kustomize.keep_substitutions = keeps;
+        let object = edit(
+            &repo,
+            &secret("data: {k: YQ==}"),
+            &secret("data: {k: Yg==}"),
+        );
         assert_eq!(
-            refused(&mut bed, object).code,
+            refused(&mut repo, object).code,
             RefusalCode::SuppliedByApplier
         );
     }
@@ -323,10 +336,10 @@ fn an_edit_of_a_substituted_value_is_refused_whether_tokens_are_kept_or_not() {
 
 #[test]
 fn a_token_is_not_overwritten_although_the_replaced_value_is_unknown() {
-    let mut bed = shared(&map("host: ${DOMAIN}"));
-    let object = edit(&bed, &map("host: a"), &map("host: b")).with_replaced(Vec::new());
+    let mut repo = shared(&map("host: ${DOMAIN}"));
+    let object = edit(&repo, &map("host: a"), &map("host: b")).with_replaced(Vec::new());
     assert_eq!(
-        refused(&mut bed, object).code,
+        refused(&mut repo, object).code,
         RefusalCode::SuppliedByApplier
     );
 }
@@ -334,17 +347,17 @@ fn a_token_is_not_overwritten_although_the_replaced_value_is_unknown() {
 #[test]
 fn a_list_with_a_kept_token_takes_edits_of_its_other_elements_only() {
     let args = |value: &str| format!("{WEB}        args: [{value}]\n");
-    for mut bed in both(&args("'--key=${KEY}', --a")) {
-        bed.policy.kustomize.keep_substitutions = true;
+    for mut repo in both(&args("'--key=${KEY}', --a")) {
+        repo.policy.kustomize.keep_substitutions = true;
         let before = args("--key=hunter2, --a");
-        let object = edit(&bed, &before, &args("--key=other, --b"));
+        let object = edit(&repo, &before, &args("--key=other, --b"));
         assert_eq!(
-            refused(&mut bed, object).code,
+            refused(&mut repo, object).code,
             RefusalCode::SuppliedByApplier
         );
-        let object = edit(&bed, &before, &args("--new, --key=hunter2, --a"));
-        let outcome = bed.plan(&[Intent::Upsert(object.into())], Mode::Apply);
-        let diff = outcome.diff(bed.files.tree()).unwrap();
+        let object = edit(&repo, &before, &args("--new, --key=hunter2, --a"));
+        let outcome = repo.plan(&[Intent::Upsert(object.into())], Mode::Apply);
+        let diff = outcome.diff(repo.files.tree()).unwrap();
         assert!(
             diff.contains("--new") && !diff.contains("hunter2"),
             "{diff}"
@@ -356,21 +369,21 @@ fn a_list_with_a_kept_token_takes_edits_of_its_other_elements_only() {
 #[test]
 fn a_field_that_is_known_to_be_supplied_stays_refused_until_git_has_the_live_value() {
     let field = FieldPath::of_keys(&["data", "k"]);
-    let bed = shared(&map("k: git"));
+    let repo = shared(&map("k: git"));
     let known = Replaced {
         field: field.clone(),
         value: None,
     };
-    let object = edit(&bed, &map("k: first"), &map("k: second")).with_replaced(vec![known]);
+    let object = edit(&repo, &map("k: first"), &map("k: second")).with_replaced(vec![known]);
     let other = map("k: git").replace("name: a", "name: b");
     for (document, expected) in [
         (map("k: git"), vec![field]),
         (map("k: second"), vec![]),
         (other, vec![]),
     ] {
-        let bed = shared(&document);
-        let mut folder = Folder::new(bed.policy.folder.clone());
-        let rendered = RenderedFolder::read(&mut folder, bed.files.tree(), &bed.policy);
+        let repo = shared(&document);
+        let mut folder = Folder::new(repo.policy.folder.clone());
+        let rendered = RenderedFolder::read(&mut folder, repo.files.tree(), &repo.policy);
         assert_eq!(
             rendered.unwrap().unwrap().supplied_fields(&object).unwrap(),
             expected
@@ -380,11 +393,11 @@ fn a_field_that_is_known_to_be_supplied_stays_refused_until_git_has_the_live_val
 
 #[test]
 fn an_edit_that_ends_with_the_appliers_value_is_neither_written_nor_refused() {
-    let mut bed = shared(&map("k: git"));
-    let there = edit(&bed, &map("k: patched"), &map("k: mine"));
+    let mut repo = shared(&map("k: git"));
+    let there = edit(&repo, &map("k: patched"), &map("k: mine"));
     let back =
-        edit(&bed, &map("k: mine"), &map("k: patched")).with_replaced(there.replaced().to_vec());
-    assert_eq!(decision(&write(&mut bed, back).0), &Decision::NoChange);
+        edit(&repo, &map("k: mine"), &map("k: patched")).with_replaced(there.replaced().to_vec());
+    assert_eq!(decision(&write(&mut repo, back).0), &Decision::NoChange);
 }
 
 #[test]
@@ -395,14 +408,17 @@ fn a_new_token_is_refused_where_the_applier_substitutes() {
             "  name: a\n  annotations:\n    kustomize.toolkit.fluxcd.io/substitute: disabled\n",
         )
     };
-    for mut bed in both(&map("k: a")).map(substituting) {
+    for mut repo in both(&map("k: a")).map(substituting) {
         let script = map("k: a\n  run: echo ${HOME}");
         let workflow = map("k: a\n  ref: ${{ github.ref }}");
         for live in [&script, &workflow, &script.replace("name: a", "name: new")] {
-            assert_eq!(bed.refused(live).code, RefusalCode::NewSubstitutionToken);
+            assert_eq!(repo.refused(live).code, RefusalCode::NewSubstitutionToken);
         }
-        assert_eq!(bed.mirror(&exempt(&script)).len(), 3);
-        assert_eq!(bed.refused(&script).code, RefusalCode::NewSubstitutionToken);
+        assert_eq!(repo.mirror(&exempt(&script)).len(), 3);
+        assert_eq!(
+            repo.refused(&script).code,
+            RefusalCode::NewSubstitutionToken
+        );
     }
     assert_eq!(shared(&map("k: a")).mirror(&map("k: ${HOME}")).len(), 2);
 }
@@ -412,21 +428,21 @@ fn an_encrypted_document_gets_no_token_and_no_label_of_the_applier() {
     // The base64 of `${HOME}`. Under `data` the applier sees no token in it.
     let token = secret("data: {k: JHtIT01FfQ==}");
     let key = NewIdentity::generate();
-    let mut bed = substituting(shared(WEB)).encrypted_for(&key);
-    bed.mirror(&token);
+    let mut repo = substituting(shared(WEB)).encrypted_for(&key);
+    repo.mirror(&token);
 
-    let mut bed = substituting(shared(WEB)).encrypted_for(&key);
-    bed.mirror(&secret("data: {k: YQ==}"));
+    let mut repo = substituting(shared(WEB)).encrypted_for(&key);
+    repo.mirror(&secret("data: {k: YQ==}"));
     let annotated = secret("  annotations: {run: '${HOME}'}\ndata: {k: YQ==}");
     assert_eq!(
-        bed.refused(&annotated).code,
+        repo.refused(&annotated).code,
         RefusalCode::NewSubstitutionToken
     );
 
-    bed.encryption.as_mut().unwrap().identities = Arc::default();
+    repo.encryption.as_mut().unwrap().identities = Arc::default();
     let labelled = |value: &str| secret(&format!("  labels: {{team: shop}}\ndata: {{k: {value}}}"));
-    let object = edit(&bed, &labelled("YQ=="), &labelled("Yg=="));
-    let (outcome, lines) = write(&mut bed, object);
+    let object = edit(&repo, &labelled("YQ=="), &labelled("Yg=="));
+    let (outcome, lines) = write(&mut repo, object);
     assert!(matches!(decision(&outcome), Decision::Edited { .. }));
     assert!(!lines.concat().contains("team"));
 }
@@ -439,13 +455,13 @@ fn tokens_count_in_the_plaintext_of_an_encrypted_document() {
             "core.cozystack.io/v1\nkind: TenantSecret",
         )
     };
-    let mut bed = Bed::with_sensitive(&["core.cozystack.io/tenantsecrets"])
+    let mut repo = TestRepo::with_sensitive(&["core.cozystack.io/tenantsecrets"])
         .encrypted_for(&NewIdentity::generate());
-    bed.mirror(&tenant("data: {k: '${PASSWORD}'}"));
-    bed.policy.sharing = Some(Sharing::default());
-    let mut bed = substituting(bed);
+    repo.mirror(&tenant("data: {k: '${PASSWORD}'}"));
+    repo.policy.sharing = Some(Sharing::default());
+    let mut repo = substituting(repo);
     for keeps in [false, true] {
-        bed.policy.kustomize.keep_substitutions = keeps;
+        repo.policy.kustomize.keep_substitutions = keeps;
         for (after, code) in [
             ("data: {k: other}", RefusalCode::SuppliedByApplier),
             (
@@ -453,8 +469,8 @@ fn tokens_count_in_the_plaintext_of_an_encrypted_document() {
                 RefusalCode::NewSubstitutionToken,
             ),
         ] {
-            let object = edit(&bed, &tenant("data: {k: hunter2}"), &tenant(after));
-            assert_eq!(refused(&mut bed, object).code, code);
+            let object = edit(&repo, &tenant("data: {k: hunter2}"), &tenant(after));
+            assert_eq!(refused(&mut repo, object).code, code);
         }
     }
 }
@@ -464,11 +480,11 @@ fn an_applied_directory_outlives_its_last_document() {
     let removal = [Intent::Remove {
         id: id("", "configmaps", "a"),
     }];
-    let paths_after = |mut bed: Bed| {
-        bed.apply(&removal);
-        bed.paths()
+    let paths_after = |mut repo: TestRepo| {
+        repo.apply(&removal);
+        repo.paths()
     };
-    let [plain, mut built] = both(&map("k: a"));
+    let [plain, mut kustomized] = both(&map("k: a"));
     assert_eq!(paths_after(plain.clone()), ["apps/.gitkeep"]);
     let beside = |path, text| paths_after(plain.clone().with(path, text));
     assert_eq!(
@@ -477,9 +493,9 @@ fn an_applied_directory_outlives_its_last_document() {
     );
     assert_eq!(beside("apps/web/web.yaml", WEB), ["apps/web/web.yaml"]);
 
-    built.apply(&removal);
-    assert_eq!(built.paths(), ["apps/kustomization.yaml"]);
-    manifests::kustomize::build(built.files.tree(), &built.policy.folder).unwrap();
+    kustomized.apply(&removal);
+    assert_eq!(kustomized.paths(), ["apps/kustomization.yaml"]);
+    manifests::kustomize::build(kustomized.files.tree(), &kustomized.policy.folder).unwrap();
 
     let mut nested = shared(WEB).with("apps/prod/a.yaml", &map("k: a"));
     assert_eq!(paths_after(nested.clone()), ["apps/a.yaml"]);
@@ -489,60 +505,60 @@ fn an_applied_directory_outlives_its_last_document() {
 
 #[test]
 fn a_substituted_value_reaches_git_neither_under_a_new_name_nor_with_a_recreated_object() {
-    let mut bed = substituting(shared(&map("old: ${PASSWORD}")));
-    let renamed = edit(&bed, &map("old: hunter2"), &map("new: hunter2"));
+    let mut repo = substituting(shared(&map("old: ${PASSWORD}")));
+    let renamed = edit(&repo, &map("old: hunter2"), &map("new: hunter2"));
     let in_snapshot = renamed.restricted_to(Some(vec![FieldPath::of_keys(&["data", "new"])]));
     for object in [renamed, in_snapshot.with_replaced(Vec::new())] {
         assert_eq!(
-            refused(&mut bed, object).code,
+            refused(&mut repo, object).code,
             RefusalCode::SuppliedByApplier
         );
     }
-    let mut bed = substituting(shared(&map("plain: a")));
+    let mut repo = substituting(shared(&map("plain: a")));
     let recreated =
-        applied(&bed, &map("patched: hunter2")).restricted_to(Some(vec![FieldPath::default()]));
+        applied(&repo, &map("patched: hunter2")).restricted_to(Some(vec![FieldPath::default()]));
     assert_eq!(
-        refused(&mut bed, recreated).code,
+        refused(&mut repo, recreated).code,
         RefusalCode::SuppliedByApplier
     );
 }
 
 #[test]
 fn an_addition_is_not_written_without_the_removal_that_it_replaces() {
-    let mut bed = shared(&map("plain: a"));
+    let mut repo = shared(&map("plain: a"));
     let moved = edit(
-        &bed,
+        &repo,
         &map("plain: a\n  patched: b"),
         &map("plain: a\n  moved: b"),
     );
     assert_eq!(
-        refused(&mut bed, moved).code,
+        refused(&mut repo, moved).code,
         RefusalCode::SuppliedByApplier
     );
 }
 
 #[test]
 fn a_new_escape_is_refused_like_a_token() {
-    let mut bed = substituting(shared(&map("key: a")));
-    let escaped = edit(&bed, &map("key: a"), &map("key: a$$b"));
+    let mut repo = substituting(shared(&map("key: a")));
+    let escaped = edit(&repo, &map("key: a"), &map("key: a$$b"));
     assert_eq!(
-        refused(&mut bed, escaped).code,
+        refused(&mut repo, escaped).code,
         RefusalCode::NewSubstitutionToken
     );
 }
 
 #[test]
 fn an_injected_secret_is_not_written_under_another_key() {
-    for mut bed in both(&map("password: <path:kv/mail#password>")) {
-        let renamed = edit(&bed, &map("password: hunter2"), &map("pass: hunter2"));
+    for mut repo in both(&map("password: <path:kv/mail#password>")) {
+        let renamed = edit(&repo, &map("password: hunter2"), &map("pass: hunter2"));
         assert_eq!(
-            refused(&mut bed, renamed).code,
+            refused(&mut repo, renamed).code,
             RefusalCode::SuppliedByApplier
         );
-        let recreated = applied(&bed, &map("pass: hunter2"));
+        let recreated = applied(&repo, &map("pass: hunter2"));
         let recreated = recreated.restricted_to(Some(vec![FieldPath::default()]));
         assert_eq!(
-            refused(&mut bed, recreated).code,
+            refused(&mut repo, recreated).code,
             RefusalCode::SuppliedByApplier
         );
     }

@@ -112,9 +112,12 @@ fn a_user_edited_config_is_not_rewritten() {
     let path = RepoPath::new(CONFIG).unwrap();
     repository.0.put(&path, edited.as_bytes());
     let outcome = repository.encrypt("second", &[&one, &two]);
-    let told: Vec<_> = outcome.refusals().map(ToString::to_string).collect();
-    assert_eq!(told.len(), 1, "the rule lacks a recipient of the target");
-    assert!(told[0].contains(&two.recipient().to_string()), "{told:?}");
+    let output: Vec<_> = outcome.refusals().map(ToString::to_string).collect();
+    assert_eq!(output.len(), 1, "the rule lacks a recipient of the target");
+    assert!(
+        output[0].contains(&two.recipient().to_string()),
+        "{output:?}"
+    );
     assert_eq!(repository.config(), edited);
     let outcome = repository.encrypt("second", &[&one]);
     assert_eq!(outcome.refusals().count(), 0);
@@ -153,10 +156,10 @@ fn an_unreadable_config_refuses_the_secret() {
             .0
             .put(&RepoPath::new(".sops.yaml").unwrap(), text);
         let outcome = repository.encrypt("first", &[&one]);
-        let told: Vec<_> = outcome.refusals().map(ToString::to_string).collect();
+        let output: Vec<_> = outcome.refusals().map(ToString::to_string).collect();
         assert!(
-            told.len() == 1 && told[0].contains(".sops.yaml"),
-            "{told:?}"
+            output.len() == 1 && output[0].contains(".sops.yaml"),
+            "{output:?}"
         );
         assert!(outcome.edits.is_empty());
     }

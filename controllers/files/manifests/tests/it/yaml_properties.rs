@@ -85,14 +85,14 @@ fn object() -> impl Strategy<Value = Map<String, Value>> {
 }
 
 /// Writes YAML with random comments, blank lines, quotes, flow collections and indentation.
-struct Hand {
+struct YamlWriter {
     choices: Vec<u8>,
     at: usize,
     step: usize,
     flush: bool,
 }
 
-impl Hand {
+impl YamlWriter {
     fn new(choices: Vec<u8>) -> Self {
         let first = choices.first().copied().unwrap_or_default();
         Self {
@@ -252,13 +252,13 @@ fn escaped(text: &str) -> String {
     out
 }
 
-fn judge(text: &str) -> Option<Value> {
+fn oracle(text: &str) -> Option<Value> {
     serde_yaml::from_str(text).ok()
 }
 
 fn write(object: &Map<String, Value>, choices: Vec<u8>) -> String {
     let mut out = String::new();
-    Hand::new(choices).lines(&Value::Object(object.clone()), 0, &mut out);
+    YamlWriter::new(choices).lines(&Value::Object(object.clone()), 0, &mut out);
     out
 }
 
@@ -347,8 +347,8 @@ proptest! {
         let edited = yaml::edit(&text, &[(0, &wanted)]);
         prop_assert!(edited.is_ok(), "{:?}\nwanted {}\n{}", edited, wanted, text);
         let edited = edited.unwrap();
-        let judged = judge(edited.trim_start_matches('\u{feff}'));
-        prop_assert_eq!(judged.as_ref(), Some(&wanted), "{}\n-- became\n{}", text, edited);
+        let parsed = oracle(edited.trim_start_matches('\u{feff}'));
+        prop_assert_eq!(parsed.as_ref(), Some(&wanted), "{}\n-- became\n{}", text, edited);
         prop_assert_eq!(yaml::edit(&edited, &[(0, &wanted)]).unwrap(), edited);
     }
 
@@ -368,7 +368,7 @@ proptest! {
             *found[index] = Value::String(text);
         }
         let after = yaml::edit(&before, &[(0, &wanted)]).unwrap();
-        prop_assert_eq!(judge(&after), Some(wanted));
+        prop_assert_eq!(oracle(&after), Some(wanted));
         let changed = before.lines().zip(after.lines()).filter(|(old, new)| old != new).count();
         prop_assert_eq!(before.lines().count(), after.lines().count());
         prop_assert!(changed <= 1, "{}\n-- became\n{}", before, after);
@@ -377,7 +377,7 @@ proptest! {
     #[test]
     fn a_new_document_reads_back_under_another_parser(object in object()) {
         let text = yaml::canonical(&object);
-        prop_assert_eq!(judge(&text), Some(Value::Object(object.clone())), "{}", text);
+        prop_assert_eq!(oracle(&text), Some(Value::Object(object.clone())), "{}", text);
         prop_assert_eq!(yaml::values(&text).unwrap(), vec![Value::Object(object)]);
     }
 

@@ -172,7 +172,7 @@ fn an_object_rendered_without_a_namespace_matches_a_namespaced_live_object() {
     assert_eq!(of(&desired_changes, &tree).files.len(), 1);
     let elsewhere = tree_of(&own("namespace: elsewhere\n"));
     assert_eq!(
-        told(&of(&desired_changes, &elsewhere)),
+        summaries(&of(&desired_changes, &elsewhere)),
         ["web: kustomize-render-refused app/kustomization.yaml"]
     );
 }
@@ -220,7 +220,7 @@ fn a_refusal_does_not_block_other_objects() {
         ["o.yaml -image: nginx:1.0", "o.yaml +image: nginx:3"]
     );
     assert_eq!(
-        told(&changed),
+        summaries(&changed),
         ["web: kustomize-render-refused app/kustomization.yaml:2"]
     );
 }
@@ -239,7 +239,7 @@ fn an_image_name_that_would_lose_its_chained_tag_is_refused_alone() {
     );
     assert_eq!(difference(&files, &changed), ["o.yaml +paused: true"]);
     assert_eq!(
-        told(&changed),
+        summaries(&changed),
         ["web: kustomize-render-refused app/kustomization.yaml:4"]
     );
 }
@@ -251,7 +251,10 @@ fn an_encrypted_document_gets_no_plain_value() {
         .to_owned();
     let changed = changed(&files, &[("web", "/data/a", json!("cGxhaW4="))]);
     assert_eq!(difference(&files, &changed), [""; 0]);
-    assert_eq!(told(&changed), ["web: plaintext-sensitive app/d.yaml:1"]);
+    assert_eq!(
+        summaries(&changed),
+        ["web: plaintext-sensitive app/d.yaml:1"]
+    );
     assert!(!format!("{changed:?}").contains("cGxhaW4="));
 }
 

@@ -68,9 +68,11 @@ fn desired_changes(files: &FilesInMemory, sets: &[Set<'_>]) -> Vec<DesiredChange
             namespace: object.namespace().map(str::to_owned),
             name: (*name).to_owned(),
         };
-        let known = desired_changes.iter_mut().find(|wish| wish.object == key);
+        let known = desired_changes
+            .iter_mut()
+            .find(|desired| desired.object == key);
         let wanted = match known {
-            Some(wish) => &mut wish.wanted,
+            Some(desired) => &mut desired.wanted,
             None => {
                 desired_changes.push(DesiredChange {
                     object: key,
@@ -146,18 +148,18 @@ fn difference(files: &Folder<'_>, changed: &Changed) -> Vec<String> {
 fn refusals(files: &Folder<'_>, sets: &[Set<'_>]) -> Vec<String> {
     let changed = changed(files, sets);
     assert_eq!(difference(files, &changed), [""; 0], "{sets:?}");
-    told(&changed)
+    summaries(&changed)
 }
 
-fn told(changed: &Changed) -> Vec<String> {
-    let tell = |(key, refusal): &(ObjectKey, Refusal)| {
+fn summaries(changed: &Changed) -> Vec<String> {
+    let summarize = |(key, refusal): &(ObjectKey, Refusal)| {
         assert!(!refusal.message.is_empty() && !refusal.remedy.is_empty());
         let at = refusal.at.as_ref().unwrap();
         let line = at.line.map_or(String::new(), |line| format!(":{line}"));
         let issue = refusal.issue.map_or("", IssueKind::as_str);
         format!("{}: {issue} {}{line}", key.name, at.path)
     };
-    changed.refused.iter().map(tell).collect()
+    changed.refused.iter().map(summarize).collect()
 }
 
 /// A folder that owns its documents.

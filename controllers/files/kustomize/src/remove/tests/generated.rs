@@ -32,14 +32,14 @@ outside
 
 #[test]
 fn removal_deletes_the_generator_entry_and_its_unshared_inputs() {
-    let known = Known::of(SHARED);
-    let removed = known.generated(&["ConfigMap one"]);
+    let repo = Fixture::of(SHARED);
+    let removed = repo.generated(&["ConfigMap one"]);
     assert_eq!(
         names(&removed.files),
         ["app/kustomization.yaml", "-app/one.env"]
     );
-    let after = known.without(&["ConfigMap one"], removed);
-    let kustomization = known.text("app/kustomization.yaml");
+    let after = repo.without(&["ConfigMap one"], removed);
+    let kustomization = repo.text("app/kustomization.yaml");
     let entry = "  - name: one # the first
     envs: [one.env]
     files: [shared.txt, ../outside.txt]
@@ -50,24 +50,24 @@ fn removal_deletes_the_generator_entry_and_its_unshared_inputs() {
 
 #[test]
 fn a_shared_input_is_deleted_with_its_last_generator() {
-    let known = Known::of(SHARED);
-    let removed = known.generated(&["ConfigMap two"]);
+    let repo = Fixture::of(SHARED);
+    let removed = repo.generated(&["ConfigMap two"]);
     assert_eq!(names(&removed.files), ["app/kustomization.yaml"]);
-    let after = known.without(&["ConfigMap two"], removed);
+    let after = repo.without(&["ConfigMap two"], removed);
     let removed = after.generated(&["ConfigMap one"]);
     let last = ["app/kustomization.yaml", "-app/one.env", "-app/shared.txt"];
     assert_eq!(names(&removed.files), last);
 
     // Removing both at once gives the same files as removing one after the other.
     let both = ["ConfigMap one", "ConfigMap two"];
-    let at_once = known.without(&both, known.generated(&both));
+    let at_once = repo.without(&both, repo.generated(&both));
     let one_by_one = after.without(&["ConfigMap one"], removed);
     assert_eq!(at_once.files, one_by_one.files);
 }
 
 #[test]
 fn a_kustomization_used_as_generator_input_is_never_deleted() {
-    let known = Known::of(
+    let repo = Fixture::of(
         "== app/kustomization.yaml
 configMapGenerator: [{name: one, files: [kustomization.yaml, below/Kustomization]}]
 generatorOptions: {disableNameSuffixHash: true}
@@ -76,9 +76,9 @@ resources: [below]
 resources: []
 ",
     );
-    let removed = known.generated(&["ConfigMap one"]);
+    let removed = repo.generated(&["ConfigMap one"]);
     assert_eq!(names(&removed.files), ["app/kustomization.yaml"]);
-    known.without(&["ConfigMap one"], removed);
+    repo.without(&["ConfigMap one"], removed);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn an_input_of_another_kustomization_is_kept() {
         "resources: [../app/read.yaml]",
         "resources: [../app]\npatches: [{path: ../app/read.yaml}]",
     ] {
-        let known = Known::of(&format!(
+        let repo = Fixture::of(&format!(
             "\
 == app/kustomization.yaml
 configMapGenerator:
@@ -105,7 +105,7 @@ metadata: {{name: two}}
 {reader}
 "
         ));
-        let removed = known.generated(&["ConfigMap one"]);
+        let removed = repo.generated(&["ConfigMap one"]);
         assert_eq!(
             names(&removed.files),
             ["app/kustomization.yaml"],
@@ -126,10 +126,10 @@ fn removing_the_last_generator_leaves_a_valid_kustomization() {
             "kind: Kustomization\nresources: []\n",
         ),
     ] {
-        let known = Known::of(&format!("== app/kustomization.yaml\n{before}"));
-        let object = titled(&known.render.objects[0]);
-        let removed = known.generated(&[&object]);
-        let now = known.without(&[&object], removed);
+        let repo = Fixture::of(&format!("== app/kustomization.yaml\n{before}"));
+        let object = titled(&repo.render.objects[0]);
+        let removed = repo.generated(&[&object]);
+        let now = repo.without(&[&object], removed);
         assert_eq!(now.text("app/kustomization.yaml"), after);
     }
 }
@@ -146,26 +146,26 @@ a
 == app/kustomization.yaml
 resources: [../base]
 ";
-    let known = Known::of(base);
-    let removed = known.generated(&["ConfigMap settings"]);
+    let repo = Fixture::of(base);
+    let removed = repo.generated(&["ConfigMap settings"]);
     assert_eq!(names(&removed.files), [""; 0]);
-    let told: Vec<_> = removed.refused.iter().map(|(_, it)| told(it)).collect();
-    assert_eq!(told, ["base/kustomization.yaml:3 write-escapes-scope"]);
+    let summary: Vec<_> = removed.refused.iter().map(|(_, it)| summary(it)).collect();
+    assert_eq!(summary, ["base/kustomization.yaml:3 write-escapes-scope"]);
 
-    let twin = Known::of(
+    let accepted = Fixture::of(
         &base
             .replace("base/", "app/base/")
             .replace("../base", "base"),
     );
-    let removed = twin.generated(&["ConfigMap settings"]);
+    let removed = accepted.generated(&["ConfigMap settings"]);
     let gone = ["app/base/kustomization.yaml", "-app/base/settings.txt"];
     assert_eq!(names(&removed.files), gone);
-    twin.without(&["ConfigMap settings"], removed);
+    accepted.without(&["ConfigMap settings"], removed);
 }
 
 #[test]
 fn a_refused_removal_does_not_block_others() {
-    let known = Known::of(
+    let repo = Fixture::of(
         "== app/kustomization.yaml
 configMapGenerator: [{name: one, literals: [a=1]}]
 generatorOptions: {disableNameSuffixHash: true}
@@ -179,13 +179,13 @@ configMapGenerator: [{name: two, literals: [a=1]}]
 generatorOptions: {disableNameSuffixHash: true}
 ",
     );
-    let removed = known.generated(&["ConfigMap listed", "ConfigMap two"]);
+    let removed = repo.generated(&["ConfigMap listed", "ConfigMap two"]);
     assert_eq!(names(&removed.files), ["app/below/kustomization.yaml"]);
-    let told: Vec<_> = removed
+    let summary: Vec<_> = removed
         .refused
         .iter()
-        .map(|(at, it)| format!("{at} {}", told(it)))
+        .map(|(at, it)| format!("{at} {}", summary(it)))
         .collect();
     let expected = ["0 app/listed.yaml kustomize-render-refused"];
-    assert_eq!(told, expected);
+    assert_eq!(summary, expected);
 }

@@ -45,9 +45,9 @@ $patch: delete
 
 #[test]
 fn an_inherited_object_is_removed_by_a_marked_delete_patch() {
-    let known = Known::of(TWO);
+    let repo = Fixture::of(TWO);
     let web = ["Deployment web"];
-    let after = known.without(&web, known.inherited(&web));
+    let after = repo.without(&web, repo.inherited(&web));
     assert_eq!(after.text("app/deployment-web-delete.yaml"), PATCH);
     let expected = "# ours
 resources:
@@ -61,7 +61,7 @@ patches: # some
 
 #[test]
 fn an_object_generated_by_a_base_is_removed_by_a_delete_patch() {
-    let known = Known::of(
+    let repo = Fixture::of(
         "== base/kustomization.yaml
 configMapGenerator: [{name: settings, literals: [a=1]}]
 generatorOptions: {disableNameSuffixHash: true}
@@ -71,19 +71,19 @@ namespace: team
 ",
     );
     let settings = ["ConfigMap team/settings"];
-    let removed = known.inherited(&settings);
+    let removed = repo.inherited(&settings);
     let files = [
         "app/configmap-settings-delete.yaml",
         "app/kustomization.yaml",
     ];
     assert_eq!(names(&removed.files), files);
-    known.without(&settings, removed);
+    repo.without(&settings, removed);
 }
 
 #[test]
 fn a_delete_patch_uses_the_identity_before_the_overlay_namespace() {
     let chain = |middle: &str, app: &str| {
-        Known::of(&format!(
+        Fixture::of(&format!(
             "== base/kustomization.yaml
 resources: [web.yaml]
 namespace: first
@@ -142,8 +142,8 @@ resources: [../middle]
         (second, third, "Namespace third", "  name: second\n$"),
         (none, none, "Namespace first", "  name: first\n$"),
     ] {
-        let known = chain(middle, app);
-        let removed = known.inherited(&[object]);
+        let repo = chain(middle, app);
+        let removed = repo.inherited(&[object]);
         let patch = removed
             .files
             .iter()
@@ -154,14 +154,14 @@ resources: [../middle]
             patch.contains(&format!("metadata:\n{says}")),
             "{object}: {patch}"
         );
-        known.without(&[object], removed);
+        repo.without(&[object], removed);
     }
 }
 
 #[test]
 fn removal_is_refused_if_the_patch_target_is_ambiguous() {
     let folder = |namespace: &str| {
-        Known::of(&format!(
+        Fixture::of(&format!(
             "== base/kustomization.yaml
 resources: [settings.yaml]
 == base/settings.yaml
@@ -176,12 +176,12 @@ resources: [../a, ../base]
 "
         ))
     };
-    let known = folder("");
-    let removed = known.inherited(&["ConfigMap settings", "ConfigMap a/settings"]);
+    let repo = folder("");
+    let removed = repo.inherited(&["ConfigMap settings", "ConfigMap a/settings"]);
     let (at, refusal) = &removed.refused[0];
     assert_eq!(*at, 0, "{:?}", removed.refused);
     assert_eq!(
-        told(refusal),
+        summary(refusal),
         "app/kustomization.yaml kustomize-render-refused"
     );
     assert_eq!(removed.refused.len(), 1);
@@ -192,13 +192,13 @@ resources: [../a, ../base]
             "app/kustomization.yaml"
         ]
     );
-    let after = Known::of_files(known.with(&removed.files));
+    let after = Fixture::of_files(repo.with(&removed.files));
     assert_eq!(after.render.objects.len(), 1);
 }
 
 #[test]
 fn delete_patch_file_names_are_unique_and_independent_of_order() {
-    let known = Known::of(TWO);
+    let repo = Fixture::of(TWO);
     let all = [
         (
             "ConfigMap a/settings",
@@ -218,15 +218,15 @@ fn delete_patch_file_names_are_unique_and_independent_of_order() {
     let mut expected = all.map(|(_, name)| name.to_owned()).to_vec();
     expected.push("app/kustomization.yaml".to_owned());
     expected.sort();
-    let at_once = known.without(&titles, known.inherited(&titles));
+    let at_once = repo.without(&titles, repo.inherited(&titles));
     // The file names do not depend on the order of removal.
-    let mut after = Known::of(TWO);
+    let mut after = Fixture::of(TWO);
     for title in titles.iter().rev() {
         let removed = after.inherited(&[title]);
         after = after.without(&[title], removed);
     }
-    for known in [&at_once, &after] {
-        let files = known.files.tree().files.paths().into_iter();
+    for repo in [&at_once, &after] {
+        let files = repo.files.tree().files.paths().into_iter();
         let files = files.map(|path| path.to_string());
         let files: Vec<String> = files
             .filter(|path| path.starts_with("app/") && path != "app/more.yaml")
@@ -238,7 +238,7 @@ fn delete_patch_file_names_are_unique_and_independent_of_order() {
 #[test]
 fn invalid_file_names_are_escaped_or_refused() {
     let named = |name: &str| {
-        Known::of(&format!(
+        Fixture::of(&format!(
             "== base/kustomization.yaml
 resources: [role.yaml]
 == base/role.yaml
@@ -256,7 +256,7 @@ resources: [../base]
     let long = "a".repeat(253);
     let removed = named(&long).inherited(&[&format!("ClusterRole {long}")]);
     assert_eq!(
-        told(&removed.refused[0].1),
+        summary(&removed.refused[0].1),
         "app/kustomization.yaml boundary"
     );
     assert_eq!(removed.files, Changes::new());
@@ -264,44 +264,44 @@ resources: [../base]
 
 #[test]
 fn an_existing_file_at_the_patch_path_is_not_overwritten() {
-    let known = Known::of(TWO);
+    let repo = Fixture::of(TWO);
     let web = "app/deployment-web-delete.yaml";
     let there = |bytes: &str| {
-        let mut files = known.with(&Changes::new());
+        let mut files = repo.with(&Changes::new());
         files.put(&path(web), bytes.as_bytes().to_vec());
-        Known::of_files(files)
+        Fixture::of_files(files)
     };
     for other in ["", "a: b\n", &PATCH.replace("delete", "delete # never")] {
         let removed = there(other).inherited(&["Deployment web"]);
         assert_eq!(removed.files, Changes::new(), "{other}");
         assert_eq!(
-            told(&removed.refused[0].1),
+            summary(&removed.refused[0].1),
             format!("{web} boundary"),
             "{other}"
         );
     }
     // A file with exactly the patch's content is reused, and listed once.
-    let known = there(PATCH);
-    let removed = known.inherited(&["Deployment web"]);
+    let repo = there(PATCH);
+    let removed = repo.inherited(&["Deployment web"]);
     assert_eq!(names(&removed.files), ["app/kustomization.yaml"]);
-    let after = known.with(&removed.files);
+    let after = repo.with(&removed.files);
     let again = inherited(
         after.tree(),
-        &known.graph,
-        (&app(), &known.render),
-        &[known.object("Deployment web")],
+        &repo.graph,
+        (&app(), &repo.render),
+        &[repo.object("Deployment web")],
     );
     assert_eq!(again.unwrap(), Removed::default());
 }
 
 #[test]
 fn a_directory_at_the_patch_path_refuses_the_removal() {
-    let known = Known::of(&format!(
+    let repo = Fixture::of(&format!(
         "{TWO}== app/deployment-web-delete.yaml/a.txt\na\n"
     ));
-    let removed = known.inherited(&["Deployment web"]);
+    let removed = repo.inherited(&["Deployment web"]);
     assert_eq!(
-        told(&removed.refused[0].1),
+        summary(&removed.refused[0].1),
         "app/deployment-web-delete.yaml boundary"
     );
 }
@@ -309,13 +309,13 @@ fn a_directory_at_the_patch_path_refuses_the_removal() {
 #[test]
 fn a_patch_is_listed_however_the_list_is_written() {
     let folder = |list: &str| {
-        Known::of(&TWO.replace(
+        Fixture::of(&TWO.replace(
             "patches: # some\n- path: more.yaml # more\n",
             &format!("patches: {list}\n"),
         ))
     };
-    for twin in ["[{path: more.yaml}]\n---", "[{path: more.yaml}]", "[]", ""] {
-        let known = folder(twin);
-        known.without(&["Deployment web"], known.inherited(&["Deployment web"]));
+    for accepted in ["[{path: more.yaml}]\n---", "[{path: more.yaml}]", "[]", ""] {
+        let repo = folder(accepted);
+        repo.without(&["Deployment web"], repo.inherited(&["Deployment web"]));
     }
 }

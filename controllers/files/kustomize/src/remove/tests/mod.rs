@@ -12,7 +12,7 @@ use super::*;
 use crate::{Graph, Render, Rendered, build, graph};
 
 /// Files with their kustomization graph and the render of `app`.
-struct Known {
+struct Fixture {
     files: FilesInMemory,
     graph: Graph,
     render: Render,
@@ -34,7 +34,7 @@ fn files(archive: &str) -> FilesInMemory {
         .collect()
 }
 
-impl Known {
+impl Fixture {
     fn of(archive: &str) -> Self {
         Self::of_files(files(archive.trim_end_matches('\n')))
     }
@@ -121,7 +121,7 @@ fn names(changes: &Changes) -> Vec<String> {
 }
 
 /// Formats a refusal as `path:line issue`.
-fn told(refusal: &Refusal) -> String {
+fn summary(refusal: &Refusal) -> String {
     assert_eq!(refusal.code, RefusalCode::WriteBoundaryRefused);
     let at = refusal.at.as_ref().unwrap();
     let line = at.line.map_or_else(String::new, |line| format!(":{line}"));

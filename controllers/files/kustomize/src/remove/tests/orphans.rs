@@ -59,8 +59,8 @@ metadata: {name: own}
 ";
 
 /// Returns the orphaned entries as `path:line name`.
-fn found(known: &Known, going: &[RemovedObject<'_>]) -> Vec<String> {
-    let orphans = orphans(&known.render, &known.graph, &app(), going);
+fn found(repo: &Fixture, going: &[RemovedObject<'_>]) -> Vec<String> {
+    let orphans = orphans(&repo.render, &repo.graph, &app(), going);
     let orphans = orphans.iter().map(|orphan| {
         let what = match &orphan.entry {
             Entry::Replicas(name) => name.clone(),
@@ -73,8 +73,8 @@ fn found(known: &Known, going: &[RemovedObject<'_>]) -> Vec<String> {
 
 #[test]
 fn orphaned_replicas_and_patch_entries_are_found() {
-    let known = Known::of(FOLDER);
-    let object = |title| known.object(title);
+    let repo = Fixture::of(FOLDER);
+    let object = |title| repo.object(title);
     let (web, set, shop) = (
         object("Deployment web"),
         object("StatefulSet web"),
@@ -82,25 +82,25 @@ fn orphaned_replicas_and_patch_entries_are_found() {
     );
     let own = object("Deployment own");
     let app = "app/kustomization.yaml";
-    assert_eq!(found(&known, &[RemovedObject::Patched(web)]), [""; 0]);
+    assert_eq!(found(&repo, &[RemovedObject::Patched(web)]), [""; 0]);
     assert_eq!(
         found(
-            &known,
+            &repo,
             &[RemovedObject::Patched(web), RemovedObject::Patched(set)]
         ),
         [format!("{app}:10 web")]
     );
     assert_eq!(
-        found(&known, &[RemovedObject::Patched(shop)]),
+        found(&repo, &[RemovedObject::Patched(shop)]),
         [format!("{app}:8 shop")]
     );
     // A delete patch runs after the other patches and after nested `replicas:` entries.
     assert_eq!(
-        found(&known, &[RemovedObject::Patched(own)]),
+        found(&repo, &[RemovedObject::Patched(own)]),
         [format!("{app}:12 own")]
     );
     assert_eq!(
-        found(&known, &[RemovedObject::Source(own)]),
+        found(&repo, &[RemovedObject::Source(own)]),
         [
             format!("{app}:15 app/own.yaml"),
             format!("{app}:12 own"),
@@ -111,26 +111,26 @@ fn orphaned_replicas_and_patch_entries_are_found() {
 
 #[test]
 fn orphaned_replicas_entries_are_removed_and_image_entries_kept() {
-    let known = Known::of(FOLDER);
-    let shop = known.object("Deployment shop");
+    let repo = Fixture::of(FOLDER);
+    let shop = repo.object("Deployment shop");
     let found = orphans(
-        &known.render,
-        &known.graph,
+        &repo.render,
+        &repo.graph,
         &app(),
         &[RemovedObject::Patched(shop)],
     );
-    let mut removed = known.inherited(&["Deployment shop"]);
-    let after = known.with(&removed.files);
+    let mut removed = repo.inherited(&["Deployment shop"]);
+    let after = repo.with(&removed.files);
     assert!(
         build(after.tree(), &app()).is_err(),
-        "the count is for nothing"
+        "the replicas entry is orphaned"
     );
     let cleaned = without_orphans(after.tree(), &app(), &found)
         .unwrap()
         .unwrap();
     removed.files.extend(cleaned);
-    let after = known.without(&["Deployment shop"], removed);
-    let before = known.text("app/kustomization.yaml");
+    let after = repo.without(&["Deployment shop"], removed);
+    let before = repo.text("app/kustomization.yaml");
     let expected = before.replace("  - name: shop\n    count: 2\n", "")
         + "  - path: deployment-shop-delete.yaml\n";
     assert_eq!(after.text("app/kustomization.yaml"), expected);
@@ -138,41 +138,41 @@ fn orphaned_replicas_entries_are_removed_and_image_entries_kept() {
 
 #[test]
 fn an_orphaned_patch_refuses_the_removal() {
-    let known = Known::of(FOLDER);
-    let own = known.object("Deployment own");
+    let repo = Fixture::of(FOLDER);
+    let own = repo.object("Deployment own");
     let found = orphans(
-        &known.render,
-        &known.graph,
+        &repo.render,
+        &repo.graph,
         &app(),
         &[RemovedObject::Source(own)],
     );
-    let refusal = without_orphans(known.files.tree(), &app(), &found).unwrap();
+    let refusal = without_orphans(repo.files.tree(), &app(), &found).unwrap();
     let refusal = refusal.unwrap_err();
     assert_eq!(refusal.issue, Some(IssueKind::OrphansBuildEntry));
     assert_eq!(
-        told(&refusal),
+        summary(&refusal),
         "app/kustomization.yaml:15 orphans-build-entry"
     );
     assert!(refusal.message.contains("app/own.yaml"), "{refusal}");
 
     // Without that patch the removal is accepted and removes the `replicas:` entries.
-    let twin = FOLDER.replace("  - path: own.yaml\n", "");
-    let known = Known::of(&twin);
-    let own = known.object("Deployment own");
+    let accepted = FOLDER.replace("  - path: own.yaml\n", "");
+    let repo = Fixture::of(&accepted);
+    let own = repo.object("Deployment own");
     let found = orphans(
-        &known.render,
-        &known.graph,
+        &repo.render,
+        &repo.graph,
         &app(),
         &[RemovedObject::Source(own)],
     );
-    let cleaned = without_orphans(known.files.tree(), &app(), &found).unwrap();
+    let cleaned = without_orphans(repo.files.tree(), &app(), &found).unwrap();
     let files = ["app/below/kustomization.yaml", "app/kustomization.yaml"];
     assert_eq!(names(&cleaned.unwrap()), files);
 }
 
 #[test]
 fn an_orphaned_read_only_replicas_entry_refuses_the_removal() {
-    let known = Known::of(
+    let repo = Fixture::of(
         "== app/kustomization.yaml
 resources: [web.yaml]
 == app/web.yaml
@@ -187,14 +187,14 @@ replicas:
 ",
     );
     let other = FolderPath::new("other").unwrap();
-    let render = build(known.files.tree(), &other).unwrap();
+    let render = build(repo.files.tree(), &other).unwrap();
     let going = [RemovedObject::Source(&render.objects[0])];
-    let found = orphans(&render, &known.graph, &other, &going);
-    let refusal = without_orphans(known.files.tree(), &app(), &found).unwrap();
+    let found = orphans(&render, &repo.graph, &other, &going);
+    let refusal = without_orphans(repo.files.tree(), &app(), &found).unwrap();
     assert_eq!(
-        told(&refusal.unwrap_err()),
+        summary(&refusal.unwrap_err()),
         "other/kustomization.yaml:3 orphans-build-entry"
     );
-    let twin = without_orphans(known.files.tree(), &FolderPath::root(), &found).unwrap();
-    assert_eq!(names(&twin.unwrap()), ["other/kustomization.yaml"]);
+    let accepted = without_orphans(repo.files.tree(), &FolderPath::root(), &found).unwrap();
+    assert_eq!(names(&accepted.unwrap()), ["other/kustomization.yaml"]);
 }

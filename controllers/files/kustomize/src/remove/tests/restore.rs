@@ -21,8 +21,8 @@ kind: Namespace
 metadata: {name: some}
 ";
 
-fn folder(kustomization: &str) -> Known {
-    Known::of(&format!("{BASE}== app/kustomization.yaml\n{kustomization}"))
+fn folder(kustomization: &str) -> Fixture {
+    Fixture::of(&format!("{BASE}== app/kustomization.yaml\n{kustomization}"))
 }
 
 /// Reads `apps/v1 Deployment team/web`.
@@ -42,16 +42,9 @@ fn key(text: &str) -> ObjectKey {
     }
 }
 
-fn restored(known: &Known, wanted: &str) -> Option<Attempt> {
+fn restored(repo: &Fixture, wanted: &str) -> Option<Attempt> {
     let cache = &mut Cache::default();
-    restore(
-        known.files.tree(),
-        &known.graph,
-        &app(),
-        &key(wanted),
-        cache,
-    )
-    .unwrap()
+    restore(repo.files.tree(), &repo.graph, &app(), &key(wanted), cache).unwrap()
 }
 
 #[test]
@@ -62,27 +55,27 @@ fn restoring_an_object_restores_the_original_bytes() {
         "resources: [../base]\nnamespace: team\nimages: []\n",
         "patches:\n  # ours\n  - path: more.yaml\nresources: [../base]\n== app/more.yaml\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings, namespace: a}\n",
     ] {
-        let known = folder(kustomization);
-        let objects: Vec<String> = known.render.objects.iter().map(titled).collect();
+        let repo = folder(kustomization);
+        let objects: Vec<String> = repo.render.objects.iter().map(titled).collect();
         for title in &objects {
-            let after = known.without(&[title], known.inherited(&[title]));
-            let object = known.object(title);
+            let after = repo.without(&[title], repo.inherited(&[title]));
+            let object = repo.object(title);
             let version = match &*object.id.group {
                 "" => "v1".to_owned(),
                 group => format!("{group}/v1"),
             };
             let changes = restored(&after, &format!("{version} {title}"));
             let changes = changes.unwrap_or_else(|| panic!("{title} does not come back"));
-            assert_eq!(after.with(&changes.unwrap()), known.files, "{title}");
+            assert_eq!(after.with(&changes.unwrap()), repo.files, "{title}");
         }
     }
 }
 
 #[test]
 fn restore_matches_by_group_kind_namespace_and_name() {
-    let known = folder("resources: [../base]\nnamespace: team\n");
+    let repo = folder("resources: [../base]\nnamespace: team\n");
     let all = ["Deployment team/web", "ConfigMap team/settings"];
-    let after = known.without(&all, known.inherited(&all));
+    let after = repo.without(&all, repo.inherited(&all));
     for (wanted, is_there) in [
         ("apps/v1 Deployment team/web", true),
         ("apps/v1beta1 Deployment team/web", true),
@@ -97,24 +90,25 @@ fn restore_matches_by_group_kind_namespace_and_name() {
         assert_eq!(found.is_some(), is_there, "{wanted}");
     }
     assert!(
-        restored(&known, "apps/v1 Deployment team/other").is_none(),
+        restored(&repo, "apps/v1 Deployment team/other").is_none(),
         "no patch"
     );
     // If Git has no namespace, the live object's namespace is irrelevant.
-    let known = folder("resources: [../base]\n");
-    let after = known.without(&["Deployment web"], known.inherited(&["Deployment web"]));
+    let repo = folder("resources: [../base]\n");
+    let after = repo.without(&["Deployment web"], repo.inherited(&["Deployment web"]));
     let found = restored(&after, "apps/v1 Deployment team/web");
-    assert_eq!(after.with(&found.unwrap().unwrap()), known.files);
+    assert_eq!(after.with(&found.unwrap().unwrap()), repo.files);
 }
 
 #[test]
 fn restore_prefers_the_object_in_the_same_namespace() {
     let second = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n---\n";
     let app = "== app/kustomization.yaml\nresources: [../base]\n";
-    let known =
-        Known::of(&(BASE.replace("apiVersion: apps", &format!("{second}apiVersion: apps")) + app));
+    let repo = Fixture::of(
+        &(BASE.replace("apiVersion: apps", &format!("{second}apiVersion: apps")) + app),
+    );
     let both = ["ConfigMap settings", "ConfigMap a/settings"];
-    let after = known.without(&both, known.inherited(&both));
+    let after = repo.without(&both, repo.inherited(&both));
     for (live, file) in [
         (
             "v1 ConfigMap a/settings",
@@ -132,13 +126,13 @@ fn restore_prefers_the_object_in_the_same_namespace() {
 
 #[test]
 fn restore_keeps_other_patches_and_shared_patch_files() {
-    let known = folder("resources: [../base]\n");
+    let repo = folder("resources: [../base]\n");
     let all = ["Deployment web", "ConfigMap a/settings"];
-    let after = known.without(&all, known.inherited(&all));
+    let after = repo.without(&all, repo.inherited(&all));
     let changes = restored(&after, "apps/v1 Deployment web").unwrap().unwrap();
     let files = ["-app/deployment-web-delete.yaml", "app/kustomization.yaml"];
     assert_eq!(names(&changes), files);
-    let now = Known::of_files(after.with(&changes));
+    let now = Fixture::of_files(after.with(&changes));
     let expected = "resources: [../base]\npatches:\n  - path: configmap-settings-delete.yaml\n";
     assert_eq!(now.text("app/kustomization.yaml"), expected);
 
@@ -146,7 +140,7 @@ fn restore_keeps_other_patches_and_shared_patch_files() {
     let mut shared = after.with(&Changes::new());
     let other = "resources: [../base]\npatches: [{path: ../app/deployment-web-delete.yaml}]\n";
     shared.put(&path("other/kustomization.yaml"), other.as_bytes().to_vec());
-    let shared = Known::of_files(shared);
+    let shared = Fixture::of_files(shared);
     let changes = restored(&shared, "apps/v1 Deployment web")
         .unwrap()
         .unwrap();
@@ -155,14 +149,14 @@ fn restore_keeps_other_patches_and_shared_patch_files() {
 
 #[test]
 fn an_edited_delete_patch_refuses_the_restore() {
-    let known = folder("resources: [../base]\n");
+    let repo = folder("resources: [../base]\n");
     let web = ["Deployment web"];
-    let after = known.without(&web, known.inherited(&web));
+    let after = repo.without(&web, repo.inherited(&web));
     let file = "app/deployment-web-delete.yaml";
     let written = after.text(file).to_owned();
     let with = |text: &str| {
         let bytes = text.as_bytes().to_vec();
-        Known::of_files(after.with(&Changes::from([(path(file), Some(bytes))])))
+        Fixture::of_files(after.with(&Changes::from([(path(file), Some(bytes))])))
     };
     for edited in [
         written.replace("# Owned", "# Once owned"),
@@ -172,13 +166,13 @@ fn an_edited_delete_patch_refuses_the_restore() {
     ] {
         let refusal = restored(&with(&edited), "apps/v1 Deployment web").unwrap();
         assert_eq!(
-            told(&refusal.unwrap_err()),
+            summary(&refusal.unwrap_err()),
             format!("{file} boundary"),
             "{edited}"
         );
     }
-    let twin = restored(&with(&written), "apps/v1 Deployment web").unwrap();
-    assert_eq!(after.with(&twin.unwrap()), known.files);
+    let accepted = restored(&with(&written), "apps/v1 Deployment web").unwrap();
+    assert_eq!(after.with(&accepted.unwrap()), repo.files);
 }
 
 #[test]
@@ -193,8 +187,8 @@ kind: Deployment
 metadata: {name: any}
 $patch: delete
 ";
-    let known = folder(target);
-    let refusal = restored(&known, "apps/v1 Deployment web").unwrap();
-    assert_eq!(told(&refusal.unwrap_err()), "app/gone.yaml boundary");
-    assert!(restored(&known, "apps/v1 Deployment other").is_none());
+    let repo = folder(target);
+    let refusal = restored(&repo, "apps/v1 Deployment web").unwrap();
+    assert_eq!(summary(&refusal.unwrap_err()), "app/gone.yaml boundary");
+    assert!(restored(&repo, "apps/v1 Deployment other").is_none());
 }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 
-fn faults(template: &str) -> Vec<String> {
+fn errors_of(template: &str) -> Vec<String> {
     let errors = Template::parse(template).unwrap_err();
     errors.iter().map(ToString::to_string).collect()
 }
@@ -72,8 +72,8 @@ fn unknown_and_malformed_variables_are_rejected() {
         ("name}.yaml", "unmatched brace"),
         ("{a{name}}.yaml", "unmatched brace"),
     ] {
-        let faults = faults(template);
-        assert!(faults[0].contains(part), "{template}: {faults:?}");
+        let errors_of = errors_of(template);
+        assert!(errors_of[0].contains(part), "{template}: {errors_of:?}");
     }
 }
 
@@ -89,8 +89,11 @@ fn only_namespace_and_label_take_a_fallback() {
     let longer = "a".repeat(64);
     for fallback in [".", "..", "a/b", "a b", "é", "a|b", longer.as_str()] {
         for variable in ["namespace", "label:team"] {
-            let faults = faults(&format!("{{{variable}|{fallback}}}/{{name}}.yaml"));
-            assert!(faults[0].contains("fallback"), "{fallback}: {faults:?}");
+            let errors_of = errors_of(&format!("{{{variable}|{fallback}}}/{{name}}.yaml"));
+            assert!(
+                errors_of[0].contains("fallback"),
+                "{fallback}: {errors_of:?}"
+            );
         }
     }
     for variable in [
@@ -101,8 +104,8 @@ fn only_namespace_and_label_take_a_fallback() {
         "scope",
         "sensitiveSuffix",
     ] {
-        let faults = faults(&format!("{{{variable}|x}}/{{name}}.yaml"));
-        assert!(faults[0].contains("takes no fallback"), "{faults:?}");
+        let errors_of = errors_of(&format!("{{{variable}|x}}/{{name}}.yaml"));
+        assert!(errors_of[0].contains("takes no fallback"), "{errors_of:?}");
     }
 }
 
@@ -187,10 +190,10 @@ fn bookkeeping_labels_are_rejected() {
         "kro.run/owned",
         "applyset.kubernetes.io/part-of",
     ] {
-        let faults = faults(&format!("{{label:{key}}}/{{name}}.yaml"));
+        let errors_of = errors_of(&format!("{{label:{key}}}/{{name}}.yaml"));
         assert!(
-            faults[0].contains(key) && faults[0].contains("bookkeeping"),
-            "{faults:?}"
+            errors_of[0].contains(key) && errors_of[0].contains("bookkeeping"),
+            "{errors_of:?}"
         );
     }
     assert!(Template::parse("{label:app.kubernetes.io/instance}/{name}.yaml").is_ok());
@@ -228,11 +231,11 @@ fn a_template_is_the_relative_path_of_a_yaml_file() {
         ("{namespace}/.sops.yaml", "is reserved"),
         ("{name}/{sensitiveSuffix}", "is reserved"),
     ] {
-        let faults = faults(bad);
+        let errors_of = errors_of(bad);
         assert!(
-            faults.iter().any(|fault| fault.contains(part)),
-            "{bad}: {faults:?}"
+            errors_of.iter().any(|error| error.contains(part)),
+            "{bad}: {errors_of:?}"
         );
     }
-    assert_eq!(faults("/../{uid}|{kind|x}/{name").len(), 6);
+    assert_eq!(errors_of("/../{uid}|{kind|x}/{name").len(), 6);
 }

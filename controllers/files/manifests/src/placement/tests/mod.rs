@@ -1,9 +1,9 @@
 //! The objects, placements and folders that the tests share.
 
 mod choice;
+mod collisions;
 mod declaration;
 mod language;
-mod meeting;
 mod properties;
 
 use model::{FolderPath, Namespace, ObjectName, ResourceId, Sensitivity, ServedType, TypeId};

@@ -21,8 +21,8 @@ struct Summary {
     fixed: Option<FilesInMemory>,
 }
 
-fn told(files: &FilesInMemory, explanation: &Explanation) -> Summary {
-    let word = |told: &super::ShownValue| match told {
+fn summary(files: &FilesInMemory, explanation: &Explanation) -> Summary {
+    let word = |summary: &super::ShownValue| match summary {
         super::ShownValue::Absent => "nothing".to_owned(),
         super::ShownValue::Value(value) => value.to_string(),
         super::ShownValue::Withheld => "(withheld)".to_owned(),
@@ -70,22 +70,22 @@ fn told(files: &FilesInMemory, explanation: &Explanation) -> Summary {
 }
 
 /// Explains the only refusal. Asserts that the plan equals the preview and that the fix resolves the refusal.
-fn explained(files: &FilesInMemory, wish: &Arc<DesiredObject>, policy: &Policy) -> Summary {
-    let desired_changes = [upsert(wish)];
+fn explained(files: &FilesInMemory, desired: &Arc<DesiredObject>, policy: &Policy) -> Summary {
+    let desired_changes = [upsert(desired)];
     let mut outcome = plan(files, &desired_changes, policy, Mode::Explain);
     let explanations = std::mem::take(&mut outcome.explanations);
     assert_eq!(
         outcome,
         plan(files, &desired_changes, policy, Mode::Preview),
-        "e6"
+        "explaining changed the plan"
     );
     assert_eq!(outcome.refusals().count(), 1);
-    let told = told(files, &explanations.objects[wish.id()]);
-    if let Some(fixed) = &told.fixed {
+    let summary = summary(files, &explanations.objects[desired.id()]);
+    if let Some(fixed) = &summary.fixed {
         let lands = plan(fixed, &desired_changes, policy, Mode::Apply);
-        assert_eq!(lands.refusals().next(), None, "{}", told.diff);
+        assert_eq!(lands.refusals().next(), None, "{}", summary.diff);
     }
-    told
+    summary
 }
 
 /// Returns the added and removed lines of a diff.
@@ -102,26 +102,26 @@ fn a_token_is_explained_with_both_values_and_the_lines_to_change() {
     );
     let files = files(&[("live/x.yaml", &text)]);
     let live = json!({"host": "a.example.com", "count": "2", "other": "x"});
-    let told = explained(&files, &config_map("app", live), &policy());
+    let summary = explained(&files, &config_map("app", live), &policy());
     let host = line_with(&text, "# ours").unwrap();
     let zone = line_with(&text, "zone").unwrap();
-    assert_eq!(told.supplier, format!("document live/x.yaml:{host}"));
+    assert_eq!(summary.supplier, format!("document live/x.yaml:{host}"));
     assert_eq!(
-        told.differences,
+        summary.differences,
         [
             format!("data.host at {host}: \"a.${{DOMAIN}}\" is \"a.example.com\""),
             format!("data.zone at {zone}: \"${{ZONE}}\" is nothing"),
         ]
     );
     assert_eq!(
-        told.action,
+        summary.action,
         format!(
             "write the live value out in line {host} and remove the fields that the live object lacks \
              in line {zone} of live/x.yaml"
         )
     );
     assert_eq!(
-        changed(&told.diff),
+        changed(&summary.diff),
         [
             "-  host: a.${DOMAIN} # ours",
             "+  host: a.example.com # ours",
@@ -138,18 +138,18 @@ fn a_document_of_another_version_is_explained_with_the_line_of_its_version() {
         "apiVersion": "apps/v1", "kind": "Deployment",
         "metadata": {"name": "d", "namespace": "team-a"}, "spec": {"replicas": 2},
     }));
-    let told = explained(&files, &live, &policy());
+    let summary = explained(&files, &live, &policy());
     let version = line_with(old, "# old").unwrap();
-    assert_eq!(told.supplier, format!("document live/d.yaml:{version}"));
+    assert_eq!(summary.supplier, format!("document live/d.yaml:{version}"));
     assert_eq!(
-        told.differences,
+        summary.differences,
         [
             format!("apiVersion at {version}: \"apps/v1beta2\" is \"apps/v1\""),
             "spec.replicas at 4: 1 is 2".to_owned()
         ]
     );
     assert_eq!(
-        changed(&told.diff),
+        changed(&summary.diff),
         [
             "-apiVersion: apps/v1beta2 # old",
             "+apiVersion: apps/v1 # old"
@@ -162,7 +162,7 @@ fn a_duplicate_key_is_explained_with_the_line_to_remove() {
     let text = document("app", "data:\n  a: \"0\"\n  b: \"1\" # kept\n  a: \"1\"\n");
     let two = format!("{}---\n{text}", document("other", ""));
     let files = files(&[("live/x.yaml", &two)]);
-    let told = explained(
+    let summary = explained(
         &files,
         &config_map("app", json!({"a": "2", "b": "1"})),
         &policy(),
@@ -170,26 +170,26 @@ fn a_duplicate_key_is_explained_with_the_line_to_remove() {
     let first = line_with(&two, "a: \"0\"").unwrap();
     let counts = line_with(&two, "a: \"1\"").unwrap();
     assert_eq!(
-        told.differences,
+        summary.differences,
         [format!("data.a at {counts}: \"1\" is \"2\"")]
     );
-    assert_eq!(told.supplier, format!("document live/x.yaml:{counts}"));
-    assert_eq!(changed(&told.diff), ["-  a: \"0\""]);
+    assert_eq!(summary.supplier, format!("document live/x.yaml:{counts}"));
+    assert_eq!(changed(&summary.diff), ["-  a: \"0\""]);
     assert_eq!(
-        told.action,
+        summary.action,
         format!("remove line {first} of live/x.yaml, which a later line overrides")
     );
     // No fix is offered for a value with an unknown tag.
     let tagged = document("app", "data:\n  a: !mine x\n");
     let files = super::super::tests::files(&[("live/x.yaml", &tagged)]);
-    let told = explained(&files, &config_map("app", json!({"a": "2"})), &policy());
-    assert_eq!((told.action.as_str(), told.fixed), ("", None));
-    assert_eq!(told.supplier, "document live/x.yaml:7");
+    let summary = explained(&files, &config_map("app", json!({"a": "2"})), &policy());
+    assert_eq!((summary.action.as_str(), summary.fixed), ("", None));
+    assert_eq!(summary.supplier, "document live/x.yaml:7");
 }
 
 #[test]
 fn a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
-    let wish = config_map("app", json!({"a": "1"}));
+    let desired = config_map("app", json!({"a": "1"}));
     for (rules, line, change) in [
         (
             "# ours\n*app.yaml\nx/\n",
@@ -200,19 +200,19 @@ fn a_hidden_path_is_explained_with_the_pattern_that_hides_it() {
         ("# ours\nteam-a/\n", 2, &["-team-a/"][..]),
     ] {
         let files = files(&[("live/.gittargetignore", rules)]);
-        let told = explained(&files, &wish, &policy());
+        let summary = explained(&files, &desired, &policy());
         assert_eq!(
-            told.supplier,
+            summary.supplier,
             format!("ignore-rule live/.gittargetignore:{line}")
         );
-        assert_eq!(changed(&told.diff), change);
+        assert_eq!(changed(&summary.diff), change);
     }
     // Removing the pattern would expose a file that refuses the folder.
     let files = files(&[
         ("live/.gittargetignore", "team-a/\n"),
         ("live/team-a/values.yaml", "a: 1\n"),
     ]);
-    assert_eq!(explained(&files, &wish, &policy()).action, "");
+    assert_eq!(explained(&files, &desired, &policy()).action, "");
 }
 
 #[test]
@@ -225,10 +225,10 @@ fn explanations_withhold_sensitive_values() {
     };
     let text = crate::yaml::canonical(secret("b2xk").as_object().unwrap());
     let files = files(&[("live/s.yaml", &text)]);
-    let told = explained(&files, &object(secret("bmV3")), &policy());
-    assert_eq!(told.differences, ["- at 1: (withheld) is (withheld)"]);
+    let summary = explained(&files, &object(secret("bmV3")), &policy());
+    assert_eq!(summary.differences, ["- at 1: (withheld) is (withheld)"]);
     assert_eq!(
-        told.setting.unwrap(),
+        summary.setting.unwrap(),
         (
             "spec.encryption.age.enabled".to_owned(),
             Some("true".to_owned())
@@ -237,9 +237,9 @@ fn explanations_withhold_sensitive_values() {
     // The diff of a fix is withheld if the file also contains a Secret.
     let beside = format!("{}---\n{text}", document("app", "data:\n  a: ${X}\n"));
     let files = super::super::tests::files(&[("live/s.yaml", &beside)]);
-    let told = explained(&files, &config_map("app", json!({"a": "1"})), &policy());
-    assert!(told.diff.contains("Content with a secret differs"));
-    assert!(!told.diff.contains("b2xk"));
+    let summary = explained(&files, &config_map("app", json!({"a": "1"})), &policy());
+    assert!(summary.diff.contains("Content with a secret differs"));
+    assert!(!summary.diff.contains("b2xk"));
 }
 
 #[test]
@@ -249,14 +249,14 @@ fn a_refused_placement_suggests_a_working_template() {
     policy.placement =
         crate::Placement::read(templates, None, None, &Sensitivity::default()).unwrap();
     let files = files(&[("live/notes.md", "# notes\n")]);
-    let wish = config_map("app", json!({"a": "1"}));
-    let told = explained(&files, &wish, &policy);
-    let (name, value) = told.setting.unwrap();
+    let desired = config_map("app", json!({"a": "1"}));
+    let summary = explained(&files, &desired, &policy);
+    let (name, value) = summary.setting.unwrap();
     assert_eq!(name, "spec.placement.byType[v1/configmaps]");
     let templates = [("v1/configmaps", value.as_deref().unwrap())];
     policy.placement =
         crate::Placement::read(templates, None, None, &Sensitivity::default()).unwrap();
-    let lands = plan(&files, &[upsert(&wish)], &policy, Mode::Apply);
+    let lands = plan(&files, &[upsert(&desired)], &policy, Mode::Apply);
     assert_eq!(
         lands.edits[0].path.as_str(),
         "live/team-a/configmaps/app.yaml"
@@ -277,17 +277,20 @@ fn the_issues_of_a_folder_are_explained_one_by_one() {
         ("live/pair.yaml", &pair),
         ("live/values[1].yaml", "a: 1\n"),
     ]);
-    let wish = config_map("a", json!({"k": "2"}));
-    let mut outcome = plan(&files, &[upsert(&wish)], &policy(), Mode::Explain);
+    let desired = config_map("a", json!({"k": "2"}));
+    let mut outcome = plan(&files, &[upsert(&desired)], &policy(), Mode::Explain);
     let explanations = std::mem::take(&mut outcome.explanations);
     assert_eq!(
         outcome,
-        plan(&files, &[upsert(&wish)], &policy(), Mode::Preview)
+        plan(&files, &[upsert(&desired)], &policy(), Mode::Preview)
     );
     let issues = &explanations.issues;
     assert_eq!(issues.len(), outcome.folder.issues().len());
-    assert_eq!(&explanations.objects[wish.id()], &issues[0]);
-    let actions: Vec<String> = issues.iter().map(|one| told(&files, one).action).collect();
+    assert_eq!(&explanations.objects[desired.id()], &issues[0]);
+    let actions: Vec<String> = issues
+        .iter()
+        .map(|one| summary(&files, one).action)
+        .collect();
     assert_eq!(
         actions,
         [
@@ -295,7 +298,7 @@ fn the_issues_of_a_folder_are_explained_one_by_one() {
             "add the line /values\\[1].yaml to live/.gittargetignore",
         ]
     );
-    let duplicate = told(&files, &issues[0]);
+    let duplicate = summary(&files, &issues[0]);
     assert_eq!(duplicate.supplier, "document live/pair.yaml:11");
     // All of them together make the folder writable.
     let mut fixed = files.clone();
@@ -310,8 +313,8 @@ fn the_issues_of_a_folder_are_explained_one_by_one() {
         }
     }
     let (lands, again) = (
-        plan(&fixed, &[upsert(&wish)], &policy(), Mode::Apply),
-        plan(&fixed, &[upsert(&wish)], &policy(), Mode::Explain),
+        plan(&fixed, &[upsert(&desired)], &policy(), Mode::Apply),
+        plan(&fixed, &[upsert(&desired)], &policy(), Mode::Explain),
     );
     assert!(lands.folder.is_accepted() && lands == again && !lands.is_empty());
 }
@@ -320,12 +323,12 @@ fn the_issues_of_a_folder_are_explained_one_by_one() {
 fn only_explain_mode_produces_explanations() {
     let text = document("app", "data: {a: \"${X}\"}\n");
     let files = files(&[("live/x.yaml", &text)]);
-    let wish: [Intent; 1] = [upsert(&config_map("app", json!({"a": "secret-value"})))];
+    let desired: [Intent; 1] = [upsert(&config_map("app", json!({"a": "secret-value"})))];
     for mode in [Mode::Apply, Mode::Preview] {
-        let outcome = plan(&files, &wish, &policy(), mode);
+        let outcome = plan(&files, &desired, &policy(), mode);
         assert_eq!(outcome.explanations, Explanations::default());
     }
-    let outcome = plan(&files, &wish, &policy(), Mode::Explain);
+    let outcome = plan(&files, &desired, &policy(), Mode::Explain);
     assert_eq!(
         outcome.refusals().next().unwrap().code,
         RefusalCode::RenderDoesNotMatchLive
@@ -345,14 +348,14 @@ fn the_fix_removes_a_list_item_with_tokens_that_is_not_live() {
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": "app", "namespace": "team-a"}, "env": [{"name": "B", "value": "b"}],
     }));
-    let told = explained(&files, &live, &policy());
+    let summary = explained(&files, &live, &policy());
     let line = line_with(&text, "name: A").unwrap();
     assert_eq!(
-        told.action,
+        summary.action,
         format!("remove the fields that the live object lacks in line {line} of live/x.yaml")
     );
     assert_eq!(
-        changed(&told.diff),
+        changed(&summary.diff),
         ["-- name: A", "-  value: ${A}", "-  other: ${B}"]
     );
 }
@@ -389,7 +392,7 @@ fn a_duplicate_is_not_removed_from_a_build_or_a_directory_that_needs_it() {
         let outcome = plan(&files, &[], &policy(), Mode::Explain);
         let issue = &outcome.folder.issues()[0];
         assert!(issue.remedy.contains(remedy), "{issue}");
-        let offered = told(&files, &outcome.explanations.issues[0]).action;
+        let offered = summary(&files, &outcome.explanations.issues[0]).action;
         assert_eq!(offered, action, "{entries:?}");
     }
 }

@@ -7,15 +7,15 @@ use model::FieldPath;
 use sops::NewIdentity;
 
 use crate::kustomize_folders::{ROOT, bare, config};
-use crate::support::{Bed, line_of};
+use crate::support::{TestRepo, line_of};
 
 const LABEL: &str = "labels:\n- pairs: {team: red}\n";
 const TEMPLATES: &str = "labels:\n- pairs: {team: red}\n  includeTemplates: true\n";
 const SELECTORS: &str = "commonLabels: {team: red}\n";
 const NOTE: &str = "commonAnnotations: {note: x}\n";
 
-fn adding(settings: &str) -> Bed {
-    Bed::new().with(ROOT, &format!("namespace: demo\nresources: []\n{settings}"))
+fn adding(settings: &str) -> TestRepo {
+    TestRepo::new().with(ROOT, &format!("namespace: demo\nresources: []\n{settings}"))
 }
 
 fn with_metadata(object: &str, line: &str) -> String {
@@ -38,33 +38,33 @@ fn deployment(labels: &str) -> String {
 #[test]
 fn an_object_without_the_added_metadata_is_written_and_edited_before_it_is_applied() {
     for settings in [LABEL, TEMPLATES, NOTE, &format!("{TEMPLATES}{NOTE}")] {
-        let mut bed = adding(settings);
+        let mut repo = adding(settings);
         let live = deployment("app: web");
-        bed.mirror(&live);
-        let text = bed.text("apps/web.yaml");
+        repo.mirror(&live);
+        let text = repo.text("apps/web.yaml");
         assert!(!text.contains("team") && !text.contains("note"), "{text}");
-        assert_eq!(bed.mirror(&live), Vec::<String>::new());
-        assert_eq!(bed.mirror(&live.replace("1.0", "1.1")).len(), 2);
+        assert_eq!(repo.mirror(&live), Vec::<String>::new());
+        assert_eq!(repo.mirror(&live.replace("1.0", "1.1")).len(), 2);
     }
 }
 
 #[test]
 fn a_secret_without_the_added_metadata_is_written() {
-    let mut bed = adding(&format!("{SELECTORS}{NOTE}")).encrypted_for(&NewIdentity::generate());
+    let mut repo = adding(&format!("{SELECTORS}{NOTE}")).encrypted_for(&NewIdentity::generate());
     let live = config("login", "YQ==").replace("ConfigMap", "Secret");
-    assert!(!bed.mirror(&live).is_empty());
-    assert_eq!(bed.mirror(&live), Vec::<String>::new());
+    assert!(!repo.mirror(&live).is_empty());
+    assert_eq!(repo.mirror(&live), Vec::<String>::new());
 }
 
 #[test]
 fn an_object_with_a_part_of_the_added_metadata_is_written_and_stays_in_sync() {
-    let mut bed = adding(&format!("{LABEL}{NOTE}"));
+    let mut repo = adding(&format!("{LABEL}{NOTE}"));
     let live = with_metadata(&config("new", "x"), "labels: {team: red}");
-    assert!(!bed.mirror(&live).is_empty());
-    assert_eq!(bed.mirror(&live), Vec::<String>::new());
+    assert!(!repo.mirror(&live).is_empty());
+    assert_eq!(repo.mirror(&live), Vec::<String>::new());
     let applied = with_metadata(&live, "annotations: {note: x}");
-    assert_eq!(bed.mirror(&applied), Vec::<String>::new());
-    bed.refused(&config("new", "x"));
+    assert_eq!(repo.mirror(&applied), Vec::<String>::new());
+    repo.refused(&config("new", "x"));
 }
 
 #[test]
@@ -77,10 +77,10 @@ fn a_new_object_whose_selector_or_immutable_template_would_change_is_refused() {
         (TEMPLATES, set, "an immutable template"),
         (TEMPLATES, job, "an immutable template"),
     ] {
-        let mut bed = adding(settings);
-        let refusal = bed.refused(&live);
+        let mut repo = adding(settings);
+        let refusal = repo.refused(&live);
         assert!(refusal.message.contains(words), "{refusal}");
-        let line = line_of(bed.text(ROOT), "team: red");
+        let line = line_of(repo.text(ROOT), "team: red");
         assert_eq!(refusal.at.unwrap().line, Some(line));
     }
 }
@@ -89,7 +89,7 @@ fn a_new_object_whose_selector_or_immutable_template_would_change_is_refused() {
 fn removing_added_metadata_from_an_applied_object_is_refused() {
     let document = |settings: &str| {
         let root = format!("namespace: demo\nresources: [a.yaml]\n{settings}");
-        Bed::new()
+        TestRepo::new()
             .with(ROOT, &root)
             .with("apps/a.yaml", &bare("a", "x"))
     };
@@ -98,38 +98,38 @@ fn removing_added_metadata_from_an_applied_object_is_refused() {
 
     document(LABEL).refused(&live);
 
-    let mut bed = adding(LABEL);
-    bed.mirror(&live);
+    let mut repo = adding(LABEL);
+    repo.mirror(&live);
     let of_flux = "labels: {kustomize.toolkit.fluxcd.io/name: apps, kustomize.toolkit.fluxcd.io/namespace: flux}";
-    bed.refused(&with_metadata(&live, of_flux));
+    repo.refused(&with_metadata(&live, of_flux));
 
     let removed = vec![FieldPath::of_keys(&["metadata", "labels", "team"])];
-    let edit = bed.desired(&live).restricted_to(Some(removed));
-    let outcome = bed.apply(&[Intent::Upsert(Arc::new(edit))]);
+    let edit = repo.desired(&live).restricted_to(Some(removed));
+    let outcome = repo.apply(&[Intent::Upsert(Arc::new(edit))]);
     assert_eq!(outcome.refusals().count(), 1);
 }
 
 #[test]
 fn a_new_document_does_not_repeat_what_the_build_adds() {
-    let mut bed = adding(&format!("{SELECTORS}{NOTE}"));
+    let mut repo = adding(&format!("{SELECTORS}{NOTE}"));
     let live = with_metadata(
         &config("new", "x"),
         "labels: {team: red}\n  annotations: {note: x}",
     );
-    bed.mirror(&live);
-    assert_eq!(bed.text("apps/new.yaml"), bare("new", "x"));
-    assert_eq!(bed.mirror(&live), Vec::<String>::new());
+    repo.mirror(&live);
+    assert_eq!(repo.text("apps/new.yaml"), bare("new", "x"));
+    assert_eq!(repo.mirror(&live), Vec::<String>::new());
 }
 
 #[test]
 fn a_selector_loses_the_added_label_unless_it_has_no_other() {
     for (labels, repeats) in [("app: web, team: red", 0), ("team: red", 2)] {
-        let mut bed = adding(SELECTORS);
+        let mut repo = adding(SELECTORS);
         let live = with_metadata(&deployment(labels), "labels: {team: red}");
-        bed.mirror(&live);
-        let text = bed.text("apps/web.yaml");
+        repo.mirror(&live);
+        let text = repo.text("apps/web.yaml");
         assert_eq!(text.matches("team: red").count(), repeats, "{text}");
-        assert_eq!(bed.mirror(&live), Vec::<String>::new());
+        assert_eq!(repo.mirror(&live), Vec::<String>::new());
     }
 }
 
@@ -137,9 +137,9 @@ fn a_selector_loses_the_added_label_unless_it_has_no_other() {
 fn a_server_default_below_what_a_patch_adds_does_not_refuse_a_new_object() {
     let patch = "patches:\n- target: {kind: Deployment}\n  patch: |\n    \
                  - {op: add, path: /spec/strategy, value: {type: RollingUpdate}}\n";
-    let mut bed = adding(patch);
+    let mut repo = adding(patch);
     let strategy = "  strategy:\n    type: RollingUpdate\n    rollingUpdate: {maxSurge: 25%, maxUnavailable: 25%}\n";
     let live = deployment("app: web") + strategy;
-    assert!(!bed.mirror(&live).is_empty());
-    assert_eq!(bed.mirror(&live), Vec::<String>::new());
+    assert!(!repo.mirror(&live).is_empty());
+    assert_eq!(repo.mirror(&live), Vec::<String>::new());
 }

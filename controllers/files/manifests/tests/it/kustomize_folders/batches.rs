@@ -4,21 +4,21 @@ use manifests::{Decision, Intent, Mode, PruneMode};
 use model::{IssueKind, TypeId};
 
 use crate::kustomize_folders::{ROOT, WEB, bare, config, folder, removal, web};
-use crate::support::{Bed, changed_lines, line_of};
+use crate::support::{TestRepo, changed_lines, line_of};
 
 const BUSY: &str = "namespace: demo\nresources:\n- web.yaml\n- all.yaml\nimages:\n- name: nginx\n  newTag: '1.1'\n- name: busybox\n  newTag: '1'\nreplicas:\n- name: web\n  count: 2\n";
 
 const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: once, namespace: demo}\nspec:\n  containers:\n  - name: a\n    image: busybox:2\n";
 
 /// Applies the intents in several orders and asserts that the resulting files are equal.
-fn shuffled(bed: &Bed, intents: &[Intent]) -> Bed {
-    let mut first = bed.clone();
+fn shuffled(repo: &TestRepo, intents: &[Intent]) -> TestRepo {
+    let mut first = repo.clone();
     first.apply(intents);
     for turn in 1..intents.len() {
         let mut order = intents.to_vec();
         order.rotate_left(turn);
         order.swap(0, turn);
-        let mut other = bed.clone();
+        let mut other = repo.clone();
         other.apply(&order);
         assert_eq!(changed_lines(&first, &other), Vec::<String>::new());
     }
@@ -27,16 +27,16 @@ fn shuffled(bed: &Bed, intents: &[Intent]) -> Bed {
 
 #[test]
 fn edits_removals_and_new_objects_of_one_kustomization_land_together() {
-    let bed = folder(BUSY);
+    let repo = folder(BUSY);
     let intents = [
-        bed.upsert(&web(5, "nginx:1.2")),
-        bed.upsert(&config("b", "z")),
+        repo.upsert(&web(5, "nginx:1.2")),
+        repo.upsert(&config("b", "z")),
         removal("a"),
-        bed.upsert(&config("new", "x")),
-        bed.upsert(POD),
-        bed.upsert(&config("more", "x")),
+        repo.upsert(&config("new", "x")),
+        repo.upsert(POD),
+        repo.upsert(&config("more", "x")),
     ];
-    let after = shuffled(&bed, &intents);
+    let after = shuffled(&repo, &intents);
     assert_eq!(after.text("apps/all.yaml"), bare("b", "z"));
     assert_eq!(
         after.text(ROOT),
@@ -50,14 +50,14 @@ fn edits_removals_and_new_objects_of_one_kustomization_land_together() {
 
 #[test]
 fn one_batch_removes_and_adds_resources_entries() {
-    let bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
+    let repo = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let intents = [
         removal("a"),
         removal("b"),
-        bed.upsert(&config("new", "x")),
-        bed.upsert(&web(3, "nginx:1.0")),
+        repo.upsert(&config("new", "x")),
+        repo.upsert(&web(3, "nginx:1.0")),
     ];
-    let after = shuffled(&bed, &intents);
+    let after = shuffled(&repo, &intents);
     assert_eq!(
         after.text(ROOT),
         "namespace: demo\nresources:\n- web.yaml\n- new.yaml\n"
@@ -67,77 +67,77 @@ fn one_batch_removes_and_adds_resources_entries() {
 
 #[test]
 fn the_last_resource_can_be_removed_or_replaced() {
-    let bed = Bed::new()
+    let repo = TestRepo::new()
         .with(ROOT, "namespace: demo\nresources:\n- a.yaml\n")
         .with("apps/a.yaml", &bare("a", "x"));
-    let after = shuffled(&bed, &[removal("a"), bed.upsert(&config("new", "x"))]);
+    let after = shuffled(&repo, &[removal("a"), repo.upsert(&config("new", "x"))]);
     assert_eq!(
         after.text(ROOT),
         "namespace: demo\nresources:\n- new.yaml\n"
     );
-    let after = shuffled(&bed, &[removal("a"), bed.upsert(&config("a", "z"))]);
+    let after = shuffled(&repo, &[removal("a"), repo.upsert(&config("a", "z"))]);
     assert_eq!(after.text("apps/a.yaml"), bare("a", "z"));
-    let mut bed = bed;
-    bed.apply(&[removal("a")]);
-    assert_eq!(bed.text(ROOT), "namespace: demo\n");
-    bed.mirror(&config("a", "x"));
-    assert_eq!(bed.text("apps/a.yaml"), bare("a", "x"));
+    let mut repo = repo;
+    repo.apply(&[removal("a")]);
+    assert_eq!(repo.text(ROOT), "namespace: demo\n");
+    repo.mirror(&config("a", "x"));
+    assert_eq!(repo.text("apps/a.yaml"), bare("a", "x"));
 }
 
 #[test]
 fn a_shared_image_entry_changes_when_all_its_objects_agree() {
-    let mut bed = folder(BUSY);
-    bed.put(
+    let mut repo = folder(BUSY);
+    repo.put(
         "apps/all.yaml",
         &WEB.replace("name: web\nspec", "name: api\nspec"),
     );
     let api =
         |image: &str| web(1, image).replace("name: web\n  namespace", "name: api\n  namespace");
-    let refusal = bed.refused(&api("nginx:1.2"));
+    let refusal = repo.refused(&api("nginx:1.2"));
     assert_eq!(refusal.issue, Some(IssueKind::KustomizeRenderRefused));
     assert_eq!(refusal.at.unwrap().line, Some(line_of(BUSY, "'1.1'")));
     let both = [
-        bed.upsert(&api("nginx:1.2")),
-        bed.upsert(&web(2, "nginx:1.2")),
+        repo.upsert(&api("nginx:1.2")),
+        repo.upsert(&web(2, "nginx:1.2")),
     ];
-    let after = shuffled(&bed, &both);
+    let after = shuffled(&repo, &both);
     assert!(after.text(ROOT).contains("newTag: '1.2'"));
     let apart = [
-        bed.upsert(&api("nginx:1.2")),
-        bed.upsert(&web(2, "nginx:1.3")),
-        bed.upsert(&config("new", "x")),
+        repo.upsert(&api("nginx:1.2")),
+        repo.upsert(&web(2, "nginx:1.3")),
+        repo.upsert(&config("new", "x")),
     ];
-    let after = shuffled(&bed, &apart);
+    let after = shuffled(&repo, &apart);
     assert!(after.text(ROOT).contains("newTag: '1.1'") && after.text(ROOT).contains("new.yaml"));
 }
 
 #[test]
 fn a_replay_on_another_tip_does_what_was_decided() {
-    let mut bed = folder(BUSY);
+    let mut repo = folder(BUSY);
     let intents = [
-        bed.upsert(&web(5, "nginx:1.2")),
+        repo.upsert(&web(5, "nginx:1.2")),
         removal("a"),
-        bed.upsert(&config("new", "x")),
-        bed.upsert(&config("b", "x")),
+        repo.upsert(&config("new", "x")),
+        repo.upsert(&config("b", "x")),
     ];
-    let outcome = bed.plan(&intents, Mode::Apply);
+    let outcome = repo.plan(&intents, Mode::Apply);
     let replay = [Intent::Replay(outcome.decided)];
     // Meanwhile another commit splits the file and moves its documents into a nested kustomization.
-    bed.remove("apps/all.yaml");
-    bed.put("apps/more/a.yaml", &bare("a", "x"));
-    bed.put("apps/more/b.yaml", &bare("b", "theirs"));
-    bed.put(
+    repo.remove("apps/all.yaml");
+    repo.put("apps/more/a.yaml", &bare("a", "x"));
+    repo.put("apps/more/b.yaml", &bare("b", "theirs"));
+    repo.put(
         "apps/more/kustomization.yaml",
         "resources: [a.yaml, b.yaml]\n",
     );
-    bed.put(ROOT, &BUSY.replace("all.yaml", "more"));
-    bed.apply(&replay);
+    repo.put(ROOT, &BUSY.replace("all.yaml", "more"));
+    repo.apply(&replay);
     assert_eq!(
-        bed.text("apps/more/kustomization.yaml"),
+        repo.text("apps/more/kustomization.yaml"),
         "resources: [b.yaml]\n"
     );
-    assert_eq!(bed.text("apps/more/b.yaml"), bare("b", "theirs"));
-    assert!(bed.text(ROOT).contains("new.yaml") && bed.text(ROOT).contains("'1.2'"));
+    assert_eq!(repo.text("apps/more/b.yaml"), bare("b", "theirs"));
+    assert!(repo.text(ROOT).contains("new.yaml") && repo.text(ROOT).contains("'1.2'"));
     // A tip that does not build refuses all of it.
     let mut broken = folder(&BUSY.replace("all.yaml", "gone.yaml"));
     let outcome = broken.apply(&replay);
@@ -150,8 +150,8 @@ fn a_replay_on_another_tip_does_what_was_decided() {
 
 #[test]
 fn prune_modes_apply_in_kustomize_folders() {
-    let sweep = |bed: &Bed| {
-        bed.sweep(
+    let sweep = |repo: &TestRepo| {
+        repo.sweep(
             TypeId::new("", "configmaps"),
             &[&config("b", "x")],
             Vec::new(),
@@ -162,20 +162,20 @@ fn prune_modes_apply_in_kustomize_folders() {
         (PruneMode::OnEvent, true, false),
         (PruneMode::Always, true, true),
     ] {
-        let mut bed = folder(BUSY);
-        bed.policy.prune = mode;
-        let mut swept = bed.clone();
-        let outcome = swept.apply(&[sweep(&bed)]);
+        let mut repo = folder(BUSY);
+        repo.policy.prune = mode;
+        let mut swept = repo.clone();
+        let outcome = swept.apply(&[sweep(&repo)]);
         assert_eq!(!swept.text("apps/all.yaml").contains("name: a"), by_sweep);
         assert_eq!(outcome.retained.len(), usize::from(!by_sweep));
-        bed.apply(&[removal("a")]);
-        assert_eq!(!bed.text("apps/all.yaml").contains("name: a"), by_event);
+        repo.apply(&[removal("a")]);
+        assert_eq!(!repo.text("apps/all.yaml").contains("name: a"), by_event);
     }
 }
 
 #[test]
 fn a_file_of_two_kustomizations_is_neither_changed_nor_removed_for_one() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with(
             "apps/x/kustomization.yaml",
             "namespace: demo\nresources:\n- ../a.yaml\n- b.yaml\n",
@@ -187,19 +187,19 @@ fn a_file_of_two_kustomizations_is_neither_changed_nor_removed_for_one() {
         )
         .with("apps/y/b.yaml", &bare("b", "x"))
         .with("apps/a.yaml", &bare("a", "x"));
-    let refusal = bed.refused(&config("a", "z"));
+    let refusal = repo.refused(&config("a", "z"));
     assert_eq!(refusal.issue, Some(IssueKind::WriteFanIn));
-    let before = bed.clone();
-    let outcome = bed.apply(&[removal("a")]);
+    let before = repo.clone();
+    let outcome = repo.apply(&[removal("a")]);
     // The other build would lose its object too.
     assert_eq!(outcome.refusals().count(), 1);
-    assert_eq!(changed_lines(&before, &bed), Vec::<String>::new());
-    assert_eq!(bed.mirror(&config("b", "z")).len(), 2);
+    assert_eq!(changed_lines(&before, &repo), Vec::<String>::new());
+    assert_eq!(repo.mirror(&config("b", "z")).len(), 2);
 }
 
 #[test]
 fn one_batch_adds_edits_and_removes_documents_of_one_file() {
-    let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n")
+    let mut repo = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n")
         .placed([("v1/configmaps", "all.yaml")]);
     let three = format!(
         "# one\n{}---\n# two\n{}---\n# three\n{}",
@@ -207,34 +207,34 @@ fn one_batch_adds_edits_and_removes_documents_of_one_file() {
         bare("b", "x"),
         bare("c", "x")
     );
-    bed.put("apps/all.yaml", &three);
+    repo.put("apps/all.yaml", &three);
     let intents = [
         removal("a"),
-        bed.upsert(&config("b", "z")),
-        bed.upsert(&config("d", "x")),
+        repo.upsert(&config("b", "z")),
+        repo.upsert(&config("d", "x")),
         removal("c"),
-        bed.upsert(&config("early", "x")),
+        repo.upsert(&config("early", "x")),
     ];
-    let after = shuffled(&bed, &intents);
+    let after = shuffled(&repo, &intents);
     let documents = ["b", "d", "early"].map(|name| bare(name, if name == "b" { "z" } else { "x" }));
     assert_eq!(
         after.text("apps/all.yaml"),
         format!("# two\n{}", documents.join("---\n"))
     );
-    assert_eq!(after.text(ROOT), bed.text(ROOT));
+    assert_eq!(after.text(ROOT), repo.text(ROOT));
 }
 
 #[test]
 fn an_object_of_another_applier_is_left_out_of_a_build() {
-    let mut bed = folder(BUSY);
+    let mut repo = folder(BUSY);
     let flux = "  labels: {kustomize.toolkit.fluxcd.io/name: x, kustomize.toolkit.fluxcd.io/namespace: flux-system}\n";
     let live = config("a", "z").replace("  name:", &format!("{flux}  name:"));
-    assert_eq!(bed.mirror(&live).len(), 2);
-    bed.policy.sharing = Some(model::Sharing::default());
-    let manifests::Intent::Upsert(object) = bed.upsert(&live.replace("key: z", "key: v")) else {
+    assert_eq!(repo.mirror(&live).len(), 2);
+    repo.policy.sharing = Some(model::Sharing::default());
+    let manifests::Intent::Upsert(object) = repo.upsert(&live.replace("key: z", "key: v")) else {
         unreachable!("not an upsert");
     };
-    let outcome = bed.apply(&[manifests::Intent::Upsert(
+    let outcome = repo.apply(&[manifests::Intent::Upsert(
         (*object).clone().of_other_applier().into(),
     )]);
     assert!(matches!(

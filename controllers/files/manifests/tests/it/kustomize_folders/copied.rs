@@ -1,9 +1,9 @@
 //! Values that replacements and vars copy from other objects.
 
 use super::{ROOT, bare, config, folder, shown};
-use crate::support::Bed;
+use crate::support::TestRepo;
 
-fn copying(source: &str, more: &str) -> Bed {
+fn copying(source: &str, more: &str) -> TestRepo {
     folder(&format!(
         "namespace: demo\nresources: [all.yaml{more}]\nreplacements:\n- source: {{name: {source}, fieldPath: data.key}}\n  targets:\n  - select: {{name: b}}\n    fieldPaths: [data.key]\n"
     ))
@@ -11,21 +11,24 @@ fn copying(source: &str, more: &str) -> Bed {
 
 #[test]
 fn a_source_and_its_target_change_together_or_not_at_all() {
-    let mut bed = copying("a", "");
+    let mut repo = copying("a", "");
     assert!(
-        bed.refused(&config("a", "z"))
+        repo.refused(&config("a", "z"))
             .message
             .contains("ConfigMap demo/b")
     );
     assert!(
-        bed.refused(&config("b", "z"))
+        repo.refused(&config("b", "z"))
             .message
             .contains("ConfigMap demo/a")
     );
-    let outcome = bed.apply(&[bed.upsert(&config("a", "z")), bed.upsert(&config("b", "z"))]);
+    let outcome = repo.apply(&[
+        repo.upsert(&config("a", "z")),
+        repo.upsert(&config("b", "z")),
+    ]);
     assert_eq!(outcome.refusals().next(), None);
     assert_eq!(
-        bed.text("apps/all.yaml"),
+        repo.text("apps/all.yaml"),
         format!("{}---\n{}", bare("a", "z"), bare("b", "x"))
     );
 }
@@ -34,9 +37,9 @@ fn a_source_and_its_target_change_together_or_not_at_all() {
 fn a_target_is_edited_in_a_source_that_is_never_applied() {
     let local = "  name: values\n  annotations: {config.kubernetes.io/local-config: 'true'}\n";
     let values = bare("values", "old").replace("  name: values\n", local);
-    let mut bed = copying("values", ", values.yaml").with("apps/values.yaml", &values);
+    let mut repo = copying("values", ", values.yaml").with("apps/values.yaml", &values);
     assert_eq!(
-        bed.mirror(&config("b", "new")),
+        repo.mirror(&config("b", "new")),
         ["-  key: old", "+  key: new"]
     );
 }
@@ -50,7 +53,7 @@ fn text_around_a_var_is_edited_and_the_var_stays() {
         )
     };
     let vars = "vars:\n- name: V\n  objref: {apiVersion: v1, kind: ConfigMap, name: a}\n  fieldref: {fieldPath: data.key}\n";
-    let mut bed = folder(&format!("namespace: demo\nresources: [all.yaml]\n{vars}")).with(
+    let mut repo = folder(&format!("namespace: demo\nresources: [all.yaml]\n{vars}")).with(
         "apps/all.yaml",
         &format!(
             "{}---\n{}",
@@ -59,27 +62,27 @@ fn text_around_a_var_is_edited_and_the_var_stays() {
         ),
     );
     assert_eq!(
-        bed.mirror(&noted(&config("b", "x"), "see value now")),
+        repo.mirror(&noted(&config("b", "x"), "see value now")),
         [""; 0]
     );
     assert_eq!(
-        bed.mirror(&noted(&config("b", "x"), "see value later")),
+        repo.mirror(&noted(&config("b", "x"), "see value later")),
         ["-    note: see $(V) now", "+    note: see $(V) later"]
     );
-    bed.refused(&noted(&config("b", "x"), "see other later"));
+    repo.refused(&noted(&config("b", "x"), "see other later"));
 }
 
 #[test]
 fn a_value_that_is_copied_from_a_secret_is_never_written_or_shown() {
-    let mut bed = copying("s", "");
+    let mut repo = copying("s", "");
     let root = format!(
         "{}secretGenerator:\n- name: s\n  literals: [key=hunter2]\n",
-        bed.text(ROOT)
+        repo.text(ROOT)
     );
-    bed.put(ROOT, &root);
-    bed.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
-    bed.refused(&config("b", "b3RoZXI="));
-    let shown = shown(&mut bed, &config("b", "b3RoZXI="));
+    repo.put(ROOT, &root);
+    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    repo.refused(&config("b", "b3RoZXI="));
+    let shown = shown(&mut repo, &config("b", "b3RoZXI="));
     assert!(
         ["hunter2", "aHVudGVyMg", "b3RoZXI"]
             .iter()

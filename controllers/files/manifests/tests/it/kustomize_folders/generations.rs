@@ -5,23 +5,23 @@ use manifests::plan::{LiveGenerations, Omission, with_live_generations};
 use manifests::{Decision, Intent, Mode, Outcome, PruneMode};
 use model::{IssueKind, TypeId};
 
-use super::{ROOT, WEB, built, config, reading, removal, shown, web};
-use crate::support::{Bed, changed_lines, decision, id};
+use super::{ROOT, WEB, config, reading, removal, rendered, shown, web};
+use crate::support::{TestRepo, changed_lines, decision, id};
 
 const GENERATOR: &str =
     "resources: [web.yaml]\nconfigMapGenerator:\n- name: cfg\n  literals:\n  - key=one\n";
 
-fn hashed() -> Bed {
-    let mut bed = Bed::new()
+fn hashed() -> TestRepo {
+    let mut repo = TestRepo::new()
         .with(ROOT, &format!("namespace: demo\n{GENERATOR}"))
         .with("apps/web.yaml", &reading(WEB, "cfg"));
-    bed.policy.prune = PruneMode::Always;
-    bed
+    repo.policy.prune = PruneMode::Always;
+    repo
 }
 
 /// Returns the name that the generated object has in the build.
-fn name(bed: &Bed) -> String {
-    let objects = built(bed);
+fn name(repo: &TestRepo) -> String {
+    let objects = rendered(repo);
     let generated = objects
         .iter()
         .find(|object| object["kind"] != "Deployment")
@@ -34,43 +34,43 @@ fn user(name: &str) -> String {
 }
 
 /// Plans as the operator does, with a lookup in the cluster.
-fn apply_in(bed: &mut Bed, cluster: &[&str], intent: Intent) -> Outcome {
+fn apply_in(repo: &mut TestRepo, cluster: &[&str], intent: Intent) -> Outcome {
     let intents = [intent];
-    let mut folder = manifests::Folder::new(bed.policy.folder.clone());
+    let mut folder = manifests::Folder::new(repo.policy.folder.clone());
     let first = manifests::plan(
         &mut folder,
-        bed.files.tree(),
+        repo.files.tree(),
         &intents,
-        &bed.policy,
+        &repo.policy,
         Mode::Apply,
         None,
     )
     .unwrap();
-    let policy = with_live_generations(&folder, &bed.policy, &first, &mut |served, _, name| {
-        let objects = cluster.iter().map(|yaml| (*bed.desired(yaml)).clone());
+    let policy = with_live_generations(&folder, &repo.policy, &first, &mut |served, _, name| {
+        let objects = cluster.iter().map(|yaml| (*repo.desired(yaml)).clone());
         let asked = objects.filter(|it| {
             it.served().kind == served.kind && name.is_none_or(|name| it.id().name.as_str() == name)
         });
         Ok(asked.collect())
     });
-    bed.policy = policy.unwrap_or_else(|| bed.policy.clone());
-    let outcome = bed.apply(&intents);
-    bed.policy.live = LiveGenerations::default();
+    repo.policy = policy.unwrap_or_else(|| repo.policy.clone());
+    let outcome = repo.apply(&intents);
+    repo.policy.live = LiveGenerations::default();
     outcome
 }
 
-fn edit_in(bed: &mut Bed, cluster: &[&str]) -> Outcome {
-    let intent = bed.upsert(cluster[0]);
-    apply_in(bed, cluster, intent)
+fn edit_in(repo: &mut TestRepo, cluster: &[&str]) -> Outcome {
+    let intent = repo.upsert(cluster[0]);
+    apply_in(repo, cluster, intent)
 }
 
 /// Checks that a restart, which sweeps both types, changes nothing.
-fn assert_quiet(bed: &mut Bed, maps: &[&str], user: &str) {
+fn assert_quiet(repo: &mut TestRepo, maps: &[&str], user: &str) {
     let intents = [
-        bed.sweep(TypeId::new("", "configmaps"), maps, Vec::new()),
-        bed.sweep(TypeId::new("apps", "deployments"), &[user], Vec::new()),
+        repo.sweep(TypeId::new("", "configmaps"), maps, Vec::new()),
+        repo.sweep(TypeId::new("apps", "deployments"), &[user], Vec::new()),
     ];
-    let outcome = bed.plan(&intents, Mode::Apply);
+    let outcome = repo.plan(&intents, Mode::Apply);
     assert!(outcome.is_empty(), "{:?}", outcome.decisions);
     assert_eq!(
         (outcome.refusals().next(), outcome.retained.len()),
@@ -78,7 +78,7 @@ fn assert_quiet(bed: &mut Bed, maps: &[&str], user: &str) {
     );
     let cluster = [maps, &[user]].concat();
     for intent in intents {
-        let outcome = apply_in(bed, &cluster, intent);
+        let outcome = apply_in(repo, &cluster, intent);
         assert!(
             outcome.is_empty() && outcome.refusals().next().is_none(),
             "{:?}",
@@ -89,33 +89,33 @@ fn assert_quiet(bed: &mut Bed, maps: &[&str], user: &str) {
 
 #[test]
 fn edits_land_before_and_after_an_apply_and_old_generations_never_revert_them() {
-    let mut bed = hashed();
-    let first = name(&bed);
-    assert_quiet(&mut bed, &[&config(&first, "one")], &user(&first));
-    let explained = bed.plan(&[bed.upsert(&config(&first, "two"))], Mode::Explain);
+    let mut repo = hashed();
+    let first = name(&repo);
+    assert_quiet(&mut repo, &[&config(&first, "one")], &user(&first));
+    let explained = repo.plan(&[repo.upsert(&config(&first, "two"))], Mode::Explain);
     assert_eq!(
-        bed.mirror(&config(&first, "two")),
+        repo.mirror(&config(&first, "two")),
         ["-  - key=one", "+  - key=two"]
     );
-    assert_eq!(explained.renames[0].name, name(&bed));
+    assert_eq!(explained.renames[0].name, name(&repo));
     assert_eq!(explained.renames[0].referrers, ["Deployment web"]);
-    assert_quiet(&mut bed, &[&config(&first, "two")], &user(&first));
+    assert_quiet(&mut repo, &[&config(&first, "two")], &user(&first));
     assert_eq!(
-        bed.mirror(&config(&first, "three")),
+        repo.mirror(&config(&first, "three")),
         ["-  - key=two", "+  - key=three"]
     );
     let scaled = reading(&web(2, "nginx:1.0"), &first);
     assert_eq!(
-        bed.clone().mirror(&scaled),
+        repo.clone().mirror(&scaled),
         ["-  replicas: 1", "+  replicas: 2"]
     );
 
     // Applied without pruning.
-    let third = name(&bed);
+    let third = name(&repo);
     let (old, user) = (config(&first, "three"), user(&third));
-    assert_quiet(&mut bed, &[&old, &config(&third, "three")], &user);
+    assert_quiet(&mut repo, &[&old, &config(&third, "three")], &user);
     let outcome = edit_in(
-        &mut bed,
+        &mut repo,
         &[&config(&first, "stale"), &config(&third, "three"), &user],
     );
     let why = Omission::OtherGeneration {
@@ -125,108 +125,108 @@ fn edits_land_before_and_after_an_apply_and_old_generations_never_revert_them() 
 
     // Changing back restores the name of the old generation, whose content is stale.
     let back = config(&third, "one");
-    edit_in(&mut bed, &[&back, &old, &user]);
-    assert_eq!(changed_lines(&hashed(), &bed), [""; 0]);
-    assert_quiet(&mut bed, &[&old, &back], &user);
+    edit_in(&mut repo, &[&back, &old, &user]);
+    assert_eq!(changed_lines(&hashed(), &repo), [""; 0]);
+    assert_quiet(&mut repo, &[&old, &back], &user);
 
     // Pruned.
-    let outcome = apply_in(&mut bed, &[&back, &user], removal(&first));
+    let outcome = apply_in(&mut repo, &[&back, &user], removal(&first));
     assert_eq!(*decision(&outcome), Decision::NoChange);
 }
 
 #[test]
 fn an_edit_is_refused_if_no_generation_is_known_to_be_current() {
-    let mut bed = hashed();
+    let mut repo = hashed();
     let [one, other] = ["cfg-bbbbbbbbbb", "cfg-cccccccccc"].map(|name| config(name, "two"));
-    let outcome = edit_in(&mut bed, &[&one, &other]);
+    let outcome = edit_in(&mut repo, &[&one, &other]);
     assert_eq!(
         outcome.refusals().next().unwrap().issue,
         Some(IssueKind::AmbiguousGeneration)
     );
     assert!(outcome.is_empty());
 
-    let intents = [bed.upsert(&one)];
-    let mut folder = manifests::Folder::new(bed.policy.folder.clone());
+    let intents = [repo.upsert(&one)];
+    let mut folder = manifests::Folder::new(repo.policy.folder.clone());
     let first = manifests::plan(
         &mut folder,
-        bed.files.tree(),
+        repo.files.tree(),
         &intents,
-        &bed.policy,
+        &repo.policy,
         Mode::Apply,
         None,
     )
     .unwrap();
-    bed.policy = with_live_generations(&folder, &bed.policy, &first, &mut |_, _, _| {
+    repo.policy = with_live_generations(&folder, &repo.policy, &first, &mut |_, _, _| {
         Err("forbidden".to_owned())
     })
     .unwrap();
-    assert!(bed.refused(&one).message.contains("forbidden"));
+    assert!(repo.refused(&one).message.contains("forbidden"));
 }
 
 #[test]
 fn the_entry_goes_only_with_the_last_generation_and_the_last_referrer() {
-    let mut bed = hashed();
-    let current = name(&bed);
-    assert_eq!(bed.apply(&[removal(&current)]).refusals().count(), 1);
+    let mut repo = hashed();
+    let current = name(&repo);
+    assert_eq!(repo.apply(&[removal(&current)]).refusals().count(), 1);
     assert_eq!(
-        *decision(&bed.apply(&[removal("cfg-bbbbbbbbbb")])),
+        *decision(&repo.apply(&[removal("cfg-bbbbbbbbbb")])),
         Decision::NoChange
     );
     let user = Intent::Remove {
         id: id("apps", "deployments", "web"),
     };
-    let outcome = bed.apply(&[removal("cfg-bbbbbbbbbb"), user]);
+    let outcome = repo.apply(&[removal("cfg-bbbbbbbbbb"), user]);
     assert_eq!(outcome.counts().removed, 2, "{:?}", outcome.decisions);
-    assert!(!bed.text(ROOT).contains("cfg"));
+    assert!(!repo.text(ROOT).contains("cfg"));
 }
 
 #[test]
 fn a_key_of_a_base_is_overridden_by_a_merging_entry() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with(
             ROOT,
             "namespace: demo\nnamePrefix: x-\nresources: [../base]\n",
         )
         .with("base/kustomization.yaml", GENERATOR)
         .with("base/web.yaml", &reading(WEB, "cfg"));
-    let first = name(&bed);
+    let first = name(&repo);
     assert!(
-        bed.refused(&config(&first, "two"))
+        repo.refused(&config(&first, "two"))
             .remedy
             .contains("patches: Author")
     );
-    bed.policy.kustomize.patches = PatchMode::Author;
-    bed.mirror(&config(&first, "two"));
+    repo.policy.kustomize.patches = PatchMode::Author;
+    repo.mirror(&config(&first, "two"));
     assert!(
-        bed.text(ROOT).contains("behavior: merge"),
+        repo.text(ROOT).contains("behavior: merge"),
         "{}",
-        bed.text(ROOT)
+        repo.text(ROOT)
     );
-    assert_eq!(bed.mirror(&config(&first, "three")).len(), 2);
-    assert_eq!(bed.text("base/kustomization.yaml"), GENERATOR);
-    assert_eq!(built(&bed)[1]["data"]["key"], "three");
+    assert_eq!(repo.mirror(&config(&first, "three")).len(), 2);
+    assert_eq!(repo.text("base/kustomization.yaml"), GENERATOR);
+    assert_eq!(rendered(&repo)[1]["data"]["key"], "three");
 }
 
 #[test]
 fn a_generated_secret_is_never_written_shown_or_swept() {
     let generator = "namespace: demo\nresources: [web.yaml]\nsecretGenerator:\n- name: s\n  literals: [key=hunter2]\n";
-    let mut bed = hashed().with(ROOT, generator);
+    let mut repo = hashed().with(ROOT, generator);
     let secret = |name: &str, value: &str| {
         config(name, value).replace("ConfigMap", "Secret") + "type: Opaque\n"
     };
-    let name = name(&bed);
-    assert_eq!(bed.mirror(&secret(&name, "aHVudGVyMg==")), [""; 0]);
+    let name = name(&repo);
+    assert_eq!(repo.mirror(&secret(&name, "aHVudGVyMg==")), [""; 0]);
     assert!(
-        bed.refused(&secret(&name, "b3RoZXI="))
+        repo.refused(&secret(&name, "b3RoZXI="))
             .message
             .contains("secretGenerator")
     );
-    assert_eq!(bed.mirror(&secret("s-bbbbbbbbbb", "b3RoZXI=")), [""; 0]);
-    let sweep = bed.sweep(TypeId::new("", "secrets"), &[], Vec::new());
-    assert!(bed.apply(&[sweep]).is_empty());
+    assert_eq!(repo.mirror(&secret("s-bbbbbbbbbb", "b3RoZXI=")), [""; 0]);
+    let sweep = repo.sweep(TypeId::new("", "secrets"), &[], Vec::new());
+    assert!(repo.apply(&[sweep]).is_empty());
     // A new object changes the kustomization next to the literal.
     for live in [secret(&name, "b3RoZXI="), config("new", "x")] {
-        let shown = shown(&mut bed, &live);
+        let shown = shown(&mut repo, &live);
         assert!(
             ["hunter2", "aHVudGVyMg", "b3RoZXI"]
                 .iter()

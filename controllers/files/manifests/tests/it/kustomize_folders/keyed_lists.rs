@@ -3,8 +3,8 @@
 use manifests::kustomize::PatchMode;
 use serde_json::{Value, json};
 
-use super::{ROOT, built};
-use crate::support::{Bed, changed_lines};
+use super::{ROOT, rendered};
+use crate::support::{TestRepo, changed_lines};
 
 const PATCH: &str = "apps/deployment-web-patch.yaml";
 
@@ -20,13 +20,13 @@ fn deployment(variables: &str) -> String {
     manifests::yaml::canonical(object.as_object().unwrap())
 }
 
-fn overlay(variables: &str) -> Bed {
-    let mut bed = Bed::new()
+fn overlay(variables: &str) -> TestRepo {
+    let mut repo = TestRepo::new()
         .with("base/kustomization.yaml", "resources: [web.yaml]\n")
         .with("base/web.yaml", &deployment(variables))
         .with(ROOT, "resources:\n- ../base\n");
-    bed.policy.kustomize.patches = PatchMode::Author;
-    bed
+    repo.policy.kustomize.patches = PatchMode::Author;
+    repo
 }
 
 #[test]
@@ -37,38 +37,38 @@ fn a_variable_is_patched_by_name_and_survives_a_new_one_in_the_base() {
         ("A=a C=c", "N=n A=a C=c"),
     ] {
         let start = overlay("A=a B=b C=c");
-        let mut bed = start.clone();
-        bed.mirror(&deployment(live));
-        assert!(bed.find(PATCH).is_some(), "{live}: {:?}", bed.paths());
-        let later = bed
+        let mut repo = start.clone();
+        repo.mirror(&deployment(live));
+        assert!(repo.find(PATCH).is_some(), "{live}: {:?}", repo.paths());
+        let later = repo
             .clone()
             .with("base/web.yaml", &deployment("N=n A=a B=b C=c"));
         assert_eq!(
-            built(&later),
+            rendered(&later),
             manifests::yaml::values(&deployment(after_base_change)).unwrap(),
             "{live}"
         );
-        bed.mirror(&deployment("A=a B=b C=c"));
-        assert_eq!(changed_lines(&start, &bed), [""; 0], "{live}");
+        repo.mirror(&deployment("A=a B=b C=c"));
+        assert_eq!(changed_lines(&start, &repo), [""; 0], "{live}");
     }
 }
 
 #[test]
 fn the_order_of_variables_is_written_only_if_a_reference_depends_on_it() {
-    let mut bed = Bed::new().with("apps/web.yaml", &deployment("A=a B=$(A) C=c"));
-    assert_eq!(bed.mirror(&deployment("C=c A=a B=$(A)")), [""; 0]);
-    bed.mirror(&deployment("B=$(A) A=a C=c"));
-    assert_eq!(bed.text("apps/web.yaml"), deployment("B=$(A) A=a C=c"));
+    let mut repo = TestRepo::new().with("apps/web.yaml", &deployment("A=a B=$(A) C=c"));
+    assert_eq!(repo.mirror(&deployment("C=c A=a B=$(A)")), [""; 0]);
+    repo.mirror(&deployment("B=$(A) A=a C=c"));
+    assert_eq!(repo.text("apps/web.yaml"), deployment("B=$(A) A=a C=c"));
 }
 
 #[test]
 fn a_variable_that_must_stay_behind_another_is_patched_by_operations() {
-    let mut bed = overlay("A=a B=b");
-    bed.mirror(&deployment("A=a B=$(A)"));
+    let mut repo = overlay("A=a B=b");
+    repo.mirror(&deployment("A=a B=$(A)"));
     assert!(
-        bed.find("apps/deployment-web-ops.yaml").is_some(),
+        repo.find("apps/deployment-web-ops.yaml").is_some(),
         "{:?}",
-        bed.paths()
+        repo.paths()
     );
 }
 
@@ -80,9 +80,9 @@ fn an_added_or_removed_variable_is_undone_beside_a_persons_patch() {
         .with(ROOT, "resources:\n- ../base\npatches:\n- path: p.yaml\n")
         .with("apps/p.yaml", patch);
     for trial in ["A=a B=b C=c", "A=a", "A=a B=other"] {
-        let mut bed = start.clone();
-        bed.mirror(&deployment(trial));
-        bed.mirror(&deployment("A=a B=b"));
-        assert_eq!(changed_lines(&start, &bed), [""; 0], "{trial}");
+        let mut repo = start.clone();
+        repo.mirror(&deployment(trial));
+        repo.mirror(&deployment("A=a B=b"));
+        assert_eq!(changed_lines(&start, &repo), [""; 0], "{trial}");
     }
 }

@@ -24,7 +24,7 @@ mod substitutions;
 mod undo;
 mod unread;
 
-use crate::support::{Bed, id};
+use crate::support::{TestRepo, id};
 use manifests::Intent;
 
 const ROOT: &str = "apps/kustomization.yaml";
@@ -63,8 +63,8 @@ fn bare(name: &str, value: &str) -> String {
 }
 
 /// Returns the rendered objects of the folder.
-fn built(bed: &Bed) -> Vec<serde_json::Value> {
-    let render = manifests::kustomize::build(bed.files.tree(), &bed.policy.folder).unwrap();
+fn rendered(repo: &TestRepo) -> Vec<serde_json::Value> {
+    let render = manifests::kustomize::build(repo.files.tree(), &repo.policy.folder).unwrap();
     render
         .objects
         .iter()
@@ -78,9 +78,9 @@ fn reading(deployment: &str, name: &str) -> String {
 }
 
 /// Returns everything that a plan for one object shows.
-fn shown(bed: &mut Bed, live: &str) -> String {
-    let outcome = bed.plan(&[bed.upsert(live)], manifests::Mode::Explain);
-    let mut text = format!("{outcome:?}{}", outcome.diff(bed.files.tree()).unwrap());
+fn shown(repo: &mut TestRepo, live: &str) -> String {
+    let outcome = repo.plan(&[repo.upsert(live)], manifests::Mode::Explain);
+    let mut text = format!("{outcome:?}{}", outcome.diff(repo.files.tree()).unwrap());
     for explanation in outcome.explanations.objects.values() {
         for value in explanation
             .differences
@@ -94,7 +94,7 @@ fn shown(bed: &mut Bed, live: &str) -> String {
         if let Some(manifests::plan::Change::File(edit)) =
             explanation.fix.as_ref().map(|fix| &fix.change)
         {
-            text += &manifests::preview::diff_file(bed.files.tree(), edit).unwrap();
+            text += &manifests::preview::diff_file(repo.files.tree(), edit).unwrap();
         }
     }
     text
@@ -107,9 +107,12 @@ fn removal(name: &str) -> Intent {
 }
 
 /// A folder that is one kustomization of this text, over a Deployment and two ConfigMaps in one file.
-fn folder(root: &str) -> Bed {
-    Bed::new().with(ROOT, root).with("apps/web.yaml", WEB).with(
-        "apps/all.yaml",
-        &format!("{}---\n{}", bare("a", "x"), bare("b", "x")),
-    )
+fn folder(root: &str) -> TestRepo {
+    TestRepo::new()
+        .with(ROOT, root)
+        .with("apps/web.yaml", WEB)
+        .with(
+            "apps/all.yaml",
+            &format!("{}---\n{}", bare("a", "x"), bare("b", "x")),
+        )
 }

@@ -4,11 +4,11 @@ use manifests::{Decision, Mode, Placement};
 use model::{IssueKind, Sensitivity};
 
 use crate::kustomize_folders::{ROOT, WEB, bare, config, folder, removal, web};
-use crate::support::{Bed, decision};
+use crate::support::{TestRepo, decision};
 
 /// A root over a base in the same folder.
-fn own_base(more: &str) -> Bed {
-    Bed::new()
+fn own_base(more: &str) -> TestRepo {
+    TestRepo::new()
         .with(
             ROOT,
             &format!("namespace: demo\nresources:\n- base\n{more}"),
@@ -23,44 +23,44 @@ fn own_base(more: &str) -> Bed {
 
 #[test]
 fn a_base_of_the_same_folder_is_edited_itself() {
-    let mut bed = own_base("");
-    assert_eq!(bed.mirror(&web(4, "nginx:2")).len(), 4);
-    assert_eq!(bed.text(ROOT), "namespace: demo\nresources:\n- base\n");
-    bed.mirror(&config("new", "x"));
-    assert!(bed.text(ROOT).ends_with("- base\n- new.yaml\n"));
-    bed.apply(&[removal("a"), removal("new")]);
+    let mut repo = own_base("");
+    assert_eq!(repo.mirror(&web(4, "nginx:2")).len(), 4);
+    assert_eq!(repo.text(ROOT), "namespace: demo\nresources:\n- base\n");
+    repo.mirror(&config("new", "x"));
+    assert!(repo.text(ROOT).ends_with("- base\n- new.yaml\n"));
+    repo.apply(&[removal("a"), removal("new")]);
     assert_eq!(
-        bed.text("apps/base/kustomization.yaml"),
+        repo.text("apps/base/kustomization.yaml"),
         "resources:\n- web.yaml\n"
     );
-    assert_eq!(bed.find("apps/base/a.yaml"), None);
-    let mut bed = own_base("images:\n- name: nginx\n  newTag: '1'\n");
-    assert_eq!(bed.mirror(&web(4, "nginx:2")).len(), 4);
-    assert!(bed.text(ROOT).contains("newTag: '2'"));
+    assert_eq!(repo.find("apps/base/a.yaml"), None);
+    let mut repo = own_base("images:\n- name: nginx\n  newTag: '1'\n");
+    assert_eq!(repo.mirror(&web(4, "nginx:2")).len(), 4);
+    assert!(repo.text(ROOT).contains("newTag: '2'"));
 }
 
 #[test]
 fn the_nearest_kustomization_lists_a_new_file() {
-    let mut bed = own_base("");
+    let mut repo = own_base("");
     let read = Placement::read(
         [("v1/configmaps", "base/{name}.yaml")],
         None,
         None,
         &Sensitivity::default(),
     );
-    bed.policy.placement = read.unwrap();
-    bed.mirror(&config("new", "x"));
+    repo.policy.placement = read.unwrap();
+    repo.mirror(&config("new", "x"));
     // The base gives no namespace, so the document names its own.
-    assert_eq!(bed.text("apps/base/new.yaml"), config("new", "x"));
+    assert_eq!(repo.text("apps/base/new.yaml"), config("new", "x"));
     assert!(
-        bed.text("apps/base/kustomization.yaml")
+        repo.text("apps/base/kustomization.yaml")
             .contains("new.yaml")
     );
 }
 
 #[test]
 fn an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with(ROOT, "namespace: demo\nresources:\n- ../base\n")
         .with(
             "base/kustomization.yaml",
@@ -68,57 +68,57 @@ fn an_overlay_over_a_base_elsewhere_gets_objects_of_its_own() {
         )
         .with("base/web.yaml", WEB)
         .with("base/a.yaml", &bare("a", "x"));
-    let base = bed.clone();
-    assert_eq!(bed.mirror(&config("a", "x")), Vec::<String>::new());
+    let base = repo.clone();
+    assert_eq!(repo.mirror(&config("a", "x")), Vec::<String>::new());
     let intents = [
-        bed.upsert(&config("a", "z")),
-        bed.upsert(&config("new", "x")),
-        bed.upsert(&web(3, "nginx:1.0")),
+        repo.upsert(&config("a", "z")),
+        repo.upsert(&config("new", "x")),
+        repo.upsert(&web(3, "nginx:1.0")),
     ];
-    let outcome = bed.apply(&intents);
+    let outcome = repo.apply(&intents);
     assert_eq!(outcome.refusals().count(), 1);
     assert_eq!(
         outcome.refusals().next().unwrap().issue,
         Some(IssueKind::WriteEscapesScope)
     );
-    let root = bed.text(ROOT);
+    let root = repo.text(ROOT);
     assert!(
         root.contains("- ../base\n- new.yaml\n") && root.contains("count: 3"),
         "{root}"
     );
     for path in ["base/kustomization.yaml", "base/web.yaml", "base/a.yaml"] {
-        assert_eq!(base.text(path), bed.text(path));
+        assert_eq!(base.text(path), repo.text(path));
     }
 }
 
 #[test]
 fn a_removal_that_would_break_an_outside_build_is_refused() {
     // An overlay outside the folder patches one of its objects.
-    let elsewhere = |bed: Bed, root: &str| {
-        bed.with("prod/kustomization.yaml", root).with(
+    let elsewhere = |repo: TestRepo, root: &str| {
+        repo.with("prod/kustomization.yaml", root).with(
             "prod/patch.yaml",
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {extra: x}\n",
         )
     };
-    let mut bed = elsewhere(
+    let mut repo = elsewhere(
         folder("resources:\n- web.yaml\n- all.yaml\n"),
         "resources: [../apps]\npatches: [{path: patch.yaml}]\n",
     );
-    bed.policy.serialize_namespace = Some(false);
-    let outcome = bed.apply(&[removal("a")]);
+    repo.policy.serialize_namespace = Some(false);
+    let outcome = repo.apply(&[removal("a")]);
     let refusal = outcome.refusals().next().unwrap();
     assert!(refusal.message.contains("prod/patch.yaml"), "{refusal}");
-    let outcome = bed.apply(&[removal("b")]);
+    let outcome = repo.apply(&[removal("b")]);
     assert!(matches!(decision(&outcome), Decision::Removed { .. }));
     // A file that only a kustomization elsewhere names.
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with(
             "prod/kustomization.yaml",
             "namespace: demo\nresources: [../apps/a.yaml]\n",
         )
         .with("apps/a.yaml", &config("a", "x"));
-    assert_eq!(bed.mirror(&config("a", "z")).len(), 2);
-    let outcome = bed.apply(&[removal("a")]);
+    assert_eq!(repo.mirror(&config("a", "z")).len(), 2);
+    let outcome = repo.apply(&[removal("a")]);
     let refusal = outcome.refusals().next().unwrap();
     assert!(refusal.message.contains("../apps/a.yaml"), "{refusal}");
 }
@@ -126,9 +126,9 @@ fn a_removal_that_would_break_an_outside_build_is_refused() {
 #[test]
 fn an_ignored_resource_is_rendered_but_never_written() {
     for pattern in ["/base/", "a.yaml"] {
-        let mut bed = own_base("").with("apps/.gittargetignore", &format!("{pattern}\n"));
-        assert_eq!(bed.mirror(&config("a", "x")), Vec::<String>::new());
-        let refusal = bed.refused(&config("a", "z"));
+        let mut repo = own_base("").with("apps/.gittargetignore", &format!("{pattern}\n"));
+        assert_eq!(repo.mirror(&config("a", "x")), Vec::<String>::new());
+        let refusal = repo.refused(&config("a", "z"));
         assert_eq!(refusal.issue, Some(IssueKind::IgnoreShadowsManaged));
         assert!(refusal.message.contains(pattern), "{refusal}");
     }
@@ -136,7 +136,7 @@ fn an_ignored_resource_is_rendered_but_never_written() {
 
 #[test]
 fn a_created_kustomization_lists_the_existing_manifests() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with("apps/one.yaml", &config("one", "x"))
         .with(
             "apps/deep/two.yaml",
@@ -147,28 +147,28 @@ fn a_created_kustomization_lists_the_existing_manifests() {
         .with("apps/.gittargetignore", "/old/\n")
         .with("apps/.sops.yaml", "creation_rules: []\n");
     let none: [(&str, &str); 0] = [];
-    bed.policy.placement =
+    repo.policy.placement =
         Placement::read(none, None, Some(true), &Sensitivity::default()).unwrap();
-    assert_eq!(bed.mirror(&config("one", "x")), Vec::<String>::new());
-    assert_eq!(bed.mirror(&config("one", "z")).len(), 2);
-    assert_eq!(bed.find(ROOT), None);
+    assert_eq!(repo.mirror(&config("one", "x")), Vec::<String>::new());
+    assert_eq!(repo.mirror(&config("one", "z")).len(), 2);
+    assert_eq!(repo.find(ROOT), None);
     let intents = [
-        bed.upsert(&config("new", "x")),
+        repo.upsert(&config("new", "x")),
         removal("two"),
         removal("one"),
-        bed.upsert(&config("three", "z")),
+        repo.upsert(&config("three", "z")),
     ];
-    bed.apply(&intents);
+    repo.apply(&intents);
     assert!(
-        bed.text(ROOT)
+        repo.text(ROOT)
             .ends_with("resources:\n  - deep/two.yaml\n  - new.yaml\n")
     );
-    assert_eq!(bed.text("apps/deep/two.yaml"), config("three", "z"));
+    assert_eq!(repo.text("apps/deep/two.yaml"), config("three", "z"));
 }
 
 #[test]
 fn the_whole_repository_may_be_the_folder() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with(
             "kustomization.yaml",
             "namespace: demo\nresources:\n- a.yaml\n- sub\n",
@@ -176,19 +176,19 @@ fn the_whole_repository_may_be_the_folder() {
         .with("a.yaml", &bare("a", "x"))
         .with("sub/kustomization.yaml", "resources: [b.yaml]\n")
         .with("sub/b.yaml", &bare("b", "x"));
-    bed.policy.folder = model::FolderPath::root();
-    assert_eq!(bed.mirror(&config("b", "z")).len(), 2);
-    bed.mirror(&config("new", "x"));
-    bed.apply(&[removal("a"), removal("new")]);
+    repo.policy.folder = model::FolderPath::root();
+    assert_eq!(repo.mirror(&config("b", "z")).len(), 2);
+    repo.mirror(&config("new", "x"));
+    repo.apply(&[removal("a"), removal("new")]);
     assert_eq!(
-        bed.text("kustomization.yaml"),
+        repo.text("kustomization.yaml"),
         "namespace: demo\nresources:\n- sub\n"
     );
 }
 
 #[test]
 fn a_generator_with_several_inputs_takes_edits_but_no_new_key() {
-    let mut bed = Bed::new()
+    let mut repo = TestRepo::new()
         .with(ROOT, "namespace: demo\ngeneratorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator:\n- name: conf\n  envs: [a.env, b.env]\n  literals: [c=3]\n  files: [d=d.txt]\n")
         .with("apps/a.env", "# a\r\na=1\r\n")
         .with("apps/b.env", "b=2")
@@ -199,37 +199,37 @@ fn a_generator_with_several_inputs_takes_edits_but_no_new_key() {
         )
     };
     assert_eq!(
-        bed.mirror(&live("a: '1', b: '2', c: '3', d: \"4\\n\"")),
+        repo.mirror(&live("a: '1', b: '2', c: '3', d: \"4\\n\"")),
         Vec::<String>::new()
     );
-    let lines = bed.mirror(&live("a: '10', b: '20', c: '30', d: \"40\\n\""));
+    let lines = repo.mirror(&live("a: '10', b: '20', c: '30', d: \"40\\n\""));
     assert_eq!(lines.len(), 8, "{lines:?}");
-    assert_eq!(bed.text("apps/a.env"), "# a\r\na=10\r\n");
-    assert_eq!(bed.text("apps/b.env"), "b=20");
-    bed.mirror(&live("b: '20', d: \"40\\n\""));
-    assert_eq!(bed.text("apps/a.env"), "# a\r\n");
-    assert!(bed.text(ROOT).contains("literals: []"));
-    let refusal = bed.refused(&live("b: '20', d: \"40\\n\", new: x"));
+    assert_eq!(repo.text("apps/a.env"), "# a\r\na=10\r\n");
+    assert_eq!(repo.text("apps/b.env"), "b=20");
+    repo.mirror(&live("b: '20', d: \"40\\n\""));
+    assert_eq!(repo.text("apps/a.env"), "# a\r\n");
+    assert!(repo.text(ROOT).contains("literals: []"));
+    let refusal = repo.refused(&live("b: '20', d: \"40\\n\", new: x"));
     assert_eq!(refusal.issue, Some(IssueKind::UnplaceableEdit));
 }
 
 #[test]
 fn every_refusal_of_a_build_is_explained() {
-    let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n- ../base\ncommonLabels: {t: x}\nimages: [{name: busybox, newTag: '1'}]\n")
+    let mut repo = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n- ../base\ncommonLabels: {t: x}\nimages: [{name: busybox, newTag: '1'}]\n")
         .with("base/kustomization.yaml", "resources: [c.yaml]\n")
         .with("base/c.yaml", &bare("c", "x"));
     let intents = [
-        bed.upsert(&config("c", "z")),
-        bed.upsert(&config("a", "z")),
-        bed.upsert(&config("new", "z")),
+        repo.upsert(&config("c", "z")),
+        repo.upsert(&config("a", "z")),
+        repo.upsert(&config("new", "z")),
         removal("b"),
-        bed.upsert(&web(3, "nginx:9").replace(
+        repo.upsert(&web(3, "nginx:9").replace(
             "  name: web\n  namespace",
             "  labels: {t: x}\n  name: web\n  namespace",
         )),
     ];
-    let plain = bed.plan(&intents, Mode::Apply);
-    let explained = bed.plan(&intents, Mode::Explain);
+    let plain = repo.plan(&intents, Mode::Apply);
+    let explained = repo.plan(&intents, Mode::Explain);
     assert_eq!(plain.decisions, explained.decisions);
     assert_ne!(plain.refusals().count(), 0);
     let refused = plain

@@ -17,7 +17,7 @@ fn local_objects_are_edited_and_removed_and_no_other_object_is_placed() {
         "generators: [plugin.yaml]\n",
     ] {
         let entries = "images:\n- {name: nginx, newTag: '1.0'}\nreplicas:\n- {name: of-the-chart, count: 2}\n";
-        let mut bed = folder(&format!(
+        let mut repo = folder(&format!(
             "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n{input}{entries}"
         ))
         .with(
@@ -25,16 +25,16 @@ fn local_objects_are_edited_and_removed_and_no_other_object_is_placed() {
             "apiVersion: viaduct.ai/v1\nkind: ksops\nmetadata: {name: secrets}\n",
         );
         assert_eq!(
-            bed.mirror(&config("a", "z")),
+            repo.mirror(&config("a", "z")),
             ["-  key: x", "+  key: z"],
             "{input}"
         );
-        assert_eq!(bed.apply(&[removal("b")]).counts().removed, 1);
+        assert_eq!(repo.apply(&[removal("b")]).counts().removed, 1);
         for live in [
             config("new", "x"),
             config("new", "eA==").replace("ConfigMap", "Secret"),
         ] {
-            let outcome = bed.apply(&[bed.upsert(&live)]);
+            let outcome = repo.apply(&[repo.upsert(&live)]);
             assert!(matches!(
                 decision(&outcome),
                 Decision::LeftOut {
@@ -43,7 +43,7 @@ fn local_objects_are_edited_and_removed_and_no_other_object_is_placed() {
             ));
         }
         // The entry may also set the image of an object that is not rendered.
-        let refusal = bed.refused(&web(1, "nginx:2.0"));
+        let refusal = repo.refused(&web(1, "nginx:2.0"));
         assert!(refusal.message.contains("may also apply"), "{refusal}");
     }
 }
@@ -53,16 +53,16 @@ const OVER_REMOTE_BASE: &str =
 
 #[test]
 fn patches_and_generators_may_name_the_objects_of_a_remote_base() {
-    let mut bed = folder(&format!(
+    let mut repo = folder(&format!(
         "{OVER_REMOTE_BASE}patches:\n- path: patch.yaml\nconfigMapGenerator:\n- {{name: theirs, behavior: merge, literals: [key=x]}}\n"
     ))
     .with("apps/patch.yaml", &WEB.replace("web", "theirs"));
-    assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+    assert_eq!(repo.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
     for live in [
         config("theirs-6ct58987ht", "z"),
         web(2, "nginx:1.0").replace("web", "theirs"),
     ] {
-        let outcome = bed.apply(&[bed.upsert(&live)]);
+        let outcome = repo.apply(&[repo.upsert(&live)]);
         assert!(matches!(
             decision(&outcome),
             Decision::LeftOut {
@@ -74,15 +74,15 @@ fn patches_and_generators_may_name_the_objects_of_a_remote_base() {
 
 #[test]
 fn a_reference_that_a_remote_base_may_rewrite_is_not_overwritten() {
-    let mut bed = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &reading(WEB, "settings"));
+    let mut repo = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &reading(WEB, "settings"));
     let live = |name| reading(&web(2, "nginx:1.0"), name);
     assert_eq!(
-        bed.mirror(&live("settings-6ct58987ht")),
+        repo.mirror(&live("settings-6ct58987ht")),
         ["-  replicas: 1", "+  replicas: 2"]
     );
-    let refusal = bed.refused(&live("vendor-settings-6ct58987ht"));
+    let refusal = repo.refused(&live("vendor-settings-6ct58987ht"));
     assert!(refusal.message.contains("remote base"), "{refusal}");
-    assert_eq!(bed.mirror(&live("other")).len(), 2);
+    assert_eq!(repo.mirror(&live("other")).len(), 2);
 }
 
 #[test]
@@ -92,12 +92,12 @@ fn a_var_that_a_remote_base_may_define_is_not_overwritten() {
             "{deployment}        args: [{args}]\n        env:\n        - {{name: OWN, value: x}}\n"
         )
     };
-    let mut bed = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &with(WEB, "$(THEIRS), $(OWN)"));
-    let refusal = bed.refused(&with(&web(1, "nginx:1.0"), "db, $(OWN)"));
+    let mut repo = folder(OVER_REMOTE_BASE).with("apps/web.yaml", &with(WEB, "$(THEIRS), $(OWN)"));
+    let refusal = repo.refused(&with(&web(1, "nginx:1.0"), "db, $(OWN)"));
     assert!(refusal.message.contains("remote base"), "{refusal}");
-    bed.refused(&with(&web(1, "nginx:1.0"), "$(THEIRS), x"));
+    repo.refused(&with(&web(1, "nginx:1.0"), "$(THEIRS), x"));
     let longer = with(&web(1, "nginx:1.0"), "$(THEIRS), $(OWN), x");
-    assert_eq!(bed.mirror(&longer).len(), 2);
+    assert_eq!(repo.mirror(&longer).len(), 2);
 }
 
 #[test]
@@ -107,10 +107,10 @@ fn credentials_in_the_address_of_a_remote_base_are_never_shown() {
         "https://swordfish@example.com/org/repo",
         "https://example.com/release.yaml?token=swordfish",
     ] {
-        let mut bed = folder(&format!(
+        let mut repo = folder(&format!(
             "namespace: demo\nresources:\n- web.yaml\n- {address}\nreplicas:\n- {{name: web, count: 1}}\n"
         ));
-        let shown = shown(&mut bed, &web(2, "nginx:1.0"));
+        let shown = shown(&mut repo, &web(2, "nginx:1.0"));
         assert!(shown.contains("Content with a secret differs"), "{shown}");
         assert!(!shown.contains("swordfish"), "{shown}");
     }
@@ -122,17 +122,22 @@ fn what_a_remote_base_may_fill_in_is_neither_written_nor_shown() {
     let variable =
         |value: &str| format!("        env:\n        - name: KEY\n          value: {value}\n");
     let with = |value: &str| {
-        crate::support::Bed::new().with(super::ROOT, root).with(
-            "apps/web.yaml",
-            &format!("{}{}", super::WEB, variable(value)),
-        )
+        crate::support::TestRepo::new()
+            .with(super::ROOT, root)
+            .with(
+                "apps/web.yaml",
+                &format!("{}{}", super::WEB, variable(value)),
+            )
     };
     let live = |value: &str| format!("{}{}", super::web(1, "nginx:1.0"), variable(value));
     for var in ["$(KEY)", "$(lower-case)"] {
         with(var).refused(&live("swordfish"));
         assert!(!super::shown(&mut with(var), &live("swordfish")).contains("swordfish"));
     }
-    let built = super::built(&with("gen"));
-    let generated = built.iter().find(|it| it["kind"] == "ConfigMap").unwrap();
+    let rendered = super::rendered(&with("gen"));
+    let generated = rendered
+        .iter()
+        .find(|it| it["kind"] == "ConfigMap")
+        .unwrap();
     with("gen").refused(&live(generated["metadata"]["name"].as_str().unwrap()));
 }

@@ -3,22 +3,22 @@
 use manifests::kustomize::PatchMode;
 
 use super::{ROOT, WEB, bare, config, web};
-use crate::support::{Bed, changed_lines};
+use crate::support::{TestRepo, changed_lines};
 
 const OVERLAY: &str = "namespace: demo\nresources:\n- ../base\n";
 const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
 const WIDGET: &str = "apiVersion: example.org/v1\nkind: Widget\nmetadata:\n  name: w.1\n  namespace: demo\nspec:\n  rules:\n  - {host: a, port: 1}\n  - {host: b, port: 1}\n";
 
-fn overlay(mode: PatchMode, more: &str) -> Bed {
-    let mut bed = Bed::new()
+fn overlay(mode: PatchMode, more: &str) -> TestRepo {
+    let mut repo = TestRepo::new()
         .with("base/kustomization.yaml", "resources: [all.yaml]\n")
         .with(
             "base/all.yaml",
             &[WEB, &bare("a", "x"), &bare("b", "x"), WIDGET].join("---\n"),
         )
         .with(ROOT, &format!("{OVERLAY}{more}"));
-    bed.policy.kustomize.patches = mode;
-    bed
+    repo.policy.kustomize.patches = mode;
+    repo
 }
 
 fn indented(text: &str) -> String {
@@ -50,30 +50,30 @@ fn a_value_is_edited_in_the_patch_that_supplies_it_in_every_form() {
         ),
         (format!("patches:\n- patch: '{json}'\n{target}"), ""),
     ] {
-        let mut bed = overlay(PatchMode::ReadOnly, &entries).with("apps/p.yaml", file);
-        assert_eq!(bed.mirror(&config("a", "old")), [""; 0], "{entries}");
-        let refusal = bed.refused(&config("a", "new"));
+        let mut repo = overlay(PatchMode::ReadOnly, &entries).with("apps/p.yaml", file);
+        assert_eq!(repo.mirror(&config("a", "old")), [""; 0], "{entries}");
+        let refusal = repo.refused(&config("a", "new"));
         assert!(
             refusal.remedy.ends_with("spec.kustomize.patches: Edit"),
             "{refusal}"
         );
-        bed.policy.kustomize.patches = PatchMode::Edit;
-        bed.mirror(&config("a", "new"));
+        repo.policy.kustomize.patches = PatchMode::Edit;
+        repo.mirror(&config("a", "new"));
         assert_eq!(
-            bed.text(ROOT),
+            repo.text(ROOT),
             format!("{OVERLAY}{}", entries.replace("old", "new"))
         );
-        assert_eq!(bed.text("apps/p.yaml"), file.replace("old", "new"));
+        assert_eq!(repo.text("apps/p.yaml"), file.replace("old", "new"));
     }
 }
 
 #[test]
 fn a_mapping_that_a_patch_supplies_gains_and_loses_keys_there() {
     let patch = bare("a", "x").replace("  name: a\n", "  name: a\n  labels:\n    one: a\n");
-    let mut bed =
+    let mut repo =
         overlay(PatchMode::Edit, "patches:\n- path: p.yaml\n").with("apps/p.yaml", &patch);
     let live = config("a", "x").replace("  name: a\n", "  name: a\n  labels: {two: b}\n");
-    assert_eq!(bed.mirror(&live), ["-    one: a", "+    two: b"]);
+    assert_eq!(repo.mirror(&live), ["-    one: a", "+    two: b"]);
 }
 
 #[test]
@@ -83,47 +83,50 @@ fn a_field_of_a_base_becomes_a_patch_that_goes_when_the_value_returns() {
         refusal.remedy.ends_with("spec.kustomize.patches: Author"),
         "{refusal}"
     );
-    let mut bed = overlay(PatchMode::Author, "");
-    let before = bed.clone();
-    bed.mirror(&config("a", "z"));
+    let mut repo = overlay(PatchMode::Author, "");
+    let before = repo.clone();
+    repo.mirror(&config("a", "z"));
     assert_eq!(
-        bed.text(ROOT),
+        repo.text(ROOT),
         format!("{OVERLAY}patches:\n- path: configmap-a-patch.yaml\n")
     );
     assert_eq!(
-        bed.text("apps/configmap-a-patch.yaml"),
+        repo.text("apps/configmap-a-patch.yaml"),
         format!("{HEADER}{}", bare("a", "z"))
     );
-    bed.mirror(&config("b", "z"));
-    assert_eq!(bed.mirror(&config("a", "w")), ["-  key: z", "+  key: w"]);
-    bed.apply(&[bed.upsert(&config("a", "x")), bed.upsert(&config("b", "x"))]);
-    assert_eq!(changed_lines(&before, &bed), [""; 0]);
-    assert_eq!(bed.paths(), before.paths());
+    repo.mirror(&config("b", "z"));
+    assert_eq!(repo.mirror(&config("a", "w")), ["-  key: z", "+  key: w"]);
+    repo.apply(&[
+        repo.upsert(&config("a", "x")),
+        repo.upsert(&config("b", "x")),
+    ]);
+    assert_eq!(changed_lines(&before, &repo), [""; 0]);
+    assert_eq!(repo.paths(), before.paths());
 }
 
 #[test]
 fn a_container_is_patched_by_its_name_and_its_image_still_goes_to_an_entry() {
-    let mut bed = overlay(PatchMode::Author, "");
-    bed.mirror(&format!(
+    let mut repo = overlay(PatchMode::Author, "");
+    repo.mirror(&format!(
         "{}        workingDir: /srv\n",
         web(1, "nginx:2.0")
     ));
-    let patch = bed.text("apps/deployment-web-patch.yaml");
+    let patch = repo.text("apps/deployment-web-patch.yaml");
     assert!(
         patch.contains("- name: web\n          workingDir: /srv\n"),
         "{patch}"
     );
     assert!(
-        !patch.contains("nginx") && bed.text(ROOT).contains("newTag"),
+        !patch.contains("nginx") && repo.text(ROOT).contains("newTag"),
         "{patch}"
     );
 }
 
 #[test]
 fn a_list_without_a_merge_key_is_patched_by_tested_operations() {
-    let mut bed = overlay(PatchMode::Author, "");
-    let before = bed.clone();
-    bed.mirror(&format!(
+    let mut repo = overlay(PatchMode::Author, "");
+    let before = repo.clone();
+    repo.mirror(&format!(
         "{}  - {{host: c}}\n",
         WIDGET.replace("b, port: 1", "b, port: 2")
     ));
@@ -140,23 +143,27 @@ fn a_list_without_a_merge_key_is_patched_by_tested_operations() {
     host: c
 ";
     assert_eq!(
-        bed.text("apps/widget-w.1-ops.yaml"),
+        repo.text("apps/widget-w.1-ops.yaml"),
         format!("{HEADER}{operations}")
     );
-    assert!(bed.text(ROOT).contains(r"name: w\.1"), "{}", bed.text(ROOT));
-    bed.mirror(WIDGET);
-    assert_eq!(changed_lines(&before, &bed), [""; 0]);
+    assert!(
+        repo.text(ROOT).contains(r"name: w\.1"),
+        "{}",
+        repo.text(ROOT)
+    );
+    repo.mirror(WIDGET);
+    assert_eq!(changed_lines(&before, &repo), [""; 0]);
 }
 
 #[test]
 fn an_existing_patch_of_the_object_is_extended() {
     let patch =
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a # ours\n  labels: {team: a}\n";
-    let mut bed =
+    let mut repo =
         overlay(PatchMode::Author, "patches:\n- path: p.yaml\n").with("apps/p.yaml", patch);
     let live = config("a", "z").replace("  name: a\n", "  name: a\n  labels: {team: a}\n");
     assert_eq!(
-        bed.mirror(&live),
+        repo.mirror(&live),
         [
             "+data: # GitOps Reverser removes this when it is no longer needed",
             "+  key: z"
@@ -172,31 +179,31 @@ fn a_shared_patch_is_overridden_for_one_object_in_the_style_of_the_list() {
         refusal.remedy.ends_with("spec.kustomize.patches: Author"),
         "{refusal}"
     );
-    let mut bed = overlay(PatchMode::Author, shared);
-    bed.mirror(&config("a", "z"));
+    let mut repo = overlay(PatchMode::Author, shared);
+    repo.mirror(&config("a", "z"));
     let inline = indented(&format!("{HEADER}{}", bare("a", "z")));
     assert_eq!(
-        bed.text(ROOT),
+        repo.text(ROOT),
         format!("{OVERLAY}{shared}- patch: |-\n{inline}")
     );
-    bed.mirror(&config("a", "all"));
-    assert_eq!(bed.text(ROOT), format!("{OVERLAY}{shared}"));
+    repo.mirror(&config("a", "all"));
+    assert_eq!(repo.text(ROOT), format!("{OVERLAY}{shared}"));
 }
 
 #[test]
 fn a_component_in_the_folder_is_edited_and_new_objects_go_to_the_root() {
     let component =
         "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nresources: [c.yaml]\n";
-    let mut bed = overlay(PatchMode::ReadOnly, "components:\n- part\n")
+    let mut repo = overlay(PatchMode::ReadOnly, "components:\n- part\n")
         .with("apps/part/kustomization.yaml", component)
         .with("apps/part/c.yaml", &bare("c", "x"))
         .with(
             "apps/unused/kustomization.yaml",
             "kind: Component\ncrds: [x]\n",
         );
-    assert_eq!(bed.mirror(&config("c", "z")), ["-  key: x", "+  key: z"]);
-    bed.mirror(&config("new", "z"));
-    assert!(bed.text(ROOT).contains("- new.yaml"));
+    assert_eq!(repo.mirror(&config("c", "z")), ["-  key: x", "+  key: z"]);
+    repo.mirror(&config("new", "z"));
+    assert!(repo.text(ROOT).contains("- new.yaml"));
 }
 
 #[test]

@@ -3,17 +3,17 @@
 use model::RefusalCode;
 
 use crate::kustomize_folders::{WEB, bare, config, reading, removal};
-use crate::support::{Bed, changed_lines};
+use crate::support::{TestRepo, changed_lines};
 
 /// Two builds with these settings, each over one document.
-fn builds(a: (&str, &str), b: (&str, &str)) -> Bed {
-    let mut bed = Bed::new();
+fn builds(a: (&str, &str), b: (&str, &str)) -> TestRepo {
+    let mut repo = TestRepo::new();
     for (name, (settings, document)) in [("a", a), ("b", b)] {
         let root = format!("{settings}resources:\n- own.yaml\n");
-        bed.put(&format!("apps/{name}/kustomization.yaml"), &root);
-        bed.put(&format!("apps/{name}/own.yaml"), document);
+        repo.put(&format!("apps/{name}/kustomization.yaml"), &root);
+        repo.put(&format!("apps/{name}/own.yaml"), document);
     }
-    bed
+    repo
 }
 
 const DEMO: &str = "namespace: demo\n";
@@ -33,24 +33,24 @@ fn a_new_object_goes_to_the_only_build_that_fits() {
         (DEMO, DEMO, WEB.replace("web", "new"), new.clone()),
         (DEMO, DEMO, label(two.clone()), label(new.clone())),
     ] {
-        let mut bed = builds((other, &one), (settings, &document));
-        bed.mirror(&live);
-        let root = bed.text("apps/b/kustomization.yaml");
+        let mut repo = builds((other, &one), (settings, &document));
+        repo.mirror(&live);
+        let root = repo.text("apps/b/kustomization.yaml");
         assert!(root.contains("- new.yaml"), "{settings}{document}");
-        assert_eq!(bed.mirror(&live), Vec::<String>::new());
+        assert_eq!(repo.mirror(&live), Vec::<String>::new());
     }
 }
 
 #[test]
 fn a_deleted_object_returns_to_the_build_that_it_left_empty() {
-    let mut bed = builds((DEMO, &bare("one", "x")), (DEMO, &bare("own", "x")));
-    let start = bed.clone();
-    bed.apply(&[removal("own")]);
-    assert_eq!(bed.find("apps/b/own.yaml"), None);
-    bed.mirror(&config("own", "x"));
-    assert_eq!(bed.text("apps/b/own.yaml"), start.text("apps/b/own.yaml"));
+    let mut repo = builds((DEMO, &bare("one", "x")), (DEMO, &bare("own", "x")));
+    let start = repo.clone();
+    repo.apply(&[removal("own")]);
+    assert_eq!(repo.find("apps/b/own.yaml"), None);
+    repo.mirror(&config("own", "x"));
+    assert_eq!(repo.text("apps/b/own.yaml"), start.text("apps/b/own.yaml"));
     assert!(
-        changed_lines(&start, &bed)
+        changed_lines(&start, &repo)
             .iter()
             .all(|line| !line.contains("one"))
     );
@@ -59,11 +59,11 @@ fn a_deleted_object_returns_to_the_build_that_it_left_empty() {
 #[test]
 fn a_template_that_leads_out_of_the_fitting_build_is_refused() {
     for template in ["a/{name}.yaml", "{name}.yaml"] {
-        let bed = builds(
+        let repo = builds(
             ("namespace: dev\n", &bare("one", "x")),
             (DEMO, &bare("two", "x")),
         );
-        let refusal = bed
+        let refusal = repo
             .placed([("v1/configmaps", template)])
             .refused(&config("new", "x"));
         assert_eq!(refusal.code, RefusalCode::AmbiguousLayout);
@@ -79,13 +79,13 @@ fn weak_or_conflicting_evidence_chooses_no_build() {
         )
     };
     let with_port = format!("{WEB}        ports:\n        - name: new\n");
-    for mut bed in [
+    for mut repo in [
         emptied("", ("namespace: dev\n", WEB)),
         emptied(DEMO, (DEMO, &reading(WEB, "new"))),
         builds((DEMO, &bare("one", "x")), (DEMO, &with_port)),
     ] {
         assert_eq!(
-            bed.refused(&config("new", "x")).code,
+            repo.refused(&config("new", "x")).code,
             RefusalCode::AmbiguousLayout
         );
     }

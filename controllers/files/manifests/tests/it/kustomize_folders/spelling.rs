@@ -5,26 +5,26 @@ use crate::support::changed_lines;
 
 /// Creates, edits and removes an object, changes and restores an image and a replica count, and asserts that the files
 /// end up unchanged.
-fn lives(root: &str) {
-    let mut bed = folder(root);
-    let start = bed.clone();
+fn assert_round_trip(root: &str) {
+    let mut repo = folder(root);
+    let start = repo.clone();
     assert_eq!(
-        bed.mirror(&web(1, "nginx:1.0")),
+        repo.mirror(&web(1, "nginx:1.0")),
         Vec::<String>::new(),
         "{root}"
     );
     assert_eq!(
-        bed.mirror(&config("a", "x")),
+        repo.mirror(&config("a", "x")),
         Vec::<String>::new(),
         "{root}"
     );
-    bed.mirror(&config("new", "x"));
-    assert_eq!(bed.text("apps/new.yaml"), bare("new", "x"), "{root}");
-    assert_eq!(bed.mirror(&config("new", "z")).len(), 2, "{root}");
-    assert_eq!(bed.mirror(&web(4, "nginx:2.0")).len(), 4, "{root}");
-    assert_eq!(bed.mirror(&web(1, "nginx:1.0")).len(), 4, "{root}");
-    bed.apply(&[removal("new")]);
-    assert_eq!(changed_lines(&start, &bed), Vec::<String>::new(), "{root}");
+    repo.mirror(&config("new", "x"));
+    assert_eq!(repo.text("apps/new.yaml"), bare("new", "x"), "{root}");
+    assert_eq!(repo.mirror(&config("new", "z")).len(), 2, "{root}");
+    assert_eq!(repo.mirror(&web(4, "nginx:2.0")).len(), 4, "{root}");
+    assert_eq!(repo.mirror(&web(1, "nginx:1.0")).len(), 4, "{root}");
+    repo.apply(&[removal("new")]);
+    assert_eq!(changed_lines(&start, &repo), Vec::<String>::new(), "{root}");
 }
 
 #[test]
@@ -52,17 +52,17 @@ fn edits_round_trip_in_every_yaml_style_of_a_kustomization() {
         "namespace: demo\nresources:\n- >-\n  web.yaml\n- all.yaml\n",
         "namespace: !!str demo\nresources:\n- web.yaml\n- !!str all.yaml\n",
     ] {
-        lives(root);
+        assert_round_trip(root);
     }
 }
 
 #[test]
 fn a_file_among_the_bases_goes_with_its_entry() {
-    let mut bed = folder("namespace: demo\nbases: [all.yaml]\nresources: [web.yaml]\n");
-    bed.apply(&[removal("a"), removal("b")]);
-    assert_eq!(bed.find("apps/all.yaml"), None);
+    let mut repo = folder("namespace: demo\nbases: [all.yaml]\nresources: [web.yaml]\n");
+    repo.apply(&[removal("a"), removal("b")]);
+    assert_eq!(repo.find("apps/all.yaml"), None);
     assert_eq!(
-        bed.text(ROOT),
+        repo.text(ROOT),
         "namespace: demo\nbases: []\nresources: [web.yaml]\n"
     );
 }
@@ -96,16 +96,16 @@ fn entries_are_edited_in_every_spelling() {
         ),
     ] {
         let root = format!("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n{entries}");
-        let mut bed = folder(&root);
+        let mut repo = folder(&root);
         assert_eq!(
-            bed.mirror(&web(2, "nginx:1.1")),
+            repo.mirror(&web(2, "nginx:1.1")),
             Vec::<String>::new(),
             "{root}"
         );
-        bed.mirror(&web(5, "nginx:1.2"));
-        let text = bed.text(ROOT);
+        repo.mirror(&web(5, "nginx:1.2"));
+        let text = repo.text(ROOT);
         assert!(text.contains(tag), "{text}");
-        assert_eq!(bed.text("apps/web.yaml"), WEB);
+        assert_eq!(repo.text("apps/web.yaml"), WEB);
         if entries.contains("metadata: {name: &t") {
             assert!(text.contains("&t '1.1'"), "{text}");
         }
@@ -118,9 +118,9 @@ fn a_new_file_is_listed_in_a_kustomization_with_anchors() {
         "namespace: demo\nresources: &r\n- web.yaml\n- all.yaml\nvars: &v []\ncrds: *v\n",
         "namespace: demo\ncommonLabels: &l {}\ncommonAnnotations: *l\nresources: [web.yaml, all.yaml]\n",
     ] {
-        let mut bed = folder(root);
-        bed.mirror(&config("new", "x"));
-        assert!(bed.text(ROOT).contains("new.yaml"));
+        let mut repo = folder(root);
+        repo.mirror(&config("new", "x"));
+        assert!(repo.text(ROOT).contains("new.yaml"));
     }
 }
 
@@ -142,20 +142,20 @@ fn special_file_names_are_quoted_or_escaped_in_resources() {
         let role = format!(
             "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {{name: '{name}'}}\nrules: []\n"
         );
-        let mut bed = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
-        bed.mirror(&role);
-        assert_eq!(bed.text(ROOT).lines().last(), Some(entry));
+        let mut repo = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
+        repo.mirror(&role);
+        assert_eq!(repo.text(ROOT).lines().last(), Some(entry));
     }
 }
 
 #[test]
 fn a_value_in_a_quoted_inline_patch_without_an_api_version_is_edited() {
     let patch = r#"- {target: {name: a}, patch: "kind: ConfigMap\nmetadata: {name: any}\ndata: {key: one}"}"#;
-    let mut bed = folder(&format!(
+    let mut repo = folder(&format!(
         "namespace: demo\nResources: [web.yaml, all.yaml]\npatches:\n{patch}\n"
     ));
-    bed.policy.kustomize.patches = manifests::kustomize::PatchMode::Edit;
-    let changed = bed.mirror(&config("a", "two"));
+    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Edit;
+    let changed = repo.mirror(&config("a", "two"));
     assert_eq!(
         changed,
         [
@@ -167,25 +167,25 @@ fn a_value_in_a_quoted_inline_patch_without_an_api_version_is_edited() {
 
 #[test]
 fn a_kustomization_with_a_duplicate_key_is_rendered_but_not_edited() {
-    let mut bed = folder("namespace: old\nresources: [all.yaml]\nnamespace: demo\n");
-    assert_eq!(bed.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
-    let refusal = bed.refused(&config("new", "x"));
+    let mut repo = folder("namespace: old\nresources: [all.yaml]\nnamespace: demo\n");
+    assert_eq!(repo.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+    let refusal = repo.refused(&config("new", "x"));
     assert!(refusal.to_string().contains("duplicate key"), "{refusal}");
 }
 
 #[test]
 fn origin_annotations_are_no_edit() {
-    let mut bed =
+    let mut repo =
         folder("namespace: demo\nresources: [all.yaml]\nbuildMetadata: [originAnnotations]\n");
     let origin = "  annotations: {config.kubernetes.io/origin: 'path: all.yaml'}\ndata:";
     let live = config("a", "z").replace("data:\n  key", &format!("{origin}\n  key"));
-    assert_eq!(bed.mirror(&live), ["-  key: x", "+  key: z"]);
+    assert_eq!(repo.mirror(&live), ["-  key: x", "+  key: z"]);
 }
 
 #[test]
 fn deleting_a_generator_that_is_spelled_in_another_case_is_refused() {
     let root = "namespace: demo\nconfigmapGenerator:\n- name: g\n  options: {disableNameSuffixHash: true}\n";
-    let outcome = crate::support::Bed::new()
+    let outcome = crate::support::TestRepo::new()
         .with(super::ROOT, root)
         .apply(&[super::removal("g")]);
     assert_eq!(outcome.refusals().count(), 1);

@@ -5,39 +5,39 @@ use manifests::{Decision, PruneMode};
 use model::{RefusalCode, TypeId};
 
 use super::{WEB, config, folder, shown, web};
-use crate::support::{Bed, decision};
+use crate::support::{TestRepo, decision};
 
 const ROOT_TEXT: &str = "namespace: demo\nresources: [web.yaml, all.yaml]\n";
 
 /// Returns a plain folder and a kustomize folder with this file, both keeping tokens.
-fn keeping(text: &str) -> [Bed; 2] {
-    [Bed::new(), folder(ROOT_TEXT)].map(|mut bed| {
-        bed.policy.kustomize.keep_substitutions = true;
-        bed.with("apps/all.yaml", text)
+fn keeping(text: &str) -> [TestRepo; 2] {
+    [TestRepo::new(), folder(ROOT_TEXT)].map(|mut repo| {
+        repo.policy.kustomize.keep_substitutions = true;
+        repo.with("apps/all.yaml", text)
     })
 }
 
 #[test]
 fn a_token_stays_while_other_fields_land() {
     let map = |key: &str, other: &str| format!("{}  other: {other}\n", config("a", key));
-    for mut bed in keeping(&map("https://${DOMAIN}/x", "1st")) {
+    for mut repo in keeping(&map("https://${DOMAIN}/x", "1st")) {
         assert_eq!(
-            bed.mirror(&map("https://hunter2/x", "2nd")),
+            repo.mirror(&map("https://hunter2/x", "2nd")),
             ["-  other: 1st", "+  other: 2nd"]
         );
         // The text around the token differs.
         let live = map("https://hunter2/y", "3rd");
-        assert_eq!(bed.refused(&live).code, RefusalCode::WriteBoundaryRefused);
-        assert!(!shown(&mut bed, &live).contains("hunter2"));
+        assert_eq!(repo.refused(&live).code, RefusalCode::WriteBoundaryRefused);
+        assert!(!shown(&mut repo, &live).contains("hunter2"));
         for live in [map("https://hunter2/x", "${NEW}"), config("new", "${NEW}")] {
             assert!(
-                bed.refused(&live)
+                repo.refused(&live)
                     .message
                     .contains("new substitution token")
             );
         }
-        bed.policy.kustomize.keep_substitutions = false;
-        let refusal = bed.refused(&map("https://hunter2/x", "3rd"));
+        repo.policy.kustomize.keep_substitutions = false;
+        let refusal = repo.refused(&map("https://hunter2/x", "3rd"));
         assert_eq!(refusal.code, RefusalCode::RenderDoesNotMatchLive);
         assert!(refusal.remedy.contains("spec.substitutions: Keep"));
     }
@@ -51,53 +51,56 @@ fn a_reference_to_a_secret_is_never_replaced_by_its_value() {
             format!("{}  other: {other}\n", config("a", key))
                 .replace("\ndata:", &format!("\n{data}"))
         };
-        for mut bed in keeping(&map(reference, "1st")) {
+        for mut repo in keeping(&map(reference, "1st")) {
             assert_eq!(
-                bed.mirror(&map("hunter2", "2nd")),
+                repo.mirror(&map("hunter2", "2nd")),
                 ["-  other: 1st", "+  other: 2nd"]
             );
-            let created = bed.mirror(&config("new", "vault:kv/chat#password"));
+            let created = repo.mirror(&config("new", "vault:kv/chat#password"));
             assert!(created.concat().contains("kv/chat"));
-            bed.policy.kustomize.keep_substitutions = false;
+            repo.policy.kustomize.keep_substitutions = false;
             let live = map("hunter2", "3rd");
-            assert_eq!(bed.refused(&live).code, RefusalCode::RenderDoesNotMatchLive);
-            assert!(!shown(&mut bed, &live).contains("hunter2"));
+            assert_eq!(
+                repo.refused(&live).code,
+                RefusalCode::RenderDoesNotMatchLive
+            );
+            assert!(!shown(&mut repo, &live).contains("hunter2"));
         }
     }
 }
 
 #[test]
 fn a_rewritten_list_keeps_its_tokens() {
-    let [_, bed] = keeping(&config("a", "x"));
+    let [_, repo] = keeping(&config("a", "x"));
     let document = WEB.replace("replicas: 1", "replicas: ${COUNT}")
         + "        args:\n        - --key=${KEY}\n";
-    let mut bed = bed.with("apps/web.yaml", &document);
+    let mut repo = repo.with("apps/web.yaml", &document);
     let live = web(3, "nginx:1.0") + "        args: [--verbose, --key=hunter2]\n";
-    assert_eq!(bed.mirror(&live), ["+        - --verbose"]);
+    assert_eq!(repo.mirror(&live), ["+        - --verbose"]);
 }
 
 #[test]
 fn a_secret_that_matches_its_template_needs_no_encryption() {
     let secret = |value: &str| config("s", value).replace("ConfigMap", "Secret");
-    for mut bed in keeping(
+    for mut repo in keeping(
         &secret("${PASSWORD}")
             .replace("data", "stringData")
             .replace("metastringData", "metadata"),
     ) {
-        assert_eq!(bed.mirror(&secret("aHVudGVyMg==")), [""; 0]);
+        assert_eq!(repo.mirror(&secret("aHVudGVyMg==")), [""; 0]);
     }
 }
 
 #[test]
 fn an_object_whose_name_is_substituted_is_neither_placed_nor_swept() {
-    for mut bed in keeping(&config("app-${ENV}", "x")) {
-        bed.policy.prune = PruneMode::Always;
-        let sweep = bed.sweep(
+    for mut repo in keeping(&config("app-${ENV}", "x")) {
+        repo.policy.prune = PruneMode::Always;
+        let sweep = repo.sweep(
             TypeId::new("", "configmaps"),
             &[&config("app-prod", "z")],
             Vec::new(),
         );
-        let outcome = bed.apply(&[sweep]);
+        let outcome = repo.apply(&[sweep]);
         assert!(matches!(
             decision(&outcome),
             Decision::LeftOut {

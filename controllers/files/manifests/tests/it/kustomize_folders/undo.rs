@@ -3,33 +3,33 @@
 use manifests::kustomize::PatchMode;
 
 use super::{ROOT, WEB, config, web};
-use crate::support::{Bed, changed_lines};
+use crate::support::{TestRepo, changed_lines};
 
 const OVERLAY: &str = "namespace: demo\nresources:\n- ../base\n";
 const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
 
-fn overlay(base: &str, more: &str) -> Bed {
-    Bed::new()
+fn overlay(base: &str, more: &str) -> TestRepo {
+    TestRepo::new()
         .with("base/kustomization.yaml", "resources: [web.yaml]\n")
         .with("base/web.yaml", base)
         .with(ROOT, &format!("{OVERLAY}{more}"))
 }
 
 /// Mirrors some states, and asserts that the last one restores the files.
-fn assert_restored(start: &Bed, states: &[String]) {
-    let mut bed = start.clone();
+fn assert_restored(start: &TestRepo, states: &[String]) {
+    let mut repo = start.clone();
     for state in states {
-        assert_ne!(bed.mirror(state), [""; 0], "{state}");
+        assert_ne!(repo.mirror(state), [""; 0], "{state}");
     }
-    assert_eq!(changed_lines(start, &bed), [""; 0], "{states:?}");
+    assert_eq!(changed_lines(start, &repo), [""; 0], "{states:?}");
 }
 
 #[test]
 fn new_entries_are_marked_and_start_with_their_name() {
-    let mut bed = overlay(WEB, "");
-    bed.mirror(&web(3, "nginx:v2"));
+    let mut repo = overlay(WEB, "");
+    repo.mirror(&web(3, "nginx:v2"));
     assert_eq!(
-        bed.text(ROOT),
+        repo.text(ROOT),
         format!(
             "{OVERLAY}images:\n- name: nginx{MARKER}\n  newTag: v2\nreplicas:\n- name: web{MARKER}\n  count: 3\n"
         )
@@ -78,12 +78,12 @@ fn undo_keeps_a_user_entry_that_equals_the_base() {
 
 #[test]
 fn undo_keeps_an_entry_whose_marker_was_removed() {
-    let mut bed = overlay(WEB, "");
-    bed.mirror(&web(1, "nginx:1.1"));
-    let taken_over = bed.text(ROOT).replace(MARKER, "");
-    bed.put(ROOT, &taken_over);
-    bed.mirror(&web(1, "nginx:1.0"));
-    assert_eq!(bed.text(ROOT), taken_over.replace("1.1", "1.0"));
+    let mut repo = overlay(WEB, "");
+    repo.mirror(&web(1, "nginx:1.1"));
+    let taken_over = repo.text(ROOT).replace(MARKER, "");
+    repo.put(ROOT, &taken_over);
+    repo.mirror(&web(1, "nginx:1.0"));
+    assert_eq!(repo.text(ROOT), taken_over.replace("1.1", "1.0"));
 }
 
 #[test]
@@ -143,28 +143,28 @@ fn undo_keeps_lines_with_a_user_comment() {
     let states = [web(1, "nginx:1.1"), web(1, "nginx:1.0")];
     assert_restored(&overlay(WEB, "images: [] # filled by CI\n"), &states);
 
-    let mut bed = overlay(WEB, "");
-    bed.mirror(&states[0]);
-    let automated = bed.text(ROOT).replace("\"1.1\"", "\"1.1\" # policy");
-    bed.put(ROOT, &automated);
-    bed.mirror(&states[1]);
-    assert_eq!(bed.text(ROOT), automated.replace("1.1", "1.0"));
+    let mut repo = overlay(WEB, "");
+    repo.mirror(&states[0]);
+    let automated = repo.text(ROOT).replace("\"1.1\"", "\"1.1\" # policy");
+    repo.put(ROOT, &automated);
+    repo.mirror(&states[1]);
+    assert_eq!(repo.text(ROOT), automated.replace("1.1", "1.0"));
 }
 
 #[test]
 fn undo_keeps_a_user_field_below_a_key_that_we_added() {
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n";
-    let mut bed = overlay(WEB, "patches:\n- path: p.yaml\n").with("apps/p.yaml", patch);
-    bed.policy.kustomize.patches = PatchMode::Author;
-    bed.mirror(&format!(
+    let mut repo = overlay(WEB, "patches:\n- path: p.yaml\n").with("apps/p.yaml", patch);
+    repo.policy.kustomize.patches = PatchMode::Author;
+    repo.mirror(&format!(
         "{}        workingDir: /tmp\n",
         web(1, "nginx:1.0")
     ));
-    let pinned = format!("{}  replicas: 1\n", bed.text("apps/p.yaml"));
-    bed.put("apps/p.yaml", &pinned);
-    bed.mirror(&web(1, "nginx:1.0"));
+    let pinned = format!("{}  replicas: 1\n", repo.text("apps/p.yaml"));
+    repo.put("apps/p.yaml", &pinned);
+    repo.mirror(&web(1, "nginx:1.0"));
     assert_eq!(
-        bed.text("apps/p.yaml"),
+        repo.text("apps/p.yaml"),
         format!("{patch}spec:{MARKER}\n  replicas: 1\n")
     );
 }

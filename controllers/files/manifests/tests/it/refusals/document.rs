@@ -3,19 +3,19 @@
 use manifests::Intent;
 use model::{Collection, IssueKind, Namespace, RefusalCode, RefusalScope, Scope, Selector, TypeId};
 
-use crate::refusals::row::{CONF, Row};
-use crate::support::Bed;
+use crate::refusals::case::{CONF, Case};
+use crate::support::TestRepo;
 
 const FILE: &str = "apps/conf.yaml";
 
-pub(crate) fn rows() -> Vec<Row> {
-    let mut rows = uneditable();
-    rows.extend(values());
-    rows
+pub(crate) fn cases() -> Vec<Case> {
+    let mut cases = uneditable();
+    cases.extend(values());
+    cases
 }
 
-fn boundary(reason: impl Into<String>) -> Row {
-    Row::object(
+fn boundary(reason: impl Into<String>) -> Case {
+    Case::object(
         RefusalCode::WriteBoundaryRefused,
         IssueKind::NonEditableDocument,
         reason,
@@ -24,18 +24,18 @@ fn boundary(reason: impl Into<String>) -> Row {
 }
 
 /// Writes the document of `CONF` with `part` replaced.
-fn written(part: &'static str, otherwise: &'static str) -> impl Fn(&mut Bed) {
-    move |bed| {
+fn written(part: &'static str, otherwise: &'static str) -> impl Fn(&mut TestRepo) {
+    move |repo| {
         let text = CONF.replace("two", "one").replace(part, otherwise);
-        bed.put(FILE, &text);
+        repo.put(FILE, &text);
     }
 }
 
 /// YAML that cannot be edited safely: description, `data` lines, reported line and reported field.
-fn uneditable() -> Vec<Row> {
+fn uneditable() -> Vec<Case> {
     let cases: [(&str, &str, &str, Option<&str>); 13] = [
         (
-            "a key that stands twice",
+            "a duplicate key",
             "  a: one\n  b: x\n  'a': three",
             "'a'",
             Some("data.a"),
@@ -53,7 +53,7 @@ fn uneditable() -> Vec<Row> {
             Some("data[\"\"]"),
         ),
         (
-            "a key that is a number beyond all bounds",
+            "a key that is too large a number",
             "  a: one\n  18446744073709551615: x",
             "184467",
             Some("data.18446744073709551615"),
@@ -71,7 +71,7 @@ fn uneditable() -> Vec<Row> {
             Some("data.b"),
         ),
         (
-            "a tag of somebody's own",
+            "a custom tag",
             "  a: one\n  b: !mine x",
             "!mine",
             Some("data.b"),
@@ -107,7 +107,7 @@ fn uneditable() -> Vec<Row> {
             None,
         ),
         (
-            "an alias of what it stands in",
+            "a recursive alias",
             "  a: one\n  b: &b [*b]",
             "*b",
             Some("data.b"),
@@ -116,24 +116,24 @@ fn uneditable() -> Vec<Row> {
     cases
         .into_iter()
         .map(|(reason, data, words, field)| {
-            let row = boundary(reason)
+            let case = boundary(reason)
                 .given(written("  a: one", data))
                 .line(words);
-            let row = match field {
-                Some(field) => row.field(field),
-                None => row,
+            let case = match field {
+                Some(field) => case.field(field),
+                None => case,
             };
-            row.repaired(written("", ""))
+            case.repaired(written("", ""))
         })
         .collect()
 }
 
-fn values() -> Vec<Row> {
+fn values() -> Vec<Case> {
     let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, namespace: demo}\nspec: {replicas: 2}\n";
     let web = |version: &'static str| {
-        move |bed: &mut Bed| {
+        move |repo: &mut TestRepo| {
             let text = deployment.replace("apps/v1", version).replace('2', "1");
-            bed.put(FILE, &format!("# of the shop\n{text}"));
+            repo.put(FILE, &format!("# of the shop\n{text}"));
         }
     };
     vec![
@@ -143,7 +143,7 @@ fn values() -> Vec<Row> {
             .line("apiVersion")
             .field("apiVersion")
             .repaired(web("apps/v1")),
-        Row::object(
+        Case::object(
             RefusalCode::RenderDoesNotMatchLive,
             IssueKind::RenderDoesNotMatchLive,
             "a token that an applier fills in",
@@ -153,7 +153,7 @@ fn values() -> Vec<Row> {
         .line("${VALUE}")
         .field("data.a")
         .repaired(written("a: one", "a: $(VALUE)")),
-        Row::object(
+        Case::object(
             RefusalCode::MultipleSourceNamespaces,
             None,
             "two source namespaces for documents without one",
@@ -168,7 +168,7 @@ fn values() -> Vec<Row> {
             objects: Vec::new(),
             protected: Vec::new(),
         })
-        .given(|bed| bed.policy.serialize_namespace = Some(false))
-        .repaired(|bed| bed.policy.serialize_namespace = None),
+        .given(|repo| repo.policy.serialize_namespace = Some(false))
+        .repaired(|repo| repo.policy.serialize_namespace = None),
     ]
 }

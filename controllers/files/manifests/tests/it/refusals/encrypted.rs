@@ -3,8 +3,8 @@
 use model::{IssueKind, RefusalCode};
 use sops::NewIdentity;
 
-use crate::refusals::row::Row;
-use crate::support::{Bed, encryption};
+use crate::refusals::case::Case;
+use crate::support::{TestRepo, encryption};
 
 const FILE: &str = "apps/demo/secrets/login.sops.yaml";
 const KEPT: &str = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa";
@@ -15,39 +15,39 @@ fn login(password: &str) -> String {
     )
 }
 
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn cases() -> Vec<Case> {
     let parts = [keys(), configurations(), files(), kinds()];
     parts.into_iter().flatten().collect()
 }
 
-fn not_encrypted(reason: &str) -> Row {
+fn not_encrypted(reason: &str) -> Case {
     let code = RefusalCode::EncryptionNotConfigured;
-    Row::object(code, IssueKind::PlaintextSensitive, reason).live([&login("cGxhaW4=")])
+    Case::object(code, IssueKind::PlaintextSensitive, reason).live([&login("cGxhaW4=")])
 }
 
-fn with_key(bed: &mut Bed) {
-    bed.encryption = Some(encryption(&NewIdentity::generate()));
+fn with_key(repo: &mut TestRepo) {
+    repo.encryption = Some(encryption(&NewIdentity::generate()));
 }
 
-fn keys() -> Vec<Row> {
+fn keys() -> Vec<Case> {
     vec![
         not_encrypted("no encryption and no document").repaired(with_key),
         not_encrypted("no encryption and an encrypted document")
-            .given(|bed| {
-                encrypted_before(bed);
-                bed.encryption = None;
+            .given(|repo| {
+                encrypted_before(repo);
+                repo.encryption = None;
             })
             .at(FILE)
             .line("apiVersion")
             .repaired(with_key),
         not_encrypted("encryption without a recipient")
-            .given(|bed| bed.encryption = Some(manifests::Encryption::default()))
+            .given(|repo| repo.encryption = Some(manifests::Encryption::default()))
             .repaired(with_key),
     ]
 }
 
 /// Unusable `.sops.yaml` files. The repair lists the target's recipient.
-fn configurations() -> Vec<Row> {
+fn configurations() -> Vec<Case> {
     let cases: [(&str, &str); 6] = [
         (
             "a configuration of SOPS that is no YAML",
@@ -58,7 +58,7 @@ fn configurations() -> Vec<Row> {
             "creation_rules:\n  - age: {}\n",
         ),
         (
-            "a rule for another keeper of keys",
+            "a rule for an unsupported key type",
             "creation_rules:\n  - pgp: AB12\n",
         ),
         (
@@ -78,15 +78,15 @@ fn configurations() -> Vec<Row> {
         .into_iter()
         .map(|(reason, text)| {
             not_encrypted(reason)
-                .given(move |bed| {
-                    with_key(bed);
-                    bed.put(".sops.yaml", &text.replace("KEPT", KEPT));
+                .given(move |repo| {
+                    with_key(repo);
+                    repo.put(".sops.yaml", &text.replace("KEPT", KEPT));
                 })
                 .at(".sops.yaml")
-                .repaired(|bed| {
-                    let recipients = &bed.encryption.as_ref().unwrap().recipients;
+                .repaired(|repo| {
+                    let recipients = &repo.encryption.as_ref().unwrap().recipients;
                     let ours = recipients.first().unwrap().to_string();
-                    bed.put(
+                    repo.put(
                         ".sops.yaml",
                         &format!("creation_rules:\n  - age: {ours},{KEPT}\n"),
                     );
@@ -96,25 +96,25 @@ fn configurations() -> Vec<Row> {
 }
 
 /// Encrypts the Secret with its previous value and keeps the private key.
-fn encrypted_before(bed: &mut Bed) {
-    with_key(bed);
-    bed.mirror(&login("b2xk"));
+fn encrypted_before(repo: &mut TestRepo) {
+    with_key(repo);
+    repo.mirror(&login("b2xk"));
 }
 
-fn written_otherwise(from: &'static str, to: &'static str) -> impl Fn(&mut Bed) {
-    move |bed| {
-        encrypted_before(bed);
-        let text = bed.text(FILE).to_owned();
+fn written_otherwise(from: &'static str, to: &'static str) -> impl Fn(&mut TestRepo) {
+    move |repo| {
+        encrypted_before(repo);
+        let text = repo.text(FILE).to_owned();
         assert!(text.contains(from), "{from}");
-        bed.put(FILE, &text.replacen(from, to, 1));
+        repo.put(FILE, &text.replacen(from, to, 1));
     }
 }
 
 /// Encrypted files that cannot be updated. The repair encrypts the file again.
-fn files() -> Vec<Row> {
+fn files() -> Vec<Case> {
     let cases: [(&str, &str, &str); 13] = [
         (
-            "a file for another keeper of keys",
+            "a file for an unsupported key type",
             "sops:\n",
             "sops:\n  pgp:\n    - fp: AB\n      enc: x\n",
         ),
@@ -175,7 +175,7 @@ fn files() -> Vec<Row> {
             "kind: &kind Secret",
         ),
     ];
-    let mut rows: Vec<Row> = cases
+    let mut cases: Vec<Case> = cases
         .into_iter()
         .map(|(reason, from, to)| {
             not_encrypted(reason)
@@ -185,16 +185,16 @@ fn files() -> Vec<Row> {
                 .repaired(encrypted_anew)
         })
         .collect();
-    rows.extend([mixed(), several(), stranger()]);
-    rows
+    cases.extend([mixed(), several(), unsupported_recipient()]);
+    cases
 }
 
-fn several() -> Row {
+fn several() -> Case {
     not_encrypted("a file with two encrypted documents")
-        .given(|bed| {
-            encrypted_before(bed);
-            let text = bed.text(FILE).to_owned();
-            bed.put(
+        .given(|repo| {
+            encrypted_before(repo);
+            let text = repo.text(FILE).to_owned();
+            repo.put(
                 FILE,
                 &format!("{text}---\n{}", text.replace("login", "other")),
             );
@@ -204,11 +204,11 @@ fn several() -> Row {
         .repaired(encrypted_anew)
 }
 
-fn stranger() -> Row {
-    not_encrypted("a file for somebody whom we cannot encrypt for, and no private key")
-        .given(|bed| {
-            written_otherwise("recipient: age1", "recipient: age1yubikey1")(bed);
-            let known = bed.encryption.as_mut().unwrap();
+fn unsupported_recipient() -> Case {
+    not_encrypted("an unsupported recipient and no private key")
+        .given(|repo| {
+            written_otherwise("recipient: age1", "recipient: age1yubikey1")(repo);
+            let known = repo.encryption.as_mut().unwrap();
             known.identities = std::sync::Arc::default();
         })
         .at(FILE)
@@ -216,46 +216,48 @@ fn stranger() -> Row {
         .repaired(encrypted_anew)
 }
 
-fn mixed() -> Row {
+fn mixed() -> Case {
     let plain = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: conf\n  namespace: demo\ndata:\n  a: one\n";
-    Row::object(
+    Case::object(
         RefusalCode::WriteBoundaryRefused,
         IssueKind::NonEditableDocument,
         "a plain document in a file with an encrypted one",
     )
-    .given(move |bed| {
-        encrypted_before(bed);
-        let text = bed.text(FILE).replace("apiVersion: v1", "apiVersion: 'v1'");
-        bed.put(FILE, &format!("{text}---\n{plain}"));
+    .given(move |repo| {
+        encrypted_before(repo);
+        let text = repo
+            .text(FILE)
+            .replace("apiVersion: v1", "apiVersion: 'v1'");
+        repo.put(FILE, &format!("{text}---\n{plain}"));
     })
     .at(FILE)
     .line("apiVersion: v1")
-    .repaired(move |bed| {
-        encrypted_anew(bed);
-        bed.put("apps/conf.yaml", plain);
+    .repaired(move |repo| {
+        encrypted_anew(repo);
+        repo.put("apps/conf.yaml", plain);
     })
 }
 
 /// Replaces the file with a valid encrypted one.
-fn encrypted_anew(bed: &mut Bed) {
-    bed.remove(FILE);
-    encrypted_before(bed);
+fn encrypted_anew(repo: &mut TestRepo) {
+    repo.remove(FILE);
+    encrypted_before(repo);
 }
 
-fn kinds() -> Vec<Row> {
+fn kinds() -> Vec<Case> {
     let tenant = |more: &str| {
         format!(
             "apiVersion: core.cozystack.io/v1\nkind: TenantSecret\nmetadata:\n  name: t\n  namespace: demo\n{more}"
         )
     };
-    let listed = |bed: &mut Bed| {
-        *bed = Bed::with_sensitive(&["core.cozystack.io/tenantsecrets"]);
-        with_key(bed);
+    let listed = |repo: &mut TestRepo| {
+        *repo = TestRepo::with_sensitive(&["core.cozystack.io/tenantsecrets"]);
+        with_key(repo);
     };
-    let unlisted = |bed: &mut Bed| {
-        let files = bed.files.clone();
-        *bed = Bed::new();
-        bed.files = files;
+    let unlisted = |repo: &mut TestRepo| {
+        let files = repo.files.clone();
+        *repo = TestRepo::new();
+        repo.files = files;
     };
     let data = tenant("data:\n  p: cGxhaW4=\n");
     let before = tenant("data:\n  p: b2xk\n");
@@ -272,27 +274,27 @@ fn kinds() -> Vec<Row> {
             .live([&tenant("data:\n  p: 18446744073709551615\n")])
             .given(listed)
             .repaired(unlisted),
-        Row::object(
+        Case::object(
             RefusalCode::EncryptionNotConfigured,
             IssueKind::NonEditableDocument,
             "an encrypted document of a kind that is not sensitive",
         )
         .live([&data])
-        .given(move |bed| {
-            listed(bed);
-            bed.mirror(&before);
-            let (files, encryption) = (bed.files.clone(), bed.encryption.clone());
-            *bed = Bed::new();
-            bed.files = files;
-            bed.encryption = encryption;
+        .given(move |repo| {
+            listed(repo);
+            repo.mirror(&before);
+            let (files, encryption) = (repo.files.clone(), repo.encryption.clone());
+            *repo = TestRepo::new();
+            repo.files = files;
+            repo.encryption = encryption;
         })
         .at("apps/demo/core.cozystack.io/tenantsecrets/t.sops.yaml")
         .line("apiVersion")
-        .repaired(move |bed| {
-            let (files, encryption) = (bed.files.clone(), bed.encryption.clone());
-            listed(bed);
-            bed.files = files;
-            bed.encryption = encryption;
+        .repaired(move |repo| {
+            let (files, encryption) = (repo.files.clone(), repo.encryption.clone());
+            listed(repo);
+            repo.files = files;
+            repo.encryption = encryption;
         }),
     ]
 }

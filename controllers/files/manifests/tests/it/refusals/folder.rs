@@ -2,8 +2,8 @@
 
 use model::{FileEntry, IssueKind, RefusalCode};
 
-use crate::refusals::row::{CONF, Row};
-use crate::support::{Bed, path_of};
+use crate::refusals::case::{CONF, Case};
+use crate::support::{TestRepo, path_of};
 
 const OTHER: &str = "\
 apiVersion: v1
@@ -13,74 +13,74 @@ metadata:
   namespace: demo
 ";
 
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn cases() -> Vec<Case> {
     let parts = [entries(), texts(), documents(), identities()];
     parts.into_iter().flatten().collect()
 }
 
-fn put(path: &'static str, text: impl Into<String>) -> impl Fn(&mut Bed) {
+fn put(path: &'static str, text: impl Into<String>) -> impl Fn(&mut TestRepo) {
     let text = text.into();
-    move |bed| bed.put(path, &text)
+    move |repo| repo.put(path, &text)
 }
 
-fn remove(path: &'static str) -> impl Fn(&mut Bed) {
-    move |bed| bed.remove(path)
+fn remove(path: &'static str) -> impl Fn(&mut TestRepo) {
+    move |repo| repo.remove(path)
 }
 
-fn entries() -> Vec<Row> {
-    let link = |path| move |bed: &mut Bed| bed.put_entry(path, FileEntry::Symlink);
-    let module = |path| move |bed: &mut Bed| bed.put_entry(path, FileEntry::Submodule);
+fn entries() -> Vec<Case> {
+    let link = |path| move |repo: &mut TestRepo| repo.put_entry(path, FileEntry::Symlink);
+    let module = |path| move |repo: &mut TestRepo| repo.put_entry(path, FileEntry::Submodule);
     vec![
-        Row::folder(
+        Case::folder(
             IssueKind::ForeignSymlink,
             "a symbolic link with the name of a manifest",
         )
         .given(link("apps/link.yaml"))
         .at("apps/link.yaml")
         .repaired(put("apps/link.yaml", OTHER)),
-        Row::folder(
+        Case::folder(
             IssueKind::ForeignSymlink,
             "a symbolic link that may lead to a folder",
         )
         .given(link("apps/shared"))
         .at("apps/shared")
-        .repaired(|bed| {
-            bed.remove("apps/shared");
-            bed.put_entry("apps/shared.txt", FileEntry::Symlink);
+        .repaired(|repo| {
+            repo.remove("apps/shared");
+            repo.put_entry("apps/shared.txt", FileEntry::Symlink);
         }),
-        Row::folder(IssueKind::ForeignSubmodule, "a submodule")
+        Case::folder(IssueKind::ForeignSubmodule, "a submodule")
             .given(module("apps/vendor"))
             .at("apps/vendor")
-            .repaired(|bed| {
-                bed.remove("apps/vendor");
-                bed.put_entry("vendor", FileEntry::Submodule);
+            .repaired(|repo| {
+                repo.remove("apps/vendor");
+                repo.put_entry("vendor", FileEntry::Submodule);
             }),
-        Row::folder(
+        Case::folder(
             IssueKind::ForeignFile,
             "ignore rules below the root of the folder",
         )
         .given(put("apps/deep/.gittargetignore", "x.yaml\n"))
         .at("apps/deep/.gittargetignore")
-        .repaired(|bed| {
-            bed.remove("apps/deep/.gittargetignore");
-            bed.put("apps/.gittargetignore", "/deep/x.yaml\n");
+        .repaired(|repo| {
+            repo.remove("apps/deep/.gittargetignore");
+            repo.put("apps/.gittargetignore", "/deep/x.yaml\n");
         }),
-        Row::folder(IssueKind::ForeignSymlink, "a link on the way to the folder")
+        Case::folder(IssueKind::ForeignSymlink, "a link on the way to the folder")
             .given(link("apps"))
             .at("apps")
             .repaired(remove("apps")),
-        Row::folder(
+        Case::folder(
             IssueKind::ForeignSubmodule,
             "a submodule on the way to the folder",
         )
         .given(module("apps"))
         .at("apps")
         .repaired(remove("apps")),
-        Row::folder(IssueKind::ForeignFile, "a file on the way to the folder")
+        Case::folder(IssueKind::ForeignFile, "a file on the way to the folder")
             .given(put("apps", "a file\n"))
             .at("apps")
             .repaired(remove("apps")),
-        Row::folder(IssueKind::UnsupportedKustomize, "a kustomization")
+        Case::folder(IssueKind::UnsupportedKustomize, "a kustomization")
             .given(put("apps/kustomization.yaml", "resources: []\ncrds: [x]\n"))
             .at("apps/kustomization.yaml")
             .line("crds")
@@ -89,48 +89,48 @@ fn entries() -> Vec<Row> {
     ]
 }
 
-fn texts() -> Vec<Row> {
+fn texts() -> Vec<Case> {
     vec![
-        Row::folder(IssueKind::IgnoreShadowsManaged, "an ignore pattern that hides all YAML")
+        Case::folder(IssueKind::IgnoreShadowsManaged, "an ignore pattern that hides all YAML")
             .code(RefusalCode::IgnoreShadowsManagedPath)
             .given(put("apps/.gittargetignore", "# ours\nlegacy/\n**/*.yaml\n"))
             .at("apps/.gittargetignore")
             .line("**/*.yaml")
             .repaired(put("apps/.gittargetignore", "# ours\nlegacy/\nold-*.yaml\n")),
-        Row::folder(IssueKind::InvalidYaml, "UTF-16 without a byte order mark")
-            .given(|bed| {
+        Case::folder(IssueKind::InvalidYaml, "UTF-16 without a byte order mark")
+            .given(|repo| {
                 let bytes: &[u8] = b"a\0:\0 \0\xf6\0\n\0";
-                bed.files.put(&path_of("apps/bytes.yaml"), bytes);
+                repo.files.put(&path_of("apps/bytes.yaml"), bytes);
             })
             .at("apps/bytes.yaml")
             .repaired(put("apps/bytes.yaml", OTHER)),
-        Row::folder(IssueKind::InvalidYaml, "a file that does not parse")
+        Case::folder(IssueKind::InvalidYaml, "a file that does not parse")
             .given(put("apps/broken.yaml", "apiVersion: v1\nmetadata:\n\tname: x\n"))
             .at("apps/broken.yaml")
             .line("\tname")
             .repaired(put("apps/broken.yaml", OTHER)),
-        Row::folder(IssueKind::InvalidYaml, "an encrypted file's name without encryption")
+        Case::folder(IssueKind::InvalidYaml, "an encrypted file's name without encryption")
             .given(put("apps/plain.sops.yaml", OTHER))
             .at("apps/plain.sops.yaml")
             .line("apiVersion")
             .field("sops")
-            .repaired(|bed| {
-                bed.remove("apps/plain.sops.yaml");
-                bed.put("apps/plain.yaml", OTHER);
+            .repaired(|repo| {
+                repo.remove("apps/plain.sops.yaml");
+                repo.put("apps/plain.yaml", OTHER);
             }),
-        Row::folder(IssueKind::NonKrmYaml, "YAML that is no Kubernetes object")
+        Case::folder(IssueKind::NonKrmYaml, "YAML that is no Kubernetes object")
             .given(put("apps/values.yaml", "# of the chart\nreplicas: 2\n"))
             .at("apps/values.yaml")
             .line("replicas")
             .field("apiVersion")
             .repaired(put("apps/.gittargetignore", "/values.yaml\n")),
-        Row::folder(IssueKind::NonKrmYaml, "an object without a name")
+        Case::folder(IssueKind::NonKrmYaml, "an object without a name")
             .given(put("apps/nameless.yaml", "apiVersion: v1\nkind: ConfigMap\n"))
             .at("apps/nameless.yaml")
             .line("apiVersion")
             .field("metadata.name")
             .repaired(put("apps/nameless.yaml", OTHER)),
-        Row::folder(IssueKind::NonKrmYaml, "an encrypted list of objects")
+        Case::folder(IssueKind::NonKrmYaml, "an encrypted list of objects")
             .given(put(
                 "apps/all.yaml",
                 "# exported\napiVersion: v1\nkind: List\nitems:\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: other, namespace: demo}\nsops: {mac: x}\n",
@@ -142,10 +142,10 @@ fn texts() -> Vec<Row> {
     ]
 }
 
-fn documents() -> Vec<Row> {
+fn documents() -> Vec<Case> {
     let third = OTHER.replace("other", "third");
     vec![
-        Row::folder(
+        Case::folder(
             IssueKind::ImpureManagedFile,
             "something else beside Kubernetes documents",
         )
@@ -154,7 +154,7 @@ fn documents() -> Vec<Row> {
         .line("replicas")
         .field("apiVersion")
         .repaired(put("apps/many.yaml", format!("{OTHER}---\n{third}"))),
-        Row::folder(
+        Case::folder(
             IssueKind::MixedManagedAllowlisted,
             "an object in the configuration of SOPS",
         )
@@ -164,14 +164,14 @@ fn documents() -> Vec<Row> {
         ))
         .at("apps/.sops.yaml")
         .line("apiVersion")
-        .repaired(|bed| {
-            bed.put("apps/.sops.yaml", "creation_rules: []\n");
-            bed.put("apps/other.yaml", OTHER);
+        .repaired(|repo| {
+            repo.put("apps/.sops.yaml", "creation_rules: []\n");
+            repo.put("apps/other.yaml", OTHER);
         }),
     ]
 }
 
-fn identities() -> Vec<Row> {
+fn identities() -> Vec<Case> {
     let old = CONF.replace("two", "one");
     let deployment =
         "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, namespace: demo}\n";
@@ -181,26 +181,26 @@ fn identities() -> Vec<Row> {
     let encrypted = format!("# sealed\n{old}sops: {{mac: x}}\n");
     let in_two_files = {
         let old = old.clone();
-        move |bed: &mut Bed| {
-            bed.put("apps/a.yaml", &old);
-            bed.put("apps/b.yaml", &format!("# again\n{old}"));
+        move |repo: &mut TestRepo| {
+            repo.put("apps/a.yaml", &old);
+            repo.put("apps/b.yaml", &format!("# again\n{old}"));
         }
     };
     let plain_and_encrypted = {
         let old = old.clone();
-        move |bed: &mut Bed| {
-            bed.put("apps/a.yaml", &old);
-            bed.put("apps/b.sops.yaml", &encrypted);
+        move |repo: &mut TestRepo| {
+            repo.put("apps/a.yaml", &old);
+            repo.put("apps/b.sops.yaml", &encrypted);
         }
     };
     vec![
-        Row::folder(IssueKind::DuplicateIdentity, "one object in two files")
+        Case::folder(IssueKind::DuplicateIdentity, "one object in two files")
             .given(in_two_files)
             .at("apps/b.yaml")
             .line("name:")
             .field("metadata.name")
             .repaired(remove("apps/b.yaml")),
-        Row::folder(IssueKind::DuplicateIdentity, "one object twice in a file")
+        Case::folder(IssueKind::DuplicateIdentity, "one object twice in a file")
             .given(put(
                 "apps/a.yaml",
                 format!("{old}---\n{}", old.replace("name: conf", "name: 'conf'")),
@@ -209,7 +209,7 @@ fn identities() -> Vec<Row> {
             .line("name: 'conf'")
             .field("metadata.name")
             .repaired(put("apps/a.yaml", old)),
-        Row::folder(
+        Case::folder(
             IssueKind::DuplicateIdentity,
             "one object plain and encrypted",
         )
@@ -218,7 +218,7 @@ fn identities() -> Vec<Row> {
         .line("name:")
         .field("metadata.name")
         .repaired(remove("apps/b.sops.yaml")),
-        Row::folder(IssueKind::DuplicateIdentity, "one object in two versions")
+        Case::folder(IssueKind::DuplicateIdentity, "one object in two versions")
             .given(put("apps/a.yaml", format!("{deployment}---\n{beta}")))
             .at("apps/a.yaml")
             .line("{ name: web")

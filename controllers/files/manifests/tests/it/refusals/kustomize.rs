@@ -2,8 +2,8 @@
 
 use model::{FileEntry, IssueKind};
 
-use crate::refusals::row::{CONF, Row};
-use crate::support::Bed;
+use crate::refusals::case::{CONF, Case};
+use crate::support::TestRepo;
 
 pub(crate) const ROOT: &str = "apps/kustomization.yaml";
 const WEB: &str = "\
@@ -21,18 +21,18 @@ spec:
 pub(crate) const OTHER: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: other\ndata:\n  b: x\n";
 
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn cases() -> Vec<Case> {
     let parts = [fields(), kustomizations(), entries(), documents()];
     parts.into_iter().flatten().collect()
 }
 
 /// Sets up a folder with a Deployment and a ConfigMap; `more` is appended to its kustomization.
-pub(crate) fn root(more: &str) -> impl Fn(&mut Bed) + use<> {
+pub(crate) fn root(more: &str) -> impl Fn(&mut TestRepo) + use<> {
     let text = format!("namespace: demo\nresources:\n- web.yaml\n- other.yaml\n{more}\n");
-    move |bed| {
-        bed.put(ROOT, &text);
-        bed.put("apps/web.yaml", WEB);
-        bed.put("apps/other.yaml", OTHER);
+    move |repo| {
+        repo.put(ROOT, &text);
+        repo.put("apps/web.yaml", WEB);
+        repo.put("apps/other.yaml", OTHER);
     }
 }
 
@@ -41,19 +41,21 @@ fn labelled(label: &str) -> String {
     CONF.replace("  name:", &format!("  labels: {{{label}}}\n  name:"))
 }
 
-pub(crate) fn files<const N: usize>(files: [(&'static str, &'static str); N]) -> impl Fn(&mut Bed) {
-    move |bed| {
+pub(crate) fn files<const N: usize>(
+    files: [(&'static str, &'static str); N],
+) -> impl Fn(&mut TestRepo) {
+    move |repo| {
         for (path, text) in files {
-            bed.put(path, text);
+            repo.put(path, text);
         }
     }
 }
 
 /// A kustomization that is refused for a feature.
-pub(crate) fn refused(feature: &str, reason: impl Into<String>) -> Row {
-    Row::folder(IssueKind::UnsupportedKustomize, reason)
+pub(crate) fn refused(feature: &str, reason: impl Into<String>) -> Case {
+    Case::folder(IssueKind::UnsupportedKustomize, reason)
         .at(ROOT)
-        .says(format!("{feature}: "))
+        .message_prefix(format!("{feature}: "))
 }
 
 /// A case from a refused and an accepted kustomization snippet, with the reported line and field.
@@ -63,7 +65,7 @@ pub(crate) fn part(
     (given, repaired): (&'static str, &'static str),
     line: &'static str,
     field: &'static str,
-) -> Row {
+) -> Case {
     refused(feature, reason)
         .given(root(given))
         .line(line)
@@ -72,7 +74,7 @@ pub(crate) fn part(
 }
 
 /// Unsupported fields, which are accepted only when empty.
-fn fields() -> Vec<Row> {
+fn fields() -> Vec<Case> {
     [
         ("crds", "[c.json]", "[]"),
         ("openapi", "{path: x.json}", "{}"),
@@ -90,11 +92,11 @@ fn fields() -> Vec<Row> {
 }
 
 /// Invalid kustomization files.
-fn kustomizations() -> Vec<Row> {
+fn kustomizations() -> Vec<Case> {
     vec![
         part(
             "unparseable",
-            "a field that nobody knows",
+            "an unknown field",
             ("imagez: []", "images: []"),
             "imagez",
             "imagez",
@@ -118,7 +120,7 @@ fn kustomizations() -> Vec<Row> {
         ),
         part(
             "unparseable",
-            "a list that is one text",
+            "a string instead of a list",
             ("bases: x", "bases: []"),
             "bases",
             "bases",
@@ -133,7 +135,7 @@ fn kustomizations() -> Vec<Row> {
         .live([&labelled("app: '5'")]),
         part(
             "unparseable",
-            "a switch that is a text",
+            "a string instead of a boolean",
             (
                 "labels:\n- pairs: {a: b}\n  includeSelectors: 'no'",
                 "labels:\n- pairs: {a: b}\n  includeSelectors: false",
@@ -153,42 +155,42 @@ fn kustomizations() -> Vec<Row> {
             .given(root("images: [\n}"))
             .line("}")
             .repaired(root("images: [\n  ]")),
-        refused("unparseable", "a kustomization that says nothing")
+        refused("unparseable", "a kustomization with only a kind")
             .given(files([(ROOT, "kind: Kustomization\n")]))
             .line("kind")
             .repaired(files([(ROOT, "kind: Kustomization\nresources: []\n")])),
-        refused("unparseable", "a kustomization without a word")
+        refused("unparseable", "an empty kustomization")
             .given(files([(ROOT, "# nothing yet\n")]))
             .repaired(files([(ROOT, "# nothing yet\nresources: []\n")])),
         refused("unparseable", "a kustomization that is not UTF-8")
-            .given(|bed| {
+            .given(|repo| {
                 let path = crate::support::path_of(ROOT);
-                bed.files.put(&path, &b"namespace: \xff\n"[..]);
+                repo.files.put(&path, &b"namespace: \xff\n"[..]);
             })
             .repaired(root("")),
         refused(
             "render-failed",
             "a base's kustomization that is a symbolic link",
         )
-        .given(|bed| {
-            root("- ../base")(bed);
-            bed.put_entry("base/kustomization.yaml", FileEntry::Symlink);
+        .given(|repo| {
+            root("- ../base")(repo);
+            repo.put_entry("base/kustomization.yaml", FileEntry::Symlink);
         })
         .at("base/kustomization.yaml")
         .repaired(files([("base/kustomization.yaml", "resources: []\n")])),
         refused("render-failed", "two kustomizations in one folder")
-            .given(|bed| {
-                root("")(bed);
-                bed.put("apps/kustomization.yml", "resources: []\n");
+            .given(|repo| {
+                root("")(repo);
+                repo.put("apps/kustomization.yml", "resources: []\n");
             })
             .at("apps/kustomization.yml")
             .line("resources")
-            .repaired(|bed| bed.remove("apps/kustomization.yml")),
+            .repaired(|repo| repo.remove("apps/kustomization.yml")),
     ]
 }
 
 /// Invalid `images:` and `replicas:` entries.
-fn entries() -> Vec<Row> {
+fn entries() -> Vec<Case> {
     let image = |reason, texts, line, field| part("images", reason, texts, line, field);
     let count = |reason, texts, line, field| part("replicas", reason, texts, line, field);
     vec![
@@ -254,7 +256,7 @@ fn entries() -> Vec<Row> {
         ),
         part(
             "render-failed",
-            "a count for nothing that is there",
+            "a count that matches no object",
             (
                 "replicas:\n- name: gone\n  count: 2",
                 "replicas:\n- name: web\n  count: 2",
@@ -266,32 +268,32 @@ fn entries() -> Vec<Row> {
 }
 
 /// Documents in and beside the build.
-fn documents() -> Vec<Row> {
+fn documents() -> Vec<Case> {
     vec![
-        Row::folder(
+        Case::folder(
             IssueKind::DuplicateIdentity,
             "an object that two builds make of two documents",
         )
-        .given(|bed| {
+        .given(|repo| {
             for folder in ["a", "b"] {
                 let root = format!("apps/{folder}/kustomization.yaml");
-                bed.put(&root, "namespace: demo\nresources: [conf.yaml]\n");
+                repo.put(&root, "namespace: demo\nresources: [conf.yaml]\n");
                 let conf = CONF
                     .replace("two", "one")
                     .replace("  namespace: demo\n", "");
-                bed.put(&format!("apps/{folder}/conf.yaml"), &conf);
+                repo.put(&format!("apps/{folder}/conf.yaml"), &conf);
             }
         })
         .at("apps/b/conf.yaml")
         .line("name: conf")
         .field("metadata.name")
-        .repaired(|bed| {
-            bed.put(
+        .repaired(|repo| {
+            repo.put(
                 "apps/b/kustomization.yaml",
                 "namespace: shop\nresources: [conf.yaml]\n",
             );
         }),
-        Row::folder(
+        Case::folder(
             IssueKind::MixedManagedAllowlisted,
             "an object in a kustomization",
         )
@@ -299,11 +301,11 @@ fn documents() -> Vec<Row> {
         .at(ROOT)
         .line("apiVersion: v1")
         .repaired(root("")),
-        Row::folder(
+        Case::folder(
             IssueKind::ForeignSymlink,
             "a kustomization that is a symbolic link",
         )
-        .given(|bed| bed.put_entry(ROOT, FileEntry::Symlink))
+        .given(|repo| repo.put_entry(ROOT, FileEntry::Symlink))
         .at(ROOT)
         .repaired(root("")),
     ]

@@ -8,31 +8,31 @@
     reason = "a test reports a failure by panicking, and this one prints its table"
 )]
 
-mod built;
+mod build_failures;
+mod case;
 mod document;
 mod encrypted;
 mod folder;
 mod kustomize;
+mod kustomize_objects;
 mod place;
-mod row;
-mod unbuilt;
 
 use crate::support;
 use std::collections::BTreeSet;
 
+use case::Case;
 use manifests::Mode;
 use model::{IssueKind, RefusalCode};
-use row::Row;
 
-fn rows() -> Vec<Row> {
+fn cases() -> Vec<Case> {
     let parts = [
-        folder::rows(),
-        document::rows(),
-        place::rows(),
-        encrypted::rows(),
-        kustomize::rows(),
-        unbuilt::rows(),
-        built::rows(),
+        folder::cases(),
+        document::cases(),
+        place::cases(),
+        encrypted::cases(),
+        kustomize::cases(),
+        build_failures::cases(),
+        kustomize_objects::cases(),
     ];
     parts.into_iter().flatten().collect()
 }
@@ -42,15 +42,19 @@ fn every_refusal_is_triggered_and_resolved_by_its_repair() {
     let mut codes = BTreeSet::new();
     let mut issues = BTreeSet::new();
     let mut reasons = BTreeSet::new();
-    println!("{}", row::HEAD);
-    for row in rows() {
-        println!("{}", row.prove());
-        assert!(reasons.insert(row.reason.clone()), "twice: {}", row.reason);
-        codes.insert(row.code);
-        issues.extend(row.issue);
+    println!("{}", case::TABLE_HEADER);
+    for case in cases() {
+        println!("{}", case.check());
+        assert!(
+            reasons.insert(case.reason.clone()),
+            "twice: {}",
+            case.reason
+        );
+        codes.insert(case.code);
+        issues.extend(case.issue);
     }
     for code in RefusalCode::ALL {
-        let elsewhere = other_home_of_code(*code);
+        let elsewhere = code_tested_in(*code);
         assert_eq!(
             codes.contains(code),
             elsewhere.is_none(),
@@ -58,7 +62,7 @@ fn every_refusal_is_triggered_and_resolved_by_its_repair() {
         );
     }
     for issue in IssueKind::ALL {
-        let elsewhere = other_home_of_issue(*issue);
+        let elsewhere = issue_tested_in(*issue);
         assert_eq!(
             issues.contains(issue),
             elsewhere.is_none(),
@@ -68,7 +72,7 @@ fn every_refusal_is_triggered_and_resolved_by_its_repair() {
 }
 
 /// Names the tests that cover a code without a case here. The match is exhaustive on purpose.
-fn other_home_of_code(code: RefusalCode) -> Option<&'static str> {
+fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
     match code {
         RefusalCode::UnsupportedContent
         | RefusalCode::IgnoreShadowsManagedPath
@@ -97,7 +101,7 @@ fn other_home_of_code(code: RefusalCode) -> Option<&'static str> {
 }
 
 /// Names the tests that cover an issue without a case here.
-fn other_home_of_issue(issue: IssueKind) -> Option<&'static str> {
+fn issue_tested_in(issue: IssueKind) -> Option<&'static str> {
     match issue {
         IssueKind::DuplicateIdentity
         | IssueKind::ImpureManagedFile
@@ -140,13 +144,13 @@ fn a_file_that_is_too_large_is_refused_by_its_name() {
         }
     }
     for (lines, accepted) in [(200, false), (2, true)] {
-        let bed = support::Bed::new().with("apps/long.yaml", &"# a line\n".repeat(lines));
+        let repo = support::TestRepo::new().with("apps/long.yaml", &"# a line\n".repeat(lines));
         let tree = model::FileTree {
-            files: &bed.files.files,
-            contents: &Large(&bed.files),
+            files: &repo.files.files,
+            contents: &Large(&repo.files),
         };
-        let mut folder = manifests::Folder::new(bed.policy.folder.clone());
-        let outcome = manifests::plan(&mut folder, tree, &[], &bed.policy, Mode::Inspect, None);
+        let mut folder = manifests::Folder::new(repo.policy.folder.clone());
+        let outcome = manifests::plan(&mut folder, tree, &[], &repo.policy, Mode::Inspect, None);
         let outcome = outcome.unwrap();
         assert_eq!(outcome.folder.is_accepted(), accepted);
         for issue in outcome.folder.issues() {
@@ -160,14 +164,14 @@ fn a_file_that_is_too_large_is_refused_by_its_name() {
 #[test]
 fn a_folder_that_is_too_large_is_refused_by_its_largest_file() {
     for (count, accepted) in [(17, false), (15, true)] {
-        let mut bed = support::Bed::new();
+        let mut repo = support::TestRepo::new();
         let first = support::path_of("apps/f0.yaml");
-        bed.files.put(&first, vec![0xff_u8; 16 << 20]);
-        let entry = bed.files.files.get(&first).unwrap().clone();
+        repo.files.put(&first, vec![0xff_u8; 16 << 20]);
+        let entry = repo.files.files.get(&first).unwrap().clone();
         for index in 1..count {
-            bed.put_entry(&format!("apps/f{index}.yaml"), entry.clone());
+            repo.put_entry(&format!("apps/f{index}.yaml"), entry.clone());
         }
-        let outcome = bed.plan(&[], Mode::Inspect);
+        let outcome = repo.plan(&[], Mode::Inspect);
         let issues = outcome.folder.issues();
         let mut large = issues
             .iter()

@@ -4,8 +4,8 @@ use manifests::Placement;
 use model::{IssueKind, RefusalCode, Sensitivity};
 use sops::NewIdentity;
 
-use crate::refusals::row::{CONF, Row};
-use crate::support::{Bed, encryption};
+use crate::refusals::case::{CONF, Case};
+use crate::support::{TestRepo, encryption};
 
 const HOME: &str = "apps/demo/configmaps/conf.yaml";
 
@@ -39,50 +39,50 @@ data:
   p: cGxhaW4=
 ";
 
-pub(crate) fn rows() -> Vec<Row> {
-    let mut rows = paths();
-    rows.extend(meetings());
-    rows
+pub(crate) fn cases() -> Vec<Case> {
+    let mut cases = paths();
+    cases.extend(collisions());
+    cases
 }
 
-fn put(path: &'static str, text: &'static str) -> impl Fn(&mut Bed) {
-    move |bed| bed.put(path, text)
+fn put(path: &'static str, text: &'static str) -> impl Fn(&mut TestRepo) {
+    move |repo| repo.put(path, text)
 }
 
 fn templates<const N: usize>(
     by_type: [(&'static str, &'static str); N],
     default: Option<&'static str>,
-) -> impl Fn(&mut Bed) {
-    move |bed| {
+) -> impl Fn(&mut TestRepo) {
+    move |repo| {
         let key = NewIdentity::generate();
-        bed.encryption = Some(encryption(&key));
+        repo.encryption = Some(encryption(&key));
         let read = Placement::read(by_type, default, None, &Sensitivity::default());
-        bed.policy.placement = read.unwrap();
+        repo.policy.placement = read.unwrap();
     }
 }
 
-fn paths() -> Vec<Row> {
+fn paths() -> Vec<Case> {
     let long = "x".repeat(60);
     let labelled = CONF.replace(
         "  name:",
         &format!("  labels: {{a: {long}, b: {long}, c: {long}, d: {long}}}\n  name:"),
     );
     vec![
-        Row::placement(
+        Case::placement(
             RefusalCode::InvalidPath,
             "a folder where the file should be",
         )
         .given(put("apps/demo/configmaps/conf.yaml/note.txt", ""))
         .at(HOME)
-        .repaired(|bed| {
-            bed.remove("apps/demo/configmaps/conf.yaml/note.txt");
-            bed.put("apps/demo/configmaps/note.txt", "");
+        .repaired(|repo| {
+            repo.remove("apps/demo/configmaps/conf.yaml/note.txt");
+            repo.put("apps/demo/configmaps/note.txt", "");
         }),
-        Row::placement(RefusalCode::InvalidPath, "a file where a folder should be")
+        Case::placement(RefusalCode::InvalidPath, "a file where a folder should be")
             .given(put("apps/demo", ""))
             .at(HOME)
-            .repaired(|bed| bed.remove("apps/demo")),
-        Row::placement(
+            .repaired(|repo| repo.remove("apps/demo")),
+        Case::placement(
             RefusalCode::InvalidPath,
             "a file that becomes a folder in the same batch",
         )
@@ -105,7 +105,7 @@ fn paths() -> Vec<Row> {
             ],
             None,
         )),
-        Row::placement(RefusalCode::InvalidPath, "a name that no file system holds")
+        Case::placement(RefusalCode::InvalidPath, "a name that no file system holds")
             .given(templates(
                 [(
                     "v1/configmaps",
@@ -122,7 +122,7 @@ fn paths() -> Vec<Row> {
                 )],
                 None,
             )),
-        Row::object(
+        Case::object(
             RefusalCode::IgnoreShadowsManagedPath,
             IssueKind::IgnoreShadowsManaged,
             "a path that the ignore rules hide",
@@ -133,29 +133,30 @@ fn paths() -> Vec<Row> {
     ]
 }
 
-fn meetings() -> Vec<Row> {
+fn collisions() -> Vec<Case> {
     let encrypted =
         "apiVersion: v1\nkind: Secret\nmetadata: {name: x, namespace: demo}\nsops: {mac: x}\n";
-    let without_key = |bed: &mut Bed| bed.encryption = Some(encryption(&NewIdentity::generate()));
+    let without_key =
+        |repo: &mut TestRepo| repo.encryption = Some(encryption(&NewIdentity::generate()));
     vec![
-        Row::placement(
+        Case::placement(
             RefusalCode::MultiDocumentTarget,
             "a file that takes no further document",
         )
         .given(put(HOME, OTHER))
         .at(HOME)
-        .repaired(|bed| bed.put(HOME, &format!("{OTHER}\n"))),
-        Row::placement(
+        .repaired(|repo| repo.put(HOME, &format!("{OTHER}\n"))),
+        Case::placement(
             RefusalCode::PlaintextOntoEncrypted,
             "a plain object and an encrypted file",
         )
         .given(put(HOME, encrypted))
         .at(HOME)
-        .repaired(|bed| {
-            bed.remove(HOME);
-            bed.put("apps/x.sops.yaml", encrypted);
+        .repaired(|repo| {
+            repo.remove(HOME);
+            repo.put("apps/x.sops.yaml", encrypted);
         }),
-        Row::placement(
+        Case::placement(
             RefusalCode::PlaintextOntoEncrypted,
             "a template that names encrypted files",
         )
@@ -168,21 +169,21 @@ fn meetings() -> Vec<Row> {
             [("v1/configmaps", "{namespace}/{name}{sensitiveSuffix}")],
             None,
         )),
-        Row::placement(
+        Case::placement(
             RefusalCode::SensitiveAppend,
             "a sensitive object and a file that exists",
         )
         .live([SECRET])
-        .given(move |bed| {
-            without_key(bed);
-            bed.put(
+        .given(move |repo| {
+            without_key(repo);
+            repo.put(
                 "apps/demo/secrets/conf.sops.yaml",
                 &encrypted.replace("Secret", "ConfigMap"),
             );
         })
         .at("apps/demo/secrets/conf.sops.yaml")
-        .repaired(|bed| bed.remove("apps/demo/secrets/conf.sops.yaml")),
-        Row::placement(
+        .repaired(|repo| repo.remove("apps/demo/secrets/conf.sops.yaml")),
+        Case::placement(
             RefusalCode::SensitiveAppend,
             "two sensitive objects whose names make one path",
         )
@@ -203,17 +204,17 @@ fn meetings() -> Vec<Row> {
             [("v1/secrets", "{name}/{namespace}{sensitiveSuffix}")],
             None,
         )),
-        Row::placement(
+        Case::placement(
             RefusalCode::SensitiveAppend,
             "a shared template that a sensitive type reaches",
         )
         .live([TENANT])
-        .given(|bed| {
-            *bed = Bed::with_sensitive(&["core.cozystack.io/tenantsecrets"]);
+        .given(|repo| {
+            *repo = TestRepo::with_sensitive(&["core.cozystack.io/tenantsecrets"]);
             templates(
                 [("v1/secrets", "{namespace}/{name}{sensitiveSuffix}")],
                 Some("all.yaml"),
-            )(bed);
+            )(repo);
         })
         .repaired(templates(
             [
@@ -225,7 +226,7 @@ fn meetings() -> Vec<Row> {
             ],
             Some("all.yaml"),
         )),
-        Row::placement(
+        Case::placement(
             RefusalCode::MixedSensitivityNewFile,
             "plain and sensitive objects at one new path",
         )

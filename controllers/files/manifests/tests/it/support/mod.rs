@@ -23,7 +23,7 @@ pub(crate) const FOLDER: &str = "apps";
 
 /// An in-memory repository with the policy of one target.
 #[derive(Clone)]
-pub(crate) struct Bed {
+pub(crate) struct TestRepo {
     pub(crate) files: FilesInMemory,
     pub(crate) policy: Policy,
     pub(crate) encryption: Option<Encryption>,
@@ -31,7 +31,7 @@ pub(crate) struct Bed {
     draws: u64,
 }
 
-impl Bed {
+impl TestRepo {
     /// An empty repository; Secrets are the only sensitive type.
     pub(crate) fn new() -> Self {
         Self::with_sensitive(&[])
@@ -270,7 +270,7 @@ pub(crate) fn decision(outcome: &Outcome) -> &Decision {
 }
 
 /// Returns the removed and added lines of all files, prefixed with `-` and `+`.
-pub(crate) fn changed_lines(before: &Bed, after: &Bed) -> Vec<String> {
+pub(crate) fn changed_lines(before: &TestRepo, after: &TestRepo) -> Vec<String> {
     let paths: BTreeSet<String> = before.paths().into_iter().chain(after.paths()).collect();
     let mut lines = Vec::new();
     for path in paths {
