@@ -9,7 +9,7 @@ use model::{FileTree, FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
 
 use super::delta::{Delta, Difference, Item, deltas};
-use super::merge_patch::{merge_into, only_appends};
+use super::merge_patch::{merge_into, only_appends, rebase};
 use super::operations::operations;
 use super::route::Router;
 use super::target::{DesiredValue, Edit, FileLocation, Target};
@@ -251,6 +251,9 @@ impl<'a> Author<'a> {
             return Ok(None);
         };
         let before = router.bytes(&file)?;
+        let documents = marker::expanded(&file, &encoding::decode(&before).unwrap_or_default());
+        let in_file = marker::at(&documents, &marker::path_of(&written));
+        let extended = rebase(&patch.to_value(), extended, in_file);
         let edit = Edit {
             target: Target {
                 file: file.clone(),

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::delta::{Delta, Difference, Item};
+use super::marker::IDENTITY;
 use super::source::below;
 use crate::merge::merge_keys;
 use crate::node::Node;
@@ -57,6 +58,39 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>])
         )?;
     }
     Some(patch)
+}
+
+/// Carries a change from `old` to `new` over to `in_file`, which is `old` as the YAML editor reads it. Kustomize reads
+/// some plain scalars differently, such as `yes` and dates, and those must not look changed to the editor.
+pub(super) fn rebase(old: &Value, new: Value, in_file: Option<&Value>) -> Value {
+    match (old, new, in_file) {
+        (old, new, Some(in_file)) if *old == new => in_file.clone(),
+        (Value::Object(old), Value::Object(new), Some(Value::Object(in_file))) => {
+            let mut fields = in_file.clone();
+            fields.retain(|key, _| new.contains_key(key) || !old.contains_key(key));
+            for (key, value) in new {
+                let value = match old.get(&key) {
+                    Some(old) if *old == value => continue,
+                    Some(old) => rebase(old, value, in_file.get(&key)),
+                    None => value,
+                };
+                fields.insert(key, value);
+            }
+            fields.into()
+        }
+        (Value::Array(old), Value::Array(new), Some(Value::Array(in_file))) => {
+            let name = |item: &Value| IDENTITY.iter().find_map(|key| item.get(key)).cloned();
+            let rebased = |item: Value| {
+                let equal = old.iter().position(|old| *old == item);
+                match equal.or_else(|| old.iter().position(|old| name(old) == name(&item))) {
+                    Some(at) => rebase(&old[at], item, in_file.get(at)),
+                    None => item,
+                }
+            };
+            new.into_iter().map(rebased).collect()
+        }
+        (_, new, _) => new,
+    }
 }
 
 /// Whether the differences only append to lists whose order matters. Operations do that without naming the other items.

@@ -168,3 +168,17 @@ fn undo_keeps_a_user_field_below_a_key_that_we_added() {
         format!("{patch}spec:{MARKER}\n  replicas: 1\n")
     );
 }
+
+#[test]
+fn extending_a_user_patch_keeps_values_that_only_kustomize_reads_as_strings() {
+    let env = |name: &str, value: &str| {
+        format!("        env:\n        - name: {name}\n          value: {value}\n")
+    };
+    let mut start = overlay(WEB, "patches:\n- path: p.yaml\n").with(
+        &ROOT.replace("kustomization", "p"),
+        &(WEB.to_owned() + &env("y", "on")),
+    );
+    start.policy.kustomize.patches = PatchMode::Author;
+    let live = web(1, "nginx:1.0") + &env("'y'", "'on'");
+    assert_restored(&start, &[format!("{live}        workingDir: /srv\n"), live]);
+}
