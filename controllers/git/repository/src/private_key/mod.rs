@@ -4,6 +4,7 @@
 
 mod block;
 mod cost;
+mod short_scalar;
 #[cfg(test)]
 mod tests;
 
@@ -40,8 +41,10 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
     let block = Block::of(text).ok_or(KeyProblem::Unreadable)?;
     let bytes = block.bytes().ok_or(KeyProblem::Unreadable)?;
     if block.label == OPENSSH {
-        let key = PrivateKey::from_bytes(&bytes).map_err(|_| KeyProblem::Unreadable)?;
-        return open(key, passphrase);
+        return match PrivateKey::from_bytes(&bytes) {
+            Ok(key) => open(key, &bytes, passphrase),
+            Err(_) => short_scalar::read(&bytes).ok_or(KeyProblem::Unreadable),
+        };
     }
     let is_pkcs8 = PKCS8.contains(&block.label);
     let slow = is_too_slow_pkcs8(&bytes).filter(|_| is_pkcs8);
@@ -65,13 +68,15 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
     })
 }
 
-fn open(key: PrivateKey, passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {
+fn open(key: PrivateKey, file: &[u8], passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {
     match passphrase {
         _ if !key.is_encrypted() => Ok(key),
         None => Err(KeyProblem::NeedsPassphrase),
         Some(_) if is_too_slow(&key) => Err(KeyProblem::TooSlow),
         Some(passphrase) => key
             .decrypt(passphrase)
-            .map_err(|_| KeyProblem::WrongPassphrase),
+            .ok()
+            .or_else(|| short_scalar::decrypt(&key, file, passphrase))
+            .ok_or(KeyProblem::WrongPassphrase),
     }
 }

@@ -90,3 +90,38 @@ fn extra_whitespace_and_an_unneeded_passphrase_are_ignored() {
     let key = read(PLAIN, None).unwrap();
     assert_eq!(read(&indented, Some("not needed")), Ok(key));
 }
+
+#[test]
+fn a_p256_key_with_a_short_scalar_signs() {
+    let plain = "-----BEGIN OPENSSH PRIVATE KEY-----
+b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAAAAAABAAAAaAAAABNlY2RzYS
+1zaGEyLW5pc3RwMjU2AAAACG5pc3RwMjU2AAAAQQSv/fCI6MfwGUFDQWMgGbFAZbQDmG4h
+sNhF0e98Ful522OtMKRw897Y/B7e24uCmAW8p9aWrrq4moxzvLTPTHxLAAAAmO3MSU/tzE
+lPAAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBK/98Ijox/AZQUNB
+YyAZsUBltAOYbiGw2EXR73wW6XnbY60wpHDz3tj8Ht7bi4KYBbyn1pauuriajHO8tM9MfE
+sAAAAfCbkch72azTmL/YyQJ4RVxeKk370CJa+NDHz1PoxnogAAAAAB
+-----END OPENSSH PRIVATE KEY-----
+";
+    let encrypted = "-----BEGIN OPENSSH PRIVATE KEY-----
+b3BlbnNzaC1rZXktdjEAAAAAFmFlczI1Ni1nY21Ab3BlbnNzaC5jb20AAAAGYmNyeXB0AA
+AAGAAAABDwfTy/BIN4yQj1GgkyhFnRAAAAAQAAAAEAAABoAAAAE2VjZHNhLXNoYTItbmlz
+dHAyNTYAAAAIbmlzdHAyNTYAAABBBK/98Ijox/AZQUNBYyAZsUBltAOYbiGw2EXR73wW6X
+nbY60wpHDz3tj8Ht7bi4KYBbyn1pauuriajHO8tM9MfEsAAACg6Xo9R8Sjnm9vJTCh5naI
+ZlFClg0I5KV89evxRachpQJ56Ldp4+I+qimsXAbBYYkeLlw0jHD+dKveWpMZ6Vgsrxlchk
+vd7XL9IFdk2cHSDmJTDVjfJvNsi3g59+DqsGoD/bFgJXykdx3Qkeq4T2mLnR03Xv8qutrf
+MZaF28BoWDc10P4GcTi/MLuP+GRe4edd4F70axMBydL/e/XHXYp2AwjyhDugo+GzozpzvE
+h5zgU=
+-----END OPENSSH PRIVATE KEY-----
+";
+    for text in [plain, encrypted] {
+        let key = read(text, Some("phrase")).unwrap();
+        let signature = key
+            .sign("git", russh::keys::HashAlg::Sha512, b"text")
+            .unwrap();
+        key.public_key().verify("git", b"text", &signature).unwrap();
+    }
+    assert_eq!(
+        read(encrypted, Some("other")),
+        Err(KeyProblem::WrongPassphrase)
+    );
+}
