@@ -1,0 +1,226 @@
+//! Refusals that concern a kustomize build.
+
+use kustomize::Affixes;
+use kustomize::register::{RESOURCES, Unlistable};
+use model::{
+    Actor, FolderPath, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath,
+    ResourceId,
+};
+use yaml::FieldPath;
+
+use super::of_object;
+
+/// A build that worked fails with the batch's earlier changes.
+pub(crate) fn not_built(kustomization: &RepoPath) -> Refusal {
+    let problem = "it does not build with the other changes of the batch".to_owned();
+    not_verified(kustomization, problem)
+}
+
+/// An object is built from a file of the folder that is not read as manifests: it is hidden, or not YAML by its name.
+pub(crate) fn not_read(path: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::NonEditableDocument,
+        path,
+        "the object is built from a file that is ignored or has no YAML extension".to_owned(),
+        "change the file by hand, or give it a .yaml name that is not ignored",
+    )
+}
+
+/// A sensitive object comes from a base outside of the folder, which is never written.
+pub(crate) fn sensitive_base(path: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::WriteEscapesScope,
+        path,
+        format!("it is supplied by {path}, a file outside of the folder, which is never written"),
+        "change that file with sops",
+    )
+}
+
+/// A generated Secret differs or is gone. Its inputs are plaintext, or encrypted in a form that we do not write.
+pub(crate) fn generated_secret(kustomization: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::NonEditableDocument,
+        kustomization,
+        format!(
+            "it comes from a secretGenerator in {kustomization}, whose inputs are never written"
+        ),
+        "change the generator by hand, or replace it with a Secret that sops encrypts",
+    )
+}
+
+/// It is not known which generation of a hashed object is the current one.
+pub(crate) fn ambiguous_generation(
+    id: &ResourceId,
+    kustomization: &RepoPath,
+    problem: &str,
+    remedy: &str,
+) -> Refusal {
+    let message =
+        format!("cannot tell which generation of this hashed object is current: {problem}");
+    of_object(
+        id,
+        of_build(
+            IssueKind::AmbiguousGeneration,
+            kustomization,
+            message,
+            remedy,
+        ),
+    )
+}
+
+/// No document builds to the name of a new object.
+pub(crate) fn name_not_buildable(
+    id: &ResourceId,
+    kustomization: &RepoPath,
+    affixes: &Affixes,
+) -> Refusal {
+    let form = format!("{}NAME{}", affixes.prefix, affixes.suffix);
+    let message = format!("{kustomization} builds only names of the form {form}");
+    let remedy = "create the object with such a name, or mirror it into another folder";
+    of_object(
+        id,
+        of_build(IssueKind::NameNotBuildable, kustomization, message, remedy),
+    )
+}
+
+/// The build would not work any more.
+pub(crate) fn broken(kustomization: &RepoPath, problem: &str) -> Refusal {
+    not_verified(
+        kustomization,
+        format!("the folder would not build any more: {problem}"),
+    )
+}
+
+/// The build would not render the desired result.
+pub(crate) fn not_verified(kustomization: &RepoPath, problem: String) -> Refusal {
+    of_build(
+        IssueKind::KustomizeRenderRefused,
+        kustomization,
+        problem,
+        "change the files by hand",
+    )
+}
+
+/// A patch takes away a field that an object has.
+pub(crate) fn erased(kustomization: &RepoPath, field: &FieldPath) -> Refusal {
+    let mut refusal = of_build(
+        IssueKind::KustomizeRenderRefused,
+        kustomization,
+        format!(
+            "{field} is removed or truncated by a patch, and patches are not edited to match live changes"
+        ),
+        "change the patch by hand",
+    );
+    if let Some(at) = &mut refusal.at {
+        at.field = Some(field.to_string());
+    }
+    refusal
+}
+
+/// Another build would change with the edit.
+pub(crate) fn fan_in(kustomization: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::WriteFanIn,
+        kustomization,
+        format!("another build, {kustomization}, reads the same file and would change too"),
+        "give each build its own file for the values that differ",
+    )
+}
+
+/// Several builds outside the folder would change with the edit.
+pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
+    let mut refusal = fan_in(kustomization);
+    refusal
+        .remedy
+        .push_str(", or set spec.kustomize.sharedFiles: Edit to change all of them");
+    refusal
+}
+
+/// A nested build that cannot be rendered makes the object, or may.
+pub(crate) fn closed_build(path: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::UnsupportedKustomize,
+        path,
+        format!(
+            "{path} belongs to a nested build that cannot be rendered and may make this object"
+        ),
+        "run gitops-reverser analyze on that kustomization to see why, or add its folder to .gittargetignore if nothing applies it",
+    )
+}
+
+/// A file cannot be added to its kustomization, so it would never be built.
+pub(crate) fn unlistable(kustomization: &RepoPath, problem: &Unlistable) -> Refusal {
+    let mut refusal = of_build(
+        IssueKind::NonEditableDocument,
+        kustomization,
+        format!("the kustomization's resources list cannot be changed: {problem}"),
+        "change resources by hand",
+    );
+    if let Some(at) = &mut refusal.at {
+        at.field = Some(RESOURCES.to_owned());
+    }
+    refusal
+}
+
+pub(super) fn of_build(
+    issue: IssueKind,
+    kustomization: &RepoPath,
+    message: String,
+    remedy: &str,
+) -> Refusal {
+    Refusal {
+        code: RefusalCode::WriteBoundaryRefused,
+        issue: Some(issue),
+        scope: RefusalScope::Object,
+        object: None,
+        at: Some(Location {
+            path: kustomization.clone(),
+            line: None,
+            field: None,
+        }),
+        actor: Actor::Author,
+        message,
+        remedy: remedy.to_owned(),
+    }
+}
+
+/// The folder has several builds, and nothing says which of them gets a new object.
+pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
+    let names: Vec<&str> = roots.iter().map(|root| root.as_str()).collect();
+    Refusal {
+        code: RefusalCode::AmbiguousLayout,
+        issue: None,
+        scope: RefusalScope::Placement,
+        object: Some(id.clone()),
+        at: None,
+        actor: Actor::Platform,
+        message: format!(
+            "cannot choose a file for {id}: the folder covers several builds, {}, and no single one fits the \
+             object and its path",
+            names.join(", ")
+        ),
+        remedy: "point spec.path at one of them, and give each of the others a target of its own"
+            .to_owned(),
+    }
+}
+
+/// A folder that is to be built would get a file that nothing builds.
+pub(crate) fn unrendered(id: &ResourceId, path: &RepoPath, root: &FolderPath) -> Refusal {
+    Refusal {
+        code: RefusalCode::UnrenderedPlacement,
+        issue: None,
+        scope: RefusalScope::Placement,
+        object: Some(id.clone()),
+        at: Some(Location {
+            path: path.clone(),
+            line: None,
+            field: None,
+        }),
+        actor: Actor::Platform,
+        message: format!(
+            "{id} would be written to {path}, which the kustomization of {} does not govern",
+            root.as_str()
+        ),
+        remedy: "keep the template inside of that folder, or point spec.path at it".to_owned(),
+    }
+}
