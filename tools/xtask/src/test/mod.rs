@@ -3,6 +3,7 @@
 //! `runner` builds and runs the test binaries with a time limit for each test, `suites` lists what is too slow for
 //! the default run, and `tally` adds up the results.
 
+mod durations;
 mod runner;
 mod suites;
 mod tally;
@@ -27,6 +28,7 @@ const END_TO_END: [&str; 3] = ["e2e", "codegen", "demo"];
 /// enough that the API servers of two cores still answer in time.
 const END_TO_END_THREADS: usize = 4;
 const OTHER_THREADS: usize = 3;
+const SLOWEST_SHOWN: usize = 250;
 /// How long one test of the default run may take before it fails.
 const TIME_LIMIT: Duration = Duration::from_mins(15);
 
@@ -195,12 +197,19 @@ impl Report {
 
     fn add(&mut self, other: Self) {
         self.stages.extend(other.stages);
+        self.tally.durations.extend(other.tally.durations);
         self.tally.passed += other.tally.passed;
         self.tally.failed += other.tally.failed;
         self.tally.ignored += other.tally.ignored;
     }
 
     fn print(&self, ran_suites: bool) {
+        println!("== slowest tests");
+        let mut durations: Vec<_> = self.tally.durations.iter().collect();
+        durations.sort();
+        for (took, name) in durations.into_iter().rev().take(SLOWEST_SHOWN) {
+            println!("{:>7.1} s  {name}", took.as_secs_f64());
+        }
         println!("== summary");
         for (name, duration, succeeded) in &self.stages {
             let verdict = if *succeeded { "ok" } else { "FAILED" };

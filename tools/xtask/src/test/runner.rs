@@ -16,6 +16,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Deserializer, Value};
 use toolchain::repository::cargo;
 
+use super::durations::Results;
 use super::tally::Tally;
 
 const SLOW_NOTICE: &str = " has been running for over 60 seconds";
@@ -110,12 +111,14 @@ impl TestBinary {
         let kind = if self.is_unit { "unit" } else { "integration" };
         let mut output = format!("-- {} ({kind} tests)\n", self.package);
         let mut slow = SlowTests::default();
+        let (started, mut results) = (Instant::now(), Results::default());
         let failed_before = tally.failed;
         loop {
             match lines.recv_timeout(Duration::from_secs(1)) {
                 Ok(line) => {
                     slow.read(&line, Instant::now());
                     tally.read(&line);
+                    results.read(&line, started.elapsed());
                     if !run.streams && line.ends_with(" ... FAILED") {
                         println!("{}: {line}", self.package);
                     }
@@ -140,6 +143,11 @@ impl TestBinary {
                 self.package
             );
             tally.failed += 1;
+        }
+        for (took, name) in results.durations(run.threads) {
+            tally
+                .durations
+                .push((took, format!("{}: {name}", self.package)));
         }
         print!("{output}");
         Ok(())

@@ -1,5 +1,6 @@
 //! The named suites: tests that are ignored by default, and default tests with more cases or a longer duration.
 
+use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
@@ -14,6 +15,8 @@ use crate::image;
 
 /// How long one test of a suite may take before it fails.
 const TIME_LIMIT: Duration = Duration::from_mins(90);
+/// The commit that the suite `rolling-update` starts from.
+const PREVIOUS_COMMIT: &str = "44af8773a15d3a5f6fa7e31bc9c9cb9a41a84056";
 /// The value of a variable that is replaced by a new seed in each run. The tests print it.
 const NEW_SEED: &str = "<seed>";
 
@@ -38,8 +41,9 @@ type Variables = &'static [(&'static str, &'static str)];
 use Step::{Call, Tests, UnitTests};
 
 const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NEW_SEED)]);
+const KUSTOMIZE: Variables = &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)];
 const MANY_CASES: Variables = &[("PROPTEST_CASES", "10000")];
-const ROWS: Variables = &[("ROWS_CASES", "1000"), ("ROWS_SEED", NEW_SEED)];
+const PLANNER: Variables = &[("PLANNER_CASES", "1000"), ("PLANNER_SEED", NEW_SEED)];
 
 #[rustfmt::skip]
 pub(super) static ALL: &[Suite] = &[
@@ -58,8 +62,11 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
     ] },
-    Suite { name: "upgrade", about: "a rolling update and a Helm upgrade from the first release", steps: &[
+    Suite { name: "upgrade", about: "a Helm upgrade from the first release", steps: &[
         Tests("e2e", "suite_upgrade::", &[]),
+    ] },
+    Suite { name: "rolling-update", about: "a rolling update from the binary of an earlier commit", steps: &[
+        Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[]),
     ] },
     Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
         Tests("e2e", "suite_attribution::", &[]),
@@ -70,17 +77,17 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "journal", about: "200 kills of a branch writer, and its fsync calls under strace", steps: &[
         Call(install_strace),
         Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", "200"), ("JOURNAL_SEED", NEW_SEED)]),
-        Tests("writer", "writer::trace::", &[("JOURNAL_TRACE", "1")]),
+        Tests("writer", "writer::trace::", &[]),
     ] },
     Suite { name: "wire", about: "corrupted requests and broken connections to the Git host", steps: &[
-        Tests("e2e", "wire::whatever_the_wire_does", &[("WIRE_FAULTS", "40"), ("WIRE_SEED", NEW_SEED)]),
-        Tests("e2e", "hosts::offsets", &[("HOSTS_ROUNDS", "10")]),
+        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", "40"), ("HTTP_FAULTS_SEED", NEW_SEED)]),
+        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", "10")]),
     ] },
     Suite { name: "contention", about: "two other writers push every second for two minutes", steps: &[
         Tests("e2e", "contention::", &[("CONTENTION_SECONDS", "120")]),
     ] },
-    Suite { name: "fleet", about: "writes to fifty branches for a minute", steps: &[
-        Tests("e2e", "fleet::", &[("FLEET_SECONDS", "60")]),
+    Suite { name: "branches", about: "writes to fifty branches for a minute", steps: &[
+        Tests("e2e", "many_branches::", &[("MANY_BRANCHES_SECONDS", "60")]),
     ] },
     Suite { name: "sources", about: "a remote source cluster that fails and returns, and types that vanish", steps: &[
         Tests("e2e", "suite_sources::", &[]),
@@ -92,7 +99,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_views::", &[]),
     ] },
     Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
-        Tests("operator", "twins::", &[("TWIN_STEP", "1"), ("ROWS_CASES", "200")]),
+        Tests("operator", "parity::", &[("PARITY_STEP", "1"), ("PLANNER_CASES", "200")]),
     ] },
     Suite { name: "properties", about: "10,000 cases of each property test", steps: &[
         UnitTests(MANY_CASES),
@@ -101,18 +108,19 @@ pub(super) static ALL: &[Suite] = &[
         Tests("writer", "cycle::", &[("PROPTEST_CASES", "1000")]),
     ] },
     Suite { name: "planner", about: "1,000 generated cases for each rule of the planner", steps: &[
-        Tests("differential", "rows::", ROWS), Tests("differential", "built::", ROWS),
+        Tests("differential", "plain_folders::", PLANNER), Tests("differential", "kustomize_folders::", PLANNER),
     ] },
     Suite { name: "kustomize", about: "5,000 generated folders against kustomize's library", steps: &[
-        Tests("differential", "kustomize", &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)]),
-        Tests("differential", "reuse::", &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)]),
+        Tests("differential", "kustomize::", KUSTOMIZE),
+        Tests("differential", "kustomize_undo::", KUSTOMIZE),
+        Tests("differential", "reuse::", KUSTOMIZE),
     ] },
     Suite { name: "corpus", about: "edits of every YAML file in the pinned Go modules", steps: &[
         Tests("differential", "corpus::", &[]),
     ] },
     Suite { name: "fuzz", about: "ten minutes for each fuzz target", steps: &[
         Tests("differential", "fuzz::", &[("FUZZ_SECONDS", "600"), ("FUZZ_SEED", NEW_SEED)]),
-        Tests("differential", "wording::", &[("WORDING_CASES", "20000")]),
+        Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", "20000")]),
     ] },
     Suite { name: "licences", about: "licences, banned crates and sources, with cargo-deny", steps: &[
         Call(check_licences),
@@ -205,6 +213,29 @@ fn build_flux() -> Result<()> {
 
 fn build_argocd() -> Result<()> {
     Tools::ensure(&[Tool::ArgoCd]).map(drop)
+}
+
+/// Builds the operator of [`PREVIOUS_COMMIT`] in `target/previous`, unless `PREVIOUS_OPERATOR` names another binary.
+fn build_previous_operator() -> Result<()> {
+    if std::env::var_os("PREVIOUS_OPERATOR").is_some() {
+        return Ok(());
+    }
+    let clone = root().join("target/previous");
+    if !clone.exists() {
+        succeeds(
+            Command::new("git")
+                .args(["clone", "--quiet", "--shared"])
+                .arg(root())
+                .arg(&clone),
+        )?;
+    }
+    succeeds(
+        Command::new("git")
+            .args(["checkout", "--quiet", PREVIOUS_COMMIT])
+            .current_dir(&clone),
+    )?;
+    let build = ["build", "--package=gitops-reverser", "--target-dir=target"];
+    succeeds(cargo().args(build).current_dir(clone))
 }
 
 fn install_strace() -> Result<()> {

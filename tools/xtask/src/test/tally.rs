@@ -1,8 +1,10 @@
 //! Counting: the `test result:` lines of all test programs, added up.
 
 /// How many tests passed, failed and were left out.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub(super) struct Tally {
+    /// The duration and name of each test.
+    pub(super) durations: Vec<(std::time::Duration, String)>,
     pub(super) passed: u64,
     pub(super) failed: u64,
     pub(super) ignored: u64,
@@ -51,13 +53,6 @@ mod tests {
         for line in lines {
             tally.read(line);
         }
-        assert_eq!(
-            tally,
-            Tally {
-                passed: 12,
-                failed: 2,
-                ignored: 1
-            }
-        );
+        assert_eq!((tally.passed, tally.failed, tally.ignored), (12, 2, 1));
     }
 }

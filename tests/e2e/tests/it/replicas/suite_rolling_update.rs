@@ -1,18 +1,21 @@
 //! A rolling update from an earlier build of the operator.
 
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use super::suite_replicas::check_rollout_from;
 
 #[test]
-#[ignore = "needs PREVIOUS_OPERATOR"]
+#[ignore = "suite rolling-update"]
 fn discovery_and_namespace_deletion_work_during_an_update_from_an_earlier_build() {
-    let previous = env::var_os("PREVIOUS_OPERATOR")
-        .expect("set PREVIOUS_OPERATOR to the absolute path of an earlier gitops-reverser binary");
+    let built = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../target/previous/target/debug/gitops-reverser");
+    let previous = env::var_os("PREVIOUS_OPERATOR").map_or(built, PathBuf::from);
     let current = e2e::operator::program().unwrap();
     assert!(
-        fs::read(&previous).expect("cannot read PREVIOUS_OPERATOR") != fs::read(current).unwrap(),
+        fs::read(&previous).expect("no earlier binary: run the suite, or set PREVIOUS_OPERATOR")
+            != fs::read(current).unwrap(),
         "PREVIOUS_OPERATOR is identical to the current binary"
     );
-    check_rollout_from(previous.into());
+    check_rollout_from(previous);
 }
