@@ -151,7 +151,7 @@ mod tests {
     /// Returns the usage of a shell that opens some files and then sleeps.
     fn usage_after(workbench: &Workbench, name: &str, opening: &str) -> Usage {
         let mut command = Command::new("sh");
-        command.args(["-c", &format!("{opening} echo ready; exec sleep 1000")]);
+        command.args(["-c", &format!("{opening} echo ready; sleep 1000; exit")]);
         let process = workbench.start(name, &mut command).unwrap();
         wait::until("the shell", wait::GENEROUS, || {
             process.log().contains("ready").then_some(())

@@ -39,7 +39,7 @@ impl Interrupt {
             .build()
             .context(failed)?;
         let (mut interrupt, mut terminate) = {
-            let _inside = runtime.connect();
+            let _inside = runtime.enter();
             (
                 signal(SignalKind::interrupt()).context(failed)?,
                 signal(SignalKind::terminate()).context(failed)?,

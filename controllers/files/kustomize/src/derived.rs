@@ -189,7 +189,7 @@ impl Node {
     }
 
     /// Whether a piece of this value, or of one below it, has this source.
-    pub(crate) fn has_piece(&self, source: &PieceSource) -> bool {
+    pub fn has_piece(&self, source: &PieceSource) -> bool {
         self.any(&|node| {
             let mut pieces = node.derived().into_iter().flat_map(|it| &it.pieces);
             pieces.any(|piece| piece.source == *source)

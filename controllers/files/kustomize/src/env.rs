@@ -21,7 +21,7 @@ fn positions(variables: &[Value]) -> Option<HashMap<&str, usize>> {
 
 /// Returns the variables in the order of another list, if that changes no value. A variable that the other list lacks
 /// stays behind its predecessor, and the last ones stay last.
-pub(crate) fn ordered_like(other: &[Value], variables: &[Value]) -> Option<Vec<Value>> {
+pub fn ordered_like(other: &[Value], variables: &[Value]) -> Option<Vec<Value>> {
     let (wanted, before) = (positions(other)?, positions(variables)?);
     let rank_of = |variable: &Value| wanted.get(variable["name"].as_str()?).copied();
     let last = variables.iter().rposition(|it| rank_of(it).is_some())?;

@@ -42,7 +42,7 @@ pub struct Reader {
     /// Its patches, in their order.
     pub patches: Vec<PatchFile>,
     /// The files of its patches that are not understood.
-    pub(crate) unread: Vec<RepoPath>,
+    pub unread: Vec<RepoPath>,
     /// The files and kustomizations that its unmodelled fields name.
     pub(crate) mentioned: Vec<Resource>,
     /// Whether it lists a resource that does not exist, so that kustomize itself cannot build it.
@@ -57,7 +57,7 @@ pub struct Reader {
     /// replacements are inline.
     pub(crate) transformers: Vec<(FileId, Transformer)>,
     /// The files of its configurations, replacements, transformers and generator plugins.
-    pub(crate) settings: Vec<RepoPath>,
+    pub settings: Vec<RepoPath>,
     /// Its inputs that are not rendered.
     pub(crate) opaque: Vec<OpaqueInput>,
     pub(crate) file: FileId,
@@ -252,7 +252,7 @@ impl Graph {
     }
 
     /// Whether the kustomization of a folder is a component.
-    pub(crate) fn is_component(&self, folder: &FolderPath) -> bool {
+    pub fn is_component(&self, folder: &FolderPath) -> bool {
         self.get(folder)
             .is_some_and(|reader| reader.kustomization.is_component)
     }
@@ -263,11 +263,7 @@ impl Graph {
     }
 
     /// Whether changed files can show in a build that we cannot render.
-    pub(crate) fn may_change(
-        &self,
-        root: &FolderPath,
-        is_changed: impl Fn(&RepoPath) -> bool,
-    ) -> bool {
+    pub fn may_change(&self, root: &FolderPath, is_changed: impl Fn(&RepoPath) -> bool) -> bool {
         let reached = self.reached_from(root);
         let mut readers = reached.iter().filter_map(|folder| self.get(folder));
         !readers.clone().any(|reader| reader.lacks_resource)
@@ -303,11 +299,7 @@ impl Graph {
     }
 
     /// Like [`issues`](Self::issues), for the kustomizations of some folders.
-    pub(crate) fn issues_of(
-        &self,
-        from: &FolderPath,
-        counts: impl Fn(&FolderPath) -> bool,
-    ) -> Vec<Issue> {
+    pub fn issues_of(&self, from: &FolderPath, counts: impl Fn(&FolderPath) -> bool) -> Vec<Issue> {
         let mut issues: Vec<Issue> = Vec::new();
         for (_, reader) in self.nodes.iter().filter(|(folder, _)| counts(folder)) {
             let all = reader.kustomization.issues.iter().chain(&reader.issues);
@@ -375,6 +367,11 @@ pub(crate) fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
 }
 
 impl Reader {
+    /// Whether it has patches, or transformers that may be patches.
+    pub fn may_patch(&self) -> bool {
+        !self.patches.is_empty() || !self.transformers.is_empty()
+    }
+
     /// Returns the referenced files outside its own folder. Kustomize loads them only with load restrictions off, as
     /// Flux does and Argo CD by default does not.
     pub fn unrestricted(&self) -> Vec<&RepoPath> {
@@ -396,7 +393,7 @@ impl Reader {
     }
 
     /// Whether a file holds a value of one of its generated Secrets, or is its own and has credentials in a URL.
-    pub(crate) fn keeps_secret_in(&self, path: &RepoPath) -> bool {
+    pub fn keeps_secret_in(&self, path: &RepoPath) -> bool {
         let mut entries = self.kustomization.secrets.iter();
         let mut inputs = self
             .generators
@@ -409,7 +406,7 @@ impl Reader {
     }
 
     /// Returns the files of its patches.
-    pub(crate) fn patch_files(&self) -> impl Iterator<Item = &RepoPath> {
+    pub fn patch_files(&self) -> impl Iterator<Item = &RepoPath> {
         let patches = self
             .patches
             .iter()
@@ -418,7 +415,7 @@ impl Reader {
     }
 
     /// Returns the files that it names, also in ways that are not modelled.
-    pub(crate) fn possible_files(&self) -> impl Iterator<Item = &RepoPath> {
+    pub fn possible_files(&self) -> impl Iterator<Item = &RepoPath> {
         let mentioned = self.mentioned.iter().filter_map(|resource| match resource {
             Resource::File(path) => Some(path),
             Resource::Folder(_) => None,

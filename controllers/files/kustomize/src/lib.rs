@@ -144,11 +144,11 @@ pub struct RenderedObject {
     /// Its name without the content hash, if it has one.
     pub stem: Option<String>,
     /// The objects that refer to it by its hashed name.
-    pub(crate) referrers: Vec<Id>,
+    pub referrers: Vec<Id>,
     /// Whether a generator merged into it or replaced it.
-    pub(crate) is_merged: bool,
+    pub is_merged: bool,
     /// The labels and annotations that it had before a kustomization set them.
-    pub(crate) restated: Vec<yaml::FieldPath>,
+    pub restated: Vec<yaml::FieldPath>,
     /// How many previous ids it had when the root's patches began.
     before_patches: usize,
     /// Its content with references as they are written, if that differs.
@@ -158,7 +158,7 @@ pub struct RenderedObject {
 
 impl Render {
     /// Returns the file and index of the object's source document. A generated object has none.
-    pub(crate) fn position(&self, object: &Rendered) -> Option<(&RepoPath, Position)> {
+    pub fn position(&self, object: &Rendered) -> Option<(&RepoPath, Position)> {
         let path = self.source(object).filter(|_| !object.origin.generated)?;
         Some((path, object.origin.position()))
     }
@@ -194,7 +194,7 @@ impl Rendered {
     }
 
     /// Returns its name for messages.
-    pub(crate) fn title(&self) -> String {
+    pub fn title(&self) -> String {
         match self.namespace() {
             Some(namespace) => format!("{} {namespace}/{}", self.id.kind, self.id.name),
             None => format!("{} {}", self.id.kind, self.id.name),
@@ -207,7 +207,7 @@ impl Rendered {
     }
 
     /// Returns its id without the content hash, which an edit does not change.
-    pub(crate) fn stable_id(&self) -> Cow<'_, Id> {
+    pub fn stable_id(&self) -> Cow<'_, Id> {
         match &self.stem {
             Some(stem) => Cow::Owned(Id {
                 name: stem.clone(),
@@ -218,7 +218,7 @@ impl Rendered {
     }
 
     /// Whether it has a value, apart from content hashes and what is not known.
-    pub(crate) fn agrees_with(&self, value: &serde_json::Value) -> bool {
+    pub fn agrees_with(&self, value: &serde_json::Value) -> bool {
         let own = self.node.to_value();
         yaml::same(&own, value) || {
             let mut value = value.clone();
@@ -228,7 +228,7 @@ impl Rendered {
     }
 
     /// Whether it is as in an earlier build, apart from content hashes.
-    pub(crate) fn is_unchanged_since(&self, before: &Self) -> bool {
+    pub fn is_unchanged_since(&self, before: &Self) -> bool {
         self.is_shared_with(before)
             || self.node.says_as(&before.node)
             || (self.node.has_piece(&node::PieceSource::Hash)
@@ -236,7 +236,7 @@ impl Rendered {
     }
 
     /// Whether `secretGenerator` makes it.
-    pub(crate) fn is_generated_secret(&self) -> bool {
+    pub fn is_generated_secret(&self) -> bool {
         self.origin.generated && self.id.kind == "Secret"
     }
 

@@ -135,7 +135,7 @@ impl Node {
     }
 
     /// Whether this value, or one below it, meets a condition.
-    pub(crate) fn any(&self, is_this: &impl Fn(&Self) -> bool) -> bool {
+    pub fn any(&self, is_this: &impl Fn(&Self) -> bool) -> bool {
         is_this(self)
             || match &self.content {
                 Content::Scalar(_) => false,

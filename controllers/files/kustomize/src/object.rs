@@ -43,7 +43,7 @@ impl Id {
     }
 
     /// Whether two ids are equal apart from the namespace.
-    pub(crate) fn is_alike(&self, other: &Self) -> bool {
+    pub fn is_alike(&self, other: &Self) -> bool {
         self.name == other.name && self.type_of() == other.type_of()
     }
 }
@@ -103,7 +103,7 @@ pub struct Origin {
 
 impl Origin {
     /// Returns the position of the object's document in its file.
-    pub(crate) fn position(self) -> yaml::position::Position {
+    pub fn position(self) -> yaml::position::Position {
         let widen = |index: u32| usize::try_from(index).unwrap_or(usize::MAX);
         yaml::position::Position {
             document: widen(self.index),

@@ -53,7 +53,7 @@ pub struct Unrendered {
     /// The values that may reach their objects, each with a description.
     exposed: Vec<(&'static str, Value)>,
     /// How many entries match no rendered object, and are assumed to be for one of theirs.
-    pub(crate) assumed: usize,
+    pub assumed: usize,
     /// The local values that a remote base may rewrite.
     pub(crate) dependents: Dependents,
 }
@@ -64,14 +64,14 @@ impl Unrendered {
     }
 
     /// Returns the first remote base.
-    pub(crate) fn remote_base(&self) -> Option<&OpaqueInput> {
+    pub fn remote_base(&self) -> Option<&OpaqueInput> {
         self.inputs
             .iter()
             .find(|it| it.kind == OpaqueKind::RemoteBase)
     }
 
     /// Says how another state of the build may differ in the objects that are not rendered.
-    pub(crate) fn difference(&self, after: &Self) -> Option<String> {
+    pub fn difference(&self, after: &Self) -> Option<String> {
         let input = self.inputs.first()?;
         if let Some(base) = self.remote_base()
             && let Some(what) = self.dependents.overwritten_in(&after.dependents)

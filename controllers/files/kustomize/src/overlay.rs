@@ -13,7 +13,7 @@ pub(super) fn content_id(bytes: &[u8]) -> ContentId {
 }
 
 /// Changed files over those of a commit. Unchanged entries are shared.
-pub(crate) struct Overlay<'t> {
+pub struct Overlay<'t> {
     files: Files,
     contents: BTreeMap<ContentId, Arc<[u8]>>,
     below: FileTree<'t>,
@@ -21,7 +21,7 @@ pub(crate) struct Overlay<'t> {
 
 impl<'t> Overlay<'t> {
     /// Applies changes to a tree: each file gets new content or is deleted.
-    pub(crate) fn new(below: FileTree<'t>, changed: &BTreeMap<RepoPath, Option<Vec<u8>>>) -> Self {
+    pub fn new(below: FileTree<'t>, changed: &BTreeMap<RepoPath, Option<Vec<u8>>>) -> Self {
         let mut overlay = Self {
             files: below.files.clone(),
             contents: BTreeMap::new(),
@@ -54,7 +54,7 @@ impl<'t> Overlay<'t> {
     }
 
     /// Returns the files as a tree to read from.
-    pub(crate) fn tree(&self) -> FileTree<'_> {
+    pub fn tree(&self) -> FileTree<'_> {
         FileTree {
             files: &self.files,
             contents: self,

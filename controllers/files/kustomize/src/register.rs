@@ -27,7 +27,7 @@ pub enum Unlistable {
 }
 
 /// The list of the files and folders that are built.
-pub(crate) const RESOURCES: &str = "resources";
+pub const RESOURCES: &str = "resources";
 /// The older list, which adds to the first one.
 const BASES: &str = "bases";
 

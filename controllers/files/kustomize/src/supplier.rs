@@ -20,7 +20,7 @@ pub struct Supply {
     /// Its line, counted from 1.
     pub line: u32,
     /// Where it starts, in bytes from the start of the file.
-    pub(crate) at: u32,
+    pub at: u32,
 }
 
 /// The kinds of input that can supply a rendered value.

@@ -37,7 +37,7 @@ fn written(node: &Node) -> Option<&str> {
 impl Render {
     /// Returns a desired object with each reference as an input has to spell it. The references that `existing` has
     /// already keep their spelling.
-    pub(crate) fn with_written_names(&self, desired: &Value, existing: Option<&Rendered>) -> Value {
+    pub fn with_written_names(&self, desired: &Value, existing: Option<&Rendered>) -> Value {
         let mut objects = self.objects.iter();
         if !objects.any(|object| object.first().name != object.id.name) {
             return desired.clone();
@@ -107,7 +107,7 @@ impl Render {
 
 impl Rendered {
     /// Whether a name is this object's name with any content hash.
-    pub(crate) fn is_generation(&self, name: &str) -> bool {
+    pub fn is_generation(&self, name: &str) -> bool {
         self.stem.is_some() && self.stem.as_deref() == stem_of(name)
     }
 }
@@ -115,18 +115,13 @@ impl Rendered {
 /// What a build adds to the names of the objects that one kustomization lists.
 #[derive(Debug, Default)]
 pub struct Affixes {
-    pub(crate) prefix: String,
-    pub(crate) suffix: String,
+    pub prefix: String,
+    pub suffix: String,
 }
 
 impl Affixes {
     /// Finds the affixes on the way from the kustomization that lists an object to the root.
-    pub(crate) fn between(
-        graph: &Graph,
-        root: &FolderPath,
-        listing: &FolderPath,
-        object: &Value,
-    ) -> Self {
+    pub fn between(graph: &Graph, root: &FolderPath, listing: &FolderPath, object: &Value) -> Self {
         let id = Id::of(&Node::from_value(object.clone(), &Supplier::Synthesised));
         let mut affixes = Self::default();
         let mut chain = Vec::new();
@@ -190,7 +185,7 @@ impl Affixes {
     }
 
     /// Returns the name that builds to this one, if there is any.
-    pub(crate) fn strip<'n>(&self, name: &'n str) -> Option<&'n str> {
+    pub fn strip<'n>(&self, name: &'n str) -> Option<&'n str> {
         let name = name
             .strip_prefix(&self.prefix)?
             .strip_suffix(&self.suffix)?;

@@ -5,132 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
-
-/// Which of our crates each of our crates may use. A crate that is not listed may not exist.
-const ALLOWED: &[(&str, &[&str])] = &[
-    ("model", &[]),
-    ("policy", &["model"]),
-    ("sops", &["model"]),
-    ("yaml", &[]),
-    ("templates", &[]),
-    ("manifests", &["model", "sops", "yaml"]),
-    ("repository", &["model"]),
-    ("status-store", &["model"]),
-    ("serving", &[]),
-    ("receiver", &["model", "status-store", "serving"]),
-    (
-        "writer-state",
-        &["model", "manifests", "templates", "status-store"],
-    ),
-    // `sops` for sensitive content in the journal.
-    (
-        "writer",
-        &[
-            "model",
-            "sops",
-            "manifests",
-            "repository",
-            "status-store",
-            "writer-state",
-        ],
-    ),
-    ("attribution", &["model", "status-store"]),
-    (
-        "audit",
-        &["model", "status-store", "attribution", "serving"],
-    ),
-    (
-        "source",
-        &["model", "policy", "status-store", "attribution"],
-    ),
-    // `manifests` for the catalog of kinds that a source hands to a branch writer.
-    (
-        "supervisor",
-        &["model", "manifests", "status-store", "writer", "source"],
-    ),
-    ("crds", &[]),
-    (
-        "applier",
-        &["model", "manifests", "status-store", "writer", "crds"],
-    ),
-    (
-        "reconcilers",
-        &[
-            "model",
-            "manifests",
-            "sops",
-            "policy",
-            "attribution",
-            "crds",
-            "status-store",
-            "writer",
-            "source",
-            "repository",
-            "receiver",
-            "supervisor",
-            "applier",
-        ],
-    ),
-    ("aggregation", &["serving"]),
-    ("views", &["model", "status-store", "aggregation"]),
-    (
-        "preview",
-        &[
-            "model",
-            "manifests",
-            "writer-state",
-            "status-store",
-            "writer",
-            "supervisor",
-            "views",
-        ],
-    ),
-    ("apiservice", &["model"]),
-    (
-        "cli",
-        &[
-            "model",
-            "manifests",
-            "writer-state",
-            "sops",
-            "crds",
-            "source",
-            "reconcilers",
-            "views",
-        ],
-    ),
-    (
-        "gitops-reverser",
-        &[
-            "cli",
-            "receiver",
-            "model",
-            "manifests",
-            "sops",
-            "policy",
-            "attribution",
-            "audit",
-            "repository",
-            "status-store",
-            "writer",
-            "source",
-            "supervisor",
-            "reconcilers",
-            "crds",
-            "aggregation",
-            "views",
-            "preview",
-            "apiservice",
-            "serving",
-        ],
-    ),
-];
+use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package, PackageId};
 
 /// Crates that speak with a Kubernetes API server, or describe its objects. For all others that protocol does
 /// not exist.
 const SPEAK_KUBERNETES: &[&str] = &[
     "applier",
+    "client",
     "source",
     "reconcilers",
     "aggregation",
@@ -140,7 +21,16 @@ const SPEAK_KUBERNETES: &[&str] = &[
 ];
 
 /// Crates that decide and therefore reach nothing that acts.
-const PURE: &[&str] = &["model", "policy", "sops", "manifests", "yaml", "templates"];
+const PURE: &[&str] = &[
+    "model",
+    "policy",
+    "sops",
+    "manifests",
+    "kustomize",
+    "label-selector",
+    "yaml",
+    "templates",
+];
 
 /// Libraries that draw randomness themselves, with the one pure crate that may use each. `age` makes the
 /// ephemeral keys of a wrapped data key; what it reaches is its own affair.
@@ -215,58 +105,25 @@ fn root() -> PathBuf {
         .to_owned()
 }
 
-fn product_crates() -> BTreeMap<&'static str, BTreeSet<&'static str>> {
-    ALLOWED
-        .iter()
-        .map(|(name, uses)| (*name, uses.iter().copied().collect()))
-        .collect()
-}
-
-#[test]
-fn product_crates_use_only_what_lies_below_them() {
-    let metadata = metadata();
-    let allowed = product_crates();
-    let root = root();
-    let mut wrong = Vec::new();
-    for package in metadata.workspace_packages() {
-        let name = package.name.as_str();
-        if package
-            .manifest_path
-            .as_std_path()
-            .starts_with(root.join("tests"))
-        {
-            continue;
-        }
-        let Some(uses) = allowed.get(name) else {
-            wrong.push(format!("{name} has no place in the architecture"));
-            continue;
-        };
-        for dependency in &package.dependencies {
-            let ours = dependency.path.is_some() && dependency.kind == DependencyKind::Normal;
-            if ours && !uses.contains(dependency.name.as_str()) {
-                wrong.push(format!("{name} must not use {}", dependency.name));
-            }
-        }
+fn product_crates(metadata: &Metadata) -> Vec<&Package> {
+    let mut packages = metadata.workspace_packages();
+    for directory in ["tests", "tools"] {
+        packages.retain(|package| !package.manifest_path.starts_with(root().join(directory)));
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    packages
 }
 
 #[test]
 fn only_the_edges_use_a_kubernetes_client() {
     let metadata = metadata();
     let mut use_it = BTreeSet::new();
-    for name in product_crates().keys() {
-        let package = metadata
-            .packages
-            .iter()
-            .find(|package| package.name.as_str() == *name)
-            .unwrap();
+    for package in product_crates(&metadata) {
         let uses = package.dependencies.iter().any(|dependency| {
             let client = dependency.name == "kube" || dependency.name.starts_with("kube-");
             client && dependency.kind == DependencyKind::Normal
         });
         if uses {
-            use_it.insert(*name);
+            use_it.insert(package.name.as_str());
         }
     }
     let allowed: BTreeSet<&str> = SPEAK_KUBERNETES.iter().copied().collect();
@@ -279,7 +136,7 @@ fn only_the_edges_use_a_kubernetes_client() {
 }
 
 #[test]
-fn the_document_draws_every_allowed_edge_and_no_other() {
+fn crates_depend_on_each_other_as_the_architecture_page_draws() {
     let text = std::fs::read_to_string(root().join("docs/contributing/architecture.md")).unwrap();
     let drawn: BTreeSet<(&str, &str)> = text
         .lines()
@@ -287,11 +144,20 @@ fn the_document_draws_every_allowed_edge_and_no_other() {
         .filter_map(|edge| edge.trim().split_once(" --> "))
         .flat_map(|(user, used)| used.split(" & ").map(move |used| (user, used)))
         .collect();
-    let allowed: BTreeSet<(&str, &str)> = ALLOWED
-        .iter()
-        .flat_map(|(user, uses)| uses.iter().map(move |used| (*user, *used)))
-        .collect();
-    assert_eq!(drawn, allowed);
+    let metadata = metadata();
+    let mut actual = BTreeSet::new();
+    for package in product_crates(&metadata) {
+        let ours = package
+            .dependencies
+            .iter()
+            .filter(|used| used.path.is_some() && used.kind == DependencyKind::Normal);
+        actual.extend(ours.map(|used| (package.name.as_str(), used.name.as_str())));
+    }
+    let different: Vec<_> = drawn.symmetric_difference(&actual).collect();
+    assert!(
+        different.is_empty(),
+        "the graph and the manifests differ in {different:?}"
+    );
 }
 
 #[test]
@@ -380,9 +246,15 @@ fn the_state_machine_uses_no_runtime_client_network_or_clock() {
 }
 
 #[test]
-fn pure_crates_call_nothing_that_acts() {
+fn pure_crates_use_no_io_of_the_standard_library() {
+    let metadata = metadata();
+    let packages = product_crates(&metadata);
     for pure in PURE.iter().chain(&["writer-state"]) {
-        for (path, text) in sources(&format!("controllers/{pure}/src")) {
+        let package = packages
+            .iter()
+            .find(|one| one.name.as_str() == *pure)
+            .unwrap();
+        for (path, text) in sources(package.manifest_path.with_file_name("src").as_str()) {
             for call in IMPURE_CALLS {
                 assert!(!text.contains(call), "{} calls {call}", path.display());
             }
@@ -391,7 +263,7 @@ fn pure_crates_call_nothing_that_acts() {
 }
 
 #[test]
-fn the_generic_api_server_knows_no_word_of_our_domain() {
+fn the_generic_api_server_has_no_product_specific_terms() {
     let folders = ["apiserver/aggregation/src", "apiserver/serving/src"];
     for (path, text) in folders.into_iter().flat_map(sources) {
         let text = text.to_lowercase();

@@ -66,13 +66,13 @@ impl Live {
         }
         let desired_changes = wanted.into_iter().filter_map(|(at, wanted)| {
             let object = key(&render.objects[at])?;
-            let wish = DesiredChange {
+            let change = DesiredChange {
                 object,
                 wanted,
                 names_namespace: None,
                 normalizer: Normalizer::default(),
             };
-            Some((at, wish))
+            Some((at, change))
         });
         Some(Self {
             files: files.clone(),
@@ -212,9 +212,9 @@ impl Live {
             .collect();
         let mut expected = self.before.clone();
         let mut landed = 0;
-        for (at, wish) in &self.desired_changes {
-            if !refused.contains_key(&wish.object) {
-                expected[*at] = wish.wanted.clone();
+        for (at, change) in &self.desired_changes {
+            if !refused.contains_key(&change.object) {
+                expected[*at] = change.wanted.clone();
                 landed += 1;
             }
         }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use model::Fence;
 use tokio::time::{Instant, sleep};
 use tower::BoxError;
-use model::Fence;
 
 /// How long a write waits for a renewal. After an outage of the API server, it can be ready before the Lease is.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -77,7 +77,7 @@ pub struct DesiredChange {
 
 impl DesiredChange {
     /// Returns the change in the form that is closest to another render of the object.
-    pub(crate) fn relative_to(&self, object: &Rendered) -> Self {
+    pub fn relative_to(&self, object: &Rendered) -> Self {
         let mut change = self.clone();
         self.normalizer
             .apply(&object.node.to_value(), &mut change.wanted);
@@ -139,7 +139,7 @@ pub fn change_with(
 ///
 /// # Errors
 /// Fails if a file cannot be read.
-pub(crate) fn change_render(
+pub fn change_render(
     tree: FileTree<'_>,
     of: (&FolderPath, &Render),
     scope: (&FolderPath, PatchMode),

@@ -28,7 +28,7 @@ impl Planner<'_, '_> {
         let folder = self.folder;
         let graph = folder.graph();
         let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
-        if readers.all(|reader| reader.patches.is_empty() && reader.transformers.is_empty()) {
+        if !readers.any(kustomize::Reader::may_patch) {
             return Ok(None);
         }
         for made in folder.made(id) {

@@ -69,8 +69,8 @@ proptest! {
             }
             let name = placed.path.file_name();
             prop_assert!(name.ends_with(".yaml") || name.ends_with(".yml"));
-            prop_assert!(object.served.sensitive || !segment::is_encrypted_name(name));
-            prop_assert!(!segment::is_reserved(name));
+            prop_assert!(object.served.sensitive || !model::segment::is_encrypted_name(name));
+            prop_assert!(!model::segment::is_reserved(name));
         }
     }
 
