@@ -226,7 +226,7 @@ mod tests {
 
         let _installed = rustls::crypto::ring::default_provider().install_default();
         tokio::runtime::Runtime::new()?.block_on(async {
-            let client = crate::own_client(Some(control_plane.admin().path())).await?;
+            let client = client::own_client(Some(control_plane.admin().path())).await?;
             let requests = Api::namespaced(client.clone(), "default");
             let now = Arc::new(|| 1_800_000_000_000);
             let kind = PanicReporter { client, now }.guard(Panicking, Wake::KubeProvider);

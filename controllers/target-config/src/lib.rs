@@ -7,7 +7,7 @@ use crds::git_target::PruneMode;
 use manifests::Placement;
 use model::{FolderPath, Millis, Sensitivity, TargetKey};
 use writer_state::commit_message::{MessageTemplates, Sources};
-use writer_state::{CommitWindow, TargetConfig};
+use writer_state::message::{CommitWindow, TargetConfig};
 
 /// Default idle timeout of a commit window.
 const DEFAULT_IDLE: Millis = 5_000;

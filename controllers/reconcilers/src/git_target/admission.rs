@@ -14,8 +14,8 @@ use policy::{Admission, PathClaim, TargetProblem};
 use source::RuleDeclaration;
 use supervisor::MirrorOrder;
 
+use super::coordination;
 use super::observe::{Candidate, Observed, candidate};
-use super::{config, coordination};
 use crate::context::Stores;
 use crate::convert::grants;
 use crate::kube_provider::route;

@@ -3,7 +3,7 @@
 use status_store::{ApplyPhase, ApplyReason};
 
 use super::simulation::Simulation;
-use super::{assert_settles_at, data, git, one, sim, start_apply};
+use super::{assert_settles_at, data, git, one, start_apply, start_simulation};
 use crate::applier::{ApplierReport, Trigger};
 use crate::message::BranchMessage;
 
