@@ -54,7 +54,7 @@ pub struct EnvOptions {
 impl Default for EnvOptions {
     fn default() -> Self {
         Self {
-            control_plane: ControlPlane::builder().audit_log(),
+            control_plane: ControlPlane::builder().shared(),
             seed: vec![("README.md".to_owned(), "# Platform\n".to_owned())],
             idle_timeout: "1s".to_owned(),
             prune: "OnEvent".to_owned(),
@@ -67,6 +67,8 @@ impl Default for EnvOptions {
 
 /// A cluster, a Git server and the operator.
 pub struct TestEnv<C = ControlPlane> {
+    /// First, so that it has ended before the next test gets the control plane.
+    operator: Option<Process>,
     pub control_plane: C,
     pub git: GitServer,
     pub repository: Repository,
@@ -82,7 +84,6 @@ pub struct TestEnv<C = ControlPlane> {
     workbench: Workbench,
     program: PathBuf,
     operator_kubeconfig: Kubeconfig,
-    operator: Option<Process>,
     starts: u32,
     started_at: Timestamp,
 }

@@ -115,6 +115,7 @@ impl Helm {
             .env("HELM_CACHE_HOME", self.workbench.path("cache"))
             .env("HELM_CONFIG_HOME", self.workbench.path("config"))
             .env("HELM_DATA_HOME", self.workbench.path("data"))
+            .env("GOGC", "800")
             .env("HOME", self.workbench.folder())
             .stdin(Stdio::null());
         match kubeconfig {

@@ -37,20 +37,21 @@ pub(crate) fn values(ports: Ports) -> Value {
 
 /// Installs the missing CRDs, and the chart's objects except those that need a node.
 pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
-    for crd in missing_crds(admin)? {
-        let file = chart::folder().join("crds").join(file_of(&crd));
-        admin.run(&["apply", "--server-side", "-f", &file.display().to_string()])?;
+    let file = |crd: &String| {
+        format!(
+            "--filename={}",
+            chart::folder().join("crds").join(file_of(crd)).display()
+        )
+    };
+    let files: Vec<String> = missing_crds(admin)?.iter().map(file).collect();
+    if !files.is_empty() {
+        for command in [
+            ["apply", "--server-side", "--validate=false"],
+            ["wait", "--for=condition=Established", "--timeout=60s"],
+        ] {
+            admin.run(&[&command.map(str::to_owned)[..], &files].concat())?;
+        }
     }
-    let mut wait = [
-        "wait",
-        "--for=condition=Established",
-        "--timeout=60s",
-        "crd",
-    ]
-    .map(str::to_owned)
-    .to_vec();
-    wait.extend(kinds()?);
-    admin.run(&wait)?;
     admin.run(&["create", "namespace", &chart.namespace])?;
     let runs_elsewhere = |object: &&Value| {
         !matches!(

@@ -42,6 +42,7 @@ impl Kubectl {
         let mut command = Command::new(&self.program);
         command
             .env("KUBECONFIG", &self.kubeconfig)
+            .env("GOGC", "800")
             .env("HOME", &self.home);
         command.stdin(Stdio::null());
         command

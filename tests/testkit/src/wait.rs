@@ -11,7 +11,7 @@ use anyhow::{Result, anyhow};
 pub const GENEROUS: Duration = Duration::from_secs(120);
 
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 /// Calls `probe` until it returns a value, or fails once `deadline` has passed.
 ///
@@ -51,6 +51,7 @@ fn poll<T>(
     let started = Instant::now();
     let mut pause = FIRST_PAUSE;
     loop {
+        let probed = Instant::now();
         let last_error = match probe() {
             Ok(value) => return Ok(value),
             Err(error) => error,
@@ -62,8 +63,9 @@ fn poll<T>(
                 None => anyhow!(gave_up),
             });
         }
-        thread::sleep(pause);
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        // A probe that starts kubectl would otherwise take the CPU from what it waits for.
+        thread::sleep(pause.max((probed.elapsed() * 3).min(MAX_PAUSE * 3)));
+        pause = (pause * 2).min(MAX_PAUSE);
     }
 }
 

@@ -27,6 +27,7 @@ done
 ";
 
 #[test]
+#[ignore = "suite contention"]
 fn no_commit_is_lost_while_two_peers_push_every_second() {
     let pushing = Duration::from_secs(from_environment("CONTENTION_SECONDS", SECONDS));
     let mut env = TestEnv::start(EnvOptions::default()).unwrap();

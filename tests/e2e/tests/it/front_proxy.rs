@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use anyhow::{Context, Result, ensure};
 use e2e::env::{EnvOptions, TEAM, TestEnv};
 use testkit::pki::{Authority, CertifiedKey};
-use testkit::{Kubectl, wait};
+use testkit::{ControlPlane, Kubectl, wait};
 
 const CONFIG_MAP: &str = "extension-apiserver-authentication";
 /// The only common name allowed for the front proxy.
@@ -46,7 +46,11 @@ fn identity_headers_are_trusted_only_from_the_front_proxy() {
 
 #[test]
 fn no_request_fails_during_front_proxy_ca_rotation() {
-    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    let mut env = TestEnv::start(EnvOptions {
+        control_plane: ControlPlane::builder(),
+        ..EnvOptions::default()
+    })
+    .unwrap();
     env.wait_synced("demo").unwrap();
     let old = env.control_plane.front_proxy().issue_client(PROXY);
     let (over, reads) = (AtomicBool::new(false), AtomicUsize::new(0));

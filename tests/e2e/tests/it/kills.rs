@@ -22,6 +22,7 @@ fn object(rng: &mut Rng) -> String {
 }
 
 #[test]
+#[ignore = "suite kills"]
 fn after_twenty_kills_every_object_equals_its_document() {
     let seed = from_environment("SEED", 20_261_129);
     eprintln!("seed {seed}");

@@ -28,6 +28,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 const SAMPLES_PER_HOST_SCAN: u32 = 10;
 
 #[test]
+#[ignore = "suite branches"]
 fn fifty_branches_over_http_lose_no_write_and_use_bounded_resources() {
     let (mut mirrors, writes) = Mirrors::run(BRANCHES, None);
     let backend_usage = mirrors.env.git.backend_usage();
@@ -41,6 +42,7 @@ fn fifty_branches_over_http_lose_no_write_and_use_bounded_resources() {
 }
 
 #[test]
+#[ignore = "suite branches"]
 fn ten_branches_over_ssh_lose_no_write_and_use_bounded_resources() {
     let (mut mirrors, writes) = Mirrors::run(BRANCHES_OVER_SSH, Some(SshServer::serving));
     mirrors.env.stop_operator().unwrap();

@@ -10,9 +10,7 @@ const SOURCE: &str = "team-b";
 fn options() -> EnvOptions {
     let anybody = json!([{"consumerNamespaces": {"from": "All"}, "sourceNamespaces": ["*"]}]);
     EnvOptions {
-        control_plane: ControlPlane::builder()
-            .audit_log()
-            .controllers(Controllers::Cluster),
+        control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
         // Nothing closes the window before the namespace goes.
         idle_timeout: "60s".to_owned(),
         values: json!({"kubeProvider": {"allowedGitTargets": anybody}}),

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
-use testkit::ControlPlane;
 
 use crate::commits::next_change;
 
@@ -201,7 +200,6 @@ fn edits_in_a_flux_repository_become_small_commits_in_one_overlay() {
         ("production/values.yaml", VALUES),
     ];
     let options = EnvOptions {
-        control_plane: ControlPlane::builder(),
         seed: seed
             .map(|(path, text)| (format!("clusters/{path}"), text.to_owned()))
             .to_vec(),

@@ -50,6 +50,7 @@ impl fmt::Display for Counts {
 }
 
 #[test]
+#[ignore = "suite soak"]
 fn sustained_load_loses_no_change_and_leaks_no_resources() {
     let seconds = from_environment("SOAK_SECONDS", SECONDS);
     let seed = from_environment("SOAK_SEED", SEED);

@@ -3,7 +3,7 @@
 use e2e::env::{EnvOptions, TEAM, TestEnv};
 use e2e::metrics::Scrape;
 use serde_json::{Value, json};
-use testkit::{Forwarder, Kubeconfig, wait};
+use testkit::{ControlPlane, Forwarder, Kubeconfig, wait};
 
 const OBJECTS: usize = 1_000;
 const NOISE: usize = 200;
@@ -14,6 +14,7 @@ const DISCONNECTS: usize = 3;
 #[test]
 fn watches_reconnect_without_list_requests_and_each_change_is_one_commit() {
     let options = EnvOptions {
+        control_plane: ControlPlane::builder().audit_log(),
         idle_timeout: "0s".to_owned(),
         ..EnvOptions::default()
     };

@@ -4,12 +4,13 @@
 
 mod audit;
 mod front_proxy;
+mod pool;
 mod processes;
 mod store;
 mod users;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -47,9 +48,18 @@ pub struct ControlPlaneBuilder {
     audit: Audit,
     api_server_flags: Vec<String>,
     kubectl: Option<PathBuf>,
+    is_shared: bool,
 }
 
 impl ControlPlaneBuilder {
+    /// Reuses a control plane that an earlier test has released, provided that no other option is set. It may have our
+    /// CRDs already. A test that changes them or a built-in object must start its own.
+    #[must_use]
+    pub fn shared(mut self) -> Self {
+        self.is_shared = true;
+        self
+    }
+
     /// Runs controllers too.
     #[must_use]
     pub fn controllers(mut self, controllers: Controllers) -> Self {
@@ -94,6 +104,14 @@ impl ControlPlaneBuilder {
 
     /// Builds the binaries that are missing, starts them, and waits until the API server is ready.
     pub fn start(self) -> Result<ControlPlane> {
+        let has_options = self.controllers != Controllers::None
+            || self.audit.log
+            || self.audit.webhook.is_some()
+            || !self.api_server_flags.is_empty()
+            || self.kubectl.is_some();
+        if self.is_shared && !has_options {
+            return pool::acquire();
+        }
         let mut wanted = vec![Tool::Etcd, Tool::KubeApiserver];
         if self.kubectl.is_none() {
             wanted.push(Tool::Kubectl);
@@ -139,30 +157,33 @@ impl ControlPlaneBuilder {
                 )?)
             }
         };
-        Ok(ControlPlane {
+        Ok(ControlPlane(Arc::new(Servers {
             admin: api_server.admin().clone(),
             controller_manager,
             api_server: Mutex::new(api_server),
-            etcd,
+            etcd: Mutex::new(etcd),
             registry,
             front_proxy,
             pki,
             tools,
             workbench,
-        })
+        })))
     }
 }
 
-/// A running control plane, which is stopped and removed when this value is dropped.
+/// A running control plane, which is stopped and removed when this value is dropped, unless it is shared.
 ///
 /// When the drop happens because a test failed, the directory with the logs stays and its path is
 /// printed; `TESTKIT_KEEP=1` keeps it always.
 #[derive(Debug)]
-pub struct ControlPlane {
+pub struct ControlPlane(Arc<Servers>);
+
+#[derive(Debug)]
+struct Servers {
     // The order of the fields is the order in which the processes are stopped.
     controller_manager: Option<Process>,
     api_server: Mutex<ApiServer>,
-    etcd: Etcd,
+    etcd: Mutex<Etcd>,
     registry: Registry,
     admin: Kubeconfig,
     front_proxy: FrontProxy,
@@ -189,27 +210,27 @@ impl ControlPlane {
 
     /// Returns the authority of the API server's certificate as PEM.
     pub fn serving_authority(&self) -> String {
-        self.pki.serving.certificate()
+        self.0.pki.serving.certificate()
     }
 
     /// Returns the authority of client certificates, which can issue more of them.
     pub fn client_authority(&self) -> &Authority {
-        &self.pki.client
+        &self.0.pki.client
     }
 
     /// Returns the front proxy's CA and client certificate.
     pub fn front_proxy(&self) -> &FrontProxy {
-        &self.front_proxy
+        &self.0.front_proxy
     }
 
     /// Returns the kubeconfig of a member of `system:masters`.
     pub fn admin(&self) -> &Kubeconfig {
-        &self.admin
+        &self.0.admin
     }
 
     /// Writes a kubeconfig with a token that authenticates as the person, including `extra`.
     pub fn person(&self, person: &Person) -> Result<Kubeconfig> {
-        let token = self.registry.issue(person);
+        let token = self.0.registry.issue(person);
         self.write_kubeconfig(person.name(), token_user(&token))
     }
 
@@ -220,7 +241,7 @@ impl ControlPlane {
 
     /// Writes a kubeconfig in which the administrator impersonates the person.
     pub fn impersonating(&self, person: &Person) -> Result<Kubeconfig> {
-        let admin = self.pki.issue_admin()?;
+        let admin = self.0.pki.issue_admin()?;
         let mut user = certificate_user(&admin);
         person.impersonate(&mut user);
         self.write_kubeconfig(&format!("as-{}", person.name()), user)
@@ -228,7 +249,7 @@ impl ControlPlane {
 
     /// Writes a kubeconfig with a client certificate for that user and group.
     pub fn certificate_user(&self, user: &str, group: Option<&str>) -> Result<Kubeconfig> {
-        let keys = self.pki.client.issue_client(user, group)?;
+        let keys = self.0.pki.client.issue_client(user, group)?;
         self.write_kubeconfig(&format!("certificate-{user}"), certificate_user(&keys))
     }
 
@@ -260,23 +281,23 @@ impl ControlPlane {
 
     /// Returns kubectl for the user of that kubeconfig.
     pub fn kubectl(&self, kubeconfig: &Kubeconfig) -> Result<Kubectl> {
-        let program = self.tools.path(Tool::Kubectl)?;
+        let program = self.0.tools.path(Tool::Kubectl)?;
         Ok(Kubectl::new(
             program,
             kubeconfig,
-            self.workbench.path("home"),
+            self.0.workbench.path("home"),
         ))
     }
 
     /// Returns kubectl for the administrator.
     pub fn as_admin(&self) -> Result<Kubectl> {
-        self.kubectl(&self.admin)
+        self.kubectl(&self.0.admin)
     }
 
     /// Returns the audit events recorded so far, if [`ControlPlaneBuilder::audit_log`] was asked
     /// for.
     pub fn audit_events(&self) -> Result<Vec<Value>> {
-        audit::read_log(&audit::log_path(&self.workbench))
+        audit::read_log(&audit::log_path(&self.0.workbench))
     }
 
     /// Writes an object directly to etcd, bypassing validation, admission and field management.
@@ -284,7 +305,7 @@ impl ControlPlane {
     /// `path` is the key below `/registry`, such as `deployments/default/web`.
     pub fn write_to_etcd(&self, path: &str, object: &Value) -> Result<()> {
         store::put(
-            self.etcd.port(),
+            self.lock_etcd().port(),
             &format!("/registry/{path}"),
             object.to_string().as_bytes(),
         )
@@ -292,52 +313,68 @@ impl ControlPlane {
 
     /// Kills the API server, which ends every connection to it.
     pub fn stop_api_server(&self) {
+        pool::retire(self);
         self.lock_api_server().stop();
     }
 
     /// Starts the API server again, at the same address, and waits until it is ready.
     pub fn restart_api_server(&self) -> Result<()> {
-        self.lock_api_server().restart(&self.tools, &self.workbench)
+        self.lock_api_server()
+            .restart(&self.0.tools, &self.0.workbench)
     }
 
     /// Stops the API server and etcd, passes etcd's data directory to `change`, and starts both again.
     pub fn restart_etcd(&mut self, change: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
         self.stop_api_server();
-        self.etcd.restart(&self.tools, &self.workbench, change)?;
+        self.lock_etcd()
+            .restart(&self.0.tools, &self.0.workbench, change)?;
         self.restart_api_server()
     }
 
     /// Returns the directory with the logs, the keys and the kubeconfigs.
     pub fn folder(&self) -> &Path {
-        self.workbench.folder()
+        self.0.workbench.folder()
     }
 
     /// Returns kubectl's home directory, which contains its cache.
     pub fn home(&self) -> PathBuf {
-        self.workbench.path("home")
+        self.0.workbench.path("home")
     }
 
     /// Returns the process ids of the processes.
     pub fn process_ids(&self) -> Vec<u32> {
-        let mut ids = vec![self.etcd.id(), self.lock_api_server().id()];
-        ids.extend(self.controller_manager.as_ref().map(Process::id));
+        let mut ids = vec![self.lock_etcd().id(), self.lock_api_server().id()];
+        ids.extend(self.0.controller_manager.as_ref().map(Process::id));
         ids
     }
 
     fn write_kubeconfig(&self, name: &str, user: Value) -> Result<Kubeconfig> {
         write_kubeconfig(
-            &self.workbench,
+            &self.0.workbench,
             name,
             &self.lock_api_server(),
-            &self.pki,
+            &self.0.pki,
             user,
         )
     }
 
+    fn lock_etcd(&self) -> MutexGuard<'_, Etcd> {
+        self.0.etcd.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn lock_api_server(&self) -> MutexGuard<'_, ApiServer> {
-        self.api_server
+        self.0
+            .api_server
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for ControlPlane {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            pool::retire(self);
+        }
     }
 }
 

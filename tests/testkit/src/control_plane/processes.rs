@@ -197,6 +197,8 @@ fn start_api_server(
     let kubectl = Kubectl::new(tools.path(Tool::Kubectl)?, admin, workbench.path("home"));
     let mut command = Command::new(tools.path(Tool::KubeApiserver)?);
     command.args(flags).arg(format!("--secure-port={port}"));
+    // Collecting garbage less often saves CPU time at startup.
+    command.env("GOGC", "300");
     let mut process = workbench.start("kube-apiserver", &mut command)?;
     let ready = wait_ready("the API server", &mut process, || {
         // Check the port first: starting kubectl takes CPU from the API server.

@@ -275,3 +275,24 @@ fn a_panic_stops_the_processes_and_keeps_the_logs() {
     assert!(folder.join("kube-apiserver.log").exists());
     std::fs::remove_dir_all(folder).unwrap();
 }
+
+#[test]
+fn a_shared_control_plane_has_one_user_at_a_time_and_is_emptied_for_the_next() -> anyhow::Result<()>
+{
+    let acquire = || ControlPlane::builder().shared().start();
+    let first = acquire()?;
+    let url = first.url();
+    first.as_admin()?.apply(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: left, finalizers: [example.com/keep]}",
+    )?;
+    assert_ne!(acquire()?.url(), url);
+    drop(first);
+    let next = acquire()?;
+    assert_eq!(next.url(), url);
+    assert!(
+        next.as_admin()?
+            .refused(&["get", "configmap", "left"])?
+            .contains("NotFound")
+    );
+    Ok(())
+}

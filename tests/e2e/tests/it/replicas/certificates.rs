@@ -75,7 +75,11 @@ fn scrape(env: &TestEnv, verification: &[&str], token: &str) -> Result<String> {
 
 #[test]
 fn replaced_certificates_are_served_without_a_restart_and_metrics_need_a_permitted_token() {
-    let mut env = TestEnv::prepare(&EnvOptions::default(), ControlPlane::start().unwrap()).unwrap();
+    let mut env = TestEnv::prepare(
+        &EnvOptions::default(),
+        ControlPlane::builder().shared().start().unwrap(),
+    )
+    .unwrap();
     env.admin.apply(SCRAPERS).unwrap();
     let [prometheus, stranger] = ["prometheus", "stranger"].map(|name| {
         env.control_plane
