@@ -124,18 +124,13 @@ pub fn relist(
         fields.remove(RESOURCES);
         Ok(())
     })?;
-    Ok(if comments(&shorter) == comments(&listed) {
-        shorter
-    } else {
-        listed
-    })
-}
-
-/// Counts the lines that may have a comment.
-pub(super) fn comments(text: &str) -> usize {
-    text.lines()
-        .filter(|line| line.starts_with('#') || line.contains(" #"))
-        .count()
+    Ok(
+        if shorter.matches('#').count() == listed.matches('#').count() {
+            shorter
+        } else {
+            listed
+        },
+    )
 }
 
 /// Whether a field alone keeps a kustomization from being empty.

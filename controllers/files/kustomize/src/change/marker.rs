@@ -27,11 +27,51 @@ pub(super) fn path_of(written: &Written) -> Steps {
 
 /// Marks the overrides that an edit has added to a kustomization.
 pub(super) fn mark_entries(before: &[u8], after: &mut Vec<u8>) {
+    update(before, after, keep_pin_comments);
     update(before, after, |before, after| {
         mark(before, after, |old, new| {
             new_overrides(old, new, &marked_in(before))
         })
     });
+}
+
+/// Moves a person's comment along when their pin turns from a tag into a digest or back.
+fn keep_pin_comments(before: &str, after: &str) -> Option<String> {
+    if !before.contains("digest") && !after.contains("digest") {
+        return None;
+    }
+    let (old, new) = (documents(before), documents(after));
+    let mut lines: Vec<String> = after.split_inclusive('\n').map(str::to_owned).collect();
+    for (item, _) in children(&new[0]["images"]) {
+        let path = |key: &str| {
+            [
+                Step::Item(0),
+                Step::Key("images".to_owned()),
+                item.clone(),
+                Step::Key(key.to_owned()),
+            ]
+        };
+        let has = |documents, key| at(documents, &path(key)).is_some();
+        let line_in = |text, key| {
+            usize::try_from(line_of(&FieldLines::read(text).ok()?, &path(key))?)
+                .ok()?
+                .checked_sub(1)
+        };
+        for (from, to) in [("newTag", "digest"), ("digest", "newTag")] {
+            if !has(&old, from) || has(&new, from) || !has(&new, to) {
+                continue;
+            }
+            let removed = before.lines().nth(line_in(before, from)?)?;
+            let comment = &removed[removed.split('#').next()?.trim_end().len()..];
+            let line = lines.get_mut(line_in(after, to)?)?;
+            // Flux's image automation would write a tag into the digest.
+            if !line.contains('#') && !comment.contains(MARKER) && !comment.contains("$imagepolicy")
+            {
+                line.insert_str(line.trim_end_matches(['\r', '\n']).len(), comment);
+            }
+        }
+    }
+    Some(lines.concat()).filter(|text| text != after && documents(text) == new)
 }
 
 /// Marks what an edit has added to a patch, which is the file or inline in it.
@@ -172,12 +212,27 @@ fn marked_in(text: &str) -> Vec<Steps> {
         return Vec::new();
     };
     let all = documents(text);
-    let lines = (1..)
-        .zip(text.lines())
-        .filter(|(_, line)| line.trim_end().ends_with(MARKER));
-    lines
-        .filter_map(|(number, _)| first_in(&index, &all, number))
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    (0..lines.len())
+        .filter(|at| {
+            lines[*at].trim_end().ends_with(MARKER) && !has_comment_line(&lines, *at, &all)
+        })
+        .filter_map(|at| first_in(&index, &all, u32::try_from(at + 1).ok()?))
         .collect()
+}
+
+/// Whether a person has put a comment line directly above the key or item that starts in a line, or inside it.
+fn has_comment_line(lines: &[&str], start: usize, all: &Value) -> bool {
+    let indent = |at: usize| lines[at].len() - lines[at].trim_start_matches(' ').len();
+    let above = start
+        .checked_sub(1)
+        .filter(|at| indent(*at) <= indent(start));
+    let inside = (start + 1..lines.len()).take_while(|at| indent(*at) > indent(start));
+    // In a block scalar, such a line is content.
+    inside.chain(above).any(|at| {
+        lines[at].trim_start().starts_with('#')
+            && documents(&[&lines[..at], &lines[at + 1..]].concat().concat()) == *all
+    })
 }
 
 fn line_of(index: &FieldLines, path: &[Step]) -> Option<u32> {

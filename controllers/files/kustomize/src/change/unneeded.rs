@@ -13,7 +13,6 @@ use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
 use super::{Changed, DesiredChange, in_place, position, text};
 use crate::load::Loader;
 use crate::overlay::Overlay;
-use crate::register::comments;
 use crate::{BuildError, Cache, Render, build_with};
 use yaml::Step;
 use yaml::encoding;
@@ -194,7 +193,17 @@ fn without(file: &RepoPath, content: &[u8], path: &[Step]) -> Option<Vec<u8>> {
         return None;
     }
     let is_last_entry = is_entry && children(at(&all, &path[..2])?).len() == 1;
-    let comments_in = |text: &str| comments(&text.replace(marker::MARKER, ""));
+    // Every `#` that is in no value belongs to a comment.
+    let comments_in = |text: &str| {
+        let in_values = marker::expanded(file, text)
+            .to_string()
+            .matches('#')
+            .count();
+        text.replace(marker::MARKER, "")
+            .matches('#')
+            .count()
+            .wrapping_sub(in_values)
+    };
     let mut paths = is_last_entry.then(|| &path[..2]).into_iter().chain([path]);
     paths.find_map(|path| {
         let [Step::Item(document), way @ ..] = path else {

@@ -323,8 +323,12 @@ impl<'a> Fixes<'a> {
             return Ok(None);
         };
         // Of two documents that differ, only their author knows which one is right.
-        let all = self.ground.folder.documents();
-        let has_copy = all.filter(|it| it.digest == document.digest).count() > 1;
+        // The first of equal ones stays, also if every suggested fix is applied.
+        let has_copy = self
+            .ground
+            .folder
+            .documents()
+            .any(|it| it.digest == document.digest && (&it.path, it.name_line) < (path, line));
         if document.item.is_some() || !has_copy {
             return Ok(None);
         }

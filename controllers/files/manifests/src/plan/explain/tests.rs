@@ -376,6 +376,11 @@ fn a_duplicate_is_not_removed_from_a_build_or_a_directory_that_needs_it() {
         ([environments, builds].concat(), "at each build", ""),
         (environments.to_vec(), "point a target at each", ""),
         (vec![copies[0], ("live/b.yaml", &other)], "keep one", ""),
+        (
+            vec![copies[0], ("live/b.yaml", &other), ("live/c.yaml", &other)],
+            "keep one",
+            "",
+        ),
         (reader("resources: [../live/b.yaml]\n"), "keep one", ""),
         (
             reader("resources: [../live/b.yaml]\ncrds: [x]\n"),

@@ -143,12 +143,48 @@ fn undo_keeps_lines_with_a_user_comment() {
     let states = [web(1, "nginx:1.1"), web(1, "nginx:1.0")];
     assert_restored(&overlay(WEB, "images: [] # filled by CI\n"), &states);
 
-    let mut repo = overlay(WEB, "");
-    repo.mirror(&states[0]);
-    let automated = repo.text(ROOT).replace("\"1.1\"", "\"1.1\" # policy");
-    repo.put(ROOT, &automated);
-    repo.mirror(&states[1]);
-    assert_eq!(repo.text(ROOT), automated.replace("1.1", "1.0"));
+    for (plain, commented) in [
+        ("1\"", "1\" # policy"),
+        ("1\"", "1\"\t# policy"),
+        ("1\"", "1\"\n  # policy"),
+        ("- name", "# policy\n- name"),
+    ] {
+        let mut repo = overlay(WEB, "");
+        repo.mirror(&states[0]);
+        let pinned = repo.text(ROOT).replace(plain, commented);
+        repo.put(ROOT, &pinned);
+        repo.mirror(&states[1]);
+        assert_eq!(repo.text(ROOT), pinned.replace("1.1", "1.0"));
+    }
+}
+
+#[test]
+fn earlier_comments_do_not_pin_our_entry() {
+    for comment in ["# - name: old\n", "  # newName: old\n"] {
+        let start = overlay(
+            WEB,
+            &format!("images:\n- name: other\n  newTag: v9\n{comment}"),
+        );
+        assert_restored(&start, &[web(1, "nginx:1.1"), web(1, "nginx:1.0")]);
+    }
+}
+
+#[test]
+fn a_pin_keeps_its_comment_when_it_turns_into_a_digest_and_back() {
+    let start = overlay(WEB, "images:\n- name: nginx\n  newTag: v1 # hold\n");
+    assert_restored(&start, &[web(1, "nginx@sha256:aa"), web(1, "nginx:v1")]);
+}
+
+#[test]
+fn undo_removes_an_override_whose_value_looks_like_a_comment() {
+    let with = |text: &str, value: &str| format!("{text}        workingDir: '{value}'\n");
+    let mut start =
+        overlay(&with(WEB, "a #b"), "patches:\n- path: p.yaml\n").with("apps/p.yaml", WEB);
+    start.policy.kustomize.patches = PatchMode::Author;
+    assert_restored(
+        &start,
+        &["c", "a #b"].map(|value| with(&web(1, "nginx:1.0"), value)),
+    );
 }
 
 #[test]
@@ -174,10 +210,8 @@ fn extending_a_user_patch_keeps_values_that_only_kustomize_reads_as_strings() {
     let env = |name: &str, value: &str| {
         format!("        env:\n        - name: {name}\n          value: {value}\n")
     };
-    let mut start = overlay(WEB, "patches:\n- path: p.yaml\n").with(
-        &ROOT.replace("kustomization", "p"),
-        &(WEB.to_owned() + &env("y", "on")),
-    );
+    let mut start = overlay(WEB, "patches:\n- path: p.yaml\n")
+        .with("apps/p.yaml", &(WEB.to_owned() + &env("y", "on")));
     start.policy.kustomize.patches = PatchMode::Author;
     let live = web(1, "nginx:1.0") + &env("'y'", "'on'");
     assert_restored(&start, &[format!("{live}        workingDir: /srv\n"), live]);
