@@ -75,6 +75,7 @@ impl Program {
         let mut process = Command::new(tools.path(tool)?)
             .args(arguments)
             .env_clear()
+            .env("GOGC", "800")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

@@ -441,7 +441,7 @@ fn plan_shows_the_replicas_that_an_autoscaler_has_taken_over() {
     let output = run(dir.path(), &args, live);
     assert_eq!(
         text(&output.stderr),
-        "kept: deployments web in apps/web.yaml (autoscaler: spec.replicas is 2 here, and kube-controller-manager made it 5)\n"
+        "kept: deployments web in apps/web.yaml (autoscaler: spec.replicas is 2 in the file, but kube-controller-manager set it to 5)\n"
     );
 }
 

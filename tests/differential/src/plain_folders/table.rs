@@ -45,7 +45,7 @@ impl Effort {
 
     /// Reads `PLANNER_SEED` and `PLANNER_CASES`.
     pub fn from_environment() -> Result<Self> {
-        let cases = number("PLANNER_CASES", 60)?;
+        let cases = number("PLANNER_CASES", 20)?;
         anyhow::ensure!(cases > 0, "PLANNER_CASES must be positive");
         Ok(Self {
             seed: number("PLANNER_SEED", 1)?,

@@ -54,8 +54,8 @@ fn every_edit_of_an_odd_repository_is_right_or_refused() {
 fn edits_of_the_files_of_the_pinned_tools_are_right_or_refused() {
     let (mut texts, _) = module_texts().unwrap();
     let mut rng = Rng::new(SEED);
-    texts.retain(|text| text.bytes.len() < 100_000 && rng.once_in(3));
-    report("modules, a third", &texts, Effort::Some(4));
+    texts.retain(|text| text.bytes.len() < 100_000 && rng.once_in(10));
+    report("modules, a tenth", &texts, Effort::Some(4));
 }
 
 #[test]

@@ -28,7 +28,7 @@ const END_TO_END: [&str; 3] = ["e2e", "codegen", "demo"];
 /// enough that the API servers of two cores still answer in time.
 const END_TO_END_THREADS: usize = 4;
 const OTHER_THREADS: usize = 3;
-const SLOWEST_SHOWN: usize = 250;
+const SLOWEST_SHOWN: usize = 20;
 /// How long one test of the default run may take before it fails.
 const TIME_LIMIT: Duration = Duration::from_mins(15);
 

@@ -95,6 +95,8 @@ impl TestBinary {
         let mut child = Command::new(&self.path)
             .args(&run.arguments)
             .arg(format!("--test-threads={}", run.threads))
+            // Polling creates many errors, and capturing a backtrace for each is slow.
+            .env("RUST_LIB_BACKTRACE", "0")
             .envs(run.environment.iter().cloned())
             .current_dir(&self.directory)
             .stdin(Stdio::null())

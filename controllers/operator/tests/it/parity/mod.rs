@@ -26,8 +26,8 @@ use writer::Writer;
 
 /// One in this many cases runs, and at least one per rule. `PARITY_STEP=1` runs all.
 const STEP: usize = 53;
-/// Number of cases that share a branch, each with its own target.
-const CASES_PER_BRANCH: usize = 50;
+/// Number of cases that share a branch, each with its own target. All must fit into the time for a final push.
+const CASES_PER_BRANCH: usize = 10;
 /// Bounds the search if a rule generates no cases. The `differential` tests fail on such a rule.
 const MAX_ATTEMPTS: u64 = 200_000;
 

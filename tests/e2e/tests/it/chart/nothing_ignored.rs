@@ -197,7 +197,12 @@ fn fields(schema: &Value, path: &str, found: &mut Vec<String>) {
 #[test]
 fn the_reconcilers_name_every_field_of_every_crd() {
     let mut used = BTreeSet::new();
-    for name in ["reconcilers", "target-config", "cluster/applier"] {
+    for name in [
+        "reconcilers",
+        "target-config",
+        "cluster/applier",
+        "cluster/client",
+    ] {
         let sources = folder().join(format!("../../controllers/{name}/src"));
         identifiers(&sources, &mut used);
     }

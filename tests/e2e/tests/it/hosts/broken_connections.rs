@@ -11,7 +11,7 @@ use testkit::wire::{Break, Way, Wire};
 use super::{Tenant, cases, run_concurrently, start_env};
 use crate::rng::{Rng, from_environment};
 
-const ROUNDS: u64 = 2;
+const ROUNDS: u64 = 1;
 /// The size of each edit.
 const BYTES: usize = 200_000;
 

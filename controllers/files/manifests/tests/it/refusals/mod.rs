@@ -166,7 +166,10 @@ fn a_folder_that_is_too_large_is_refused_by_its_largest_file() {
     for (count, accepted) in [(17, false), (15, true)] {
         let mut repo = support::TestRepo::new();
         let first = support::path_of("apps/f0.yaml");
-        repo.files.put(&first, vec![0xff_u8; 16 << 20]);
+        // UTF-16 with unpaired surrogates.
+        let mut bytes = vec![0xdc_u8; 16 << 20];
+        bytes[..2].copy_from_slice(&[0xff, 0xfe]);
+        repo.files.put(&first, bytes);
         let entry = repo.files.files.get(&first).unwrap().clone();
         for index in 1..count {
             repo.put_entry(&format!("apps/f{index}.yaml"), entry.clone());
