@@ -7,8 +7,8 @@ use model::{GitBranchKey, KubeProviderKey};
 use tokio::time::Instant;
 
 /// The first and the longest wait before an actor is started again.
-const FIRST: Duration = Duration::from_secs(1);
-const LONGEST: Duration = Duration::from_secs(60);
+const FIRST_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(60);
 /// How long an actor has to run before its earlier failures are forgotten.
 const STEADY: Duration = Duration::from_secs(600);
 
@@ -44,7 +44,7 @@ impl<T> Restarts<T> {
         } else {
             failures.saturating_add(1)
         };
-        let wait = model::time::backoff(FIRST, LONGEST, *failures - 1);
+        let wait = model::time::backoff(FIRST_DELAY, MAX_DELAY, *failures - 1);
         self.waiting.insert(who, (now + wait, what));
     }
 
@@ -127,7 +127,7 @@ mod tests {
         assert_eq!(restarts.replace(&live(), "new"), None);
         assert_eq!(restarts.next(), at);
         assert!(restarts.due(now).is_empty());
-        assert_eq!(restarts.due(now + FIRST), ["new"]);
+        assert_eq!(restarts.due(now + FIRST_DELAY), ["new"]);
         assert_eq!(restarts.next(), None);
     }
 
@@ -140,6 +140,6 @@ mod tests {
         assert_eq!(restarts.forget(&live()), Some("two"));
         assert_eq!(restarts.next(), None);
         restarts.later(live(), "three", Duration::ZERO, now);
-        assert_eq!(restarts.next(), Some(now + FIRST));
+        assert_eq!(restarts.next(), Some(now + FIRST_DELAY));
     }
 }

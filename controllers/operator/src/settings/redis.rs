@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use redis_pool::RedisSettings;
+use redis_client::RedisSettings;
 
 use crate::environment::Environment;
 use crate::flags::Flags;

@@ -115,7 +115,7 @@ fn prune_modes(rng: &mut Rng) -> Option<Case> {
     match (mode, is_swept) {
         (PruneMode::Never, _) | (PruneMode::OnEvent, true) => builder.expect_retained(&gone),
         (PruneMode::OnEvent, false) | (PruneMode::Always, _) => {
-            expect_removed(&mut builder, &at, &gone)
+            expect_removed(&mut builder, &at, &gone);
         }
     }
     Some(builder.finish())

@@ -1,14 +1,14 @@
 //! One Redis stream that all replicas append to and read.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use attribution::Fact;
 use futures::future::BoxFuture;
+use redis::aio::MultiplexedConnection;
 use redis::streams::{StreamRangeReply, StreamReadReply};
-use redis::{Connection, RedisResult};
-use redis_pool::{Pool, RedisSettings};
+use redis::{AsyncConnectionConfig, Client, RedisError, RedisResult};
+use redis_client::RedisSettings;
 use tokio::sync::Mutex;
 
 use super::{Batch, Transport, TransportError};
@@ -24,21 +24,22 @@ const BLOCK_MILLIS: u64 = 1000;
 const APPEND_TIMEOUT: Duration = Duration::from_millis(1500);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The transport over Redis Streams. It takes at most two blocking threads: one appends and one reads.
+/// The transport over Redis Streams. Connects on first use, and again after an error.
 pub struct RedisTransport {
+    client: Client,
     address: String,
     key: String,
     retention_millis: u64,
     /// The time of the last entry that was appended, by Redis's clock.
     appended_at: AtomicU64,
-    writer: Arc<Mutex<Pool>>,
-    /// The reader has its own pool, because it must notice every new connection.
-    reader: Arc<Mutex<(Pool, Cursor)>>,
+    writer: Mutex<Option<MultiplexedConnection>>,
+    reader: Mutex<Reader>,
 }
 
-/// How far a stream has been read.
-struct Cursor {
-    key: String,
+/// The reader has its own connection, because a blocking read holds up every other command on it.
+#[derive(Default)]
+struct Reader {
+    connection: Option<MultiplexedConnection>,
     /// The id of the last entry that was read.
     position: (u64, u64),
     /// Whether the last read left entries behind.
@@ -50,78 +51,100 @@ impl RedisTransport {
     ///
     /// # Errors
     /// Fails on an invalid address or CA.
-    pub fn new(settings: &RedisSettings, retention: Duration) -> Result<Self, redis_pool::Error> {
-        let key = format!("{}:author:v3:facts", settings.key_prefix);
-        let cursor = Cursor {
-            key: key.clone(),
-            position: (0, 0),
-            behind: false,
-        };
+    pub fn new(settings: &RedisSettings, retention: Duration) -> Result<Self, redis_client::Error> {
         Ok(Self {
+            client: settings.client()?,
             address: settings.address.clone(),
-            key,
+            key: format!("{}:author:v3:facts", settings.key_prefix),
             retention_millis: u64::try_from(retention.as_millis()).unwrap_or(u64::MAX),
             appended_at: AtomicU64::new(0),
-            writer: Arc::new(Mutex::new(Pool::new(settings, APPEND_TIMEOUT)?)),
-            reader: Arc::new(Mutex::new((Pool::new(settings, READ_TIMEOUT)?, cursor))),
+            writer: Mutex::default(),
+            reader: Mutex::default(),
         })
     }
 
-    async fn send(&self, commands: redis::Pipeline) -> Result<(), TransportError> {
-        let pool = Arc::clone(&self.writer).lock_owned().await;
-        let ids: Vec<String> =
-            blocking(move || pool.run(|connection, _| commands.query(connection))).await?;
-        let (millis, _) = ids.last().map(|id| parse_id(id)).unwrap_or_default();
-        self.appended_at.store(millis, Ordering::Relaxed);
-        Ok(())
+    async fn connect(&self) -> RedisResult<MultiplexedConnection> {
+        let config = AsyncConnectionConfig::new()
+            .set_connection_timeout(Some(READ_TIMEOUT))
+            .set_response_timeout(Some(READ_TIMEOUT));
+        self.client
+            .get_multiplexed_async_connection_with_config(&config)
+            .await
     }
-}
 
-impl Cursor {
+    async fn send(&self, commands: &redis::Pipeline) -> RedisResult<()> {
+        let mut writer = self.writer.lock().await;
+        // The connection is put back only after a success. A kept one may have been closed meanwhile.
+        let mut kept = writer.take();
+        loop {
+            let is_new = kept.is_none();
+            let mut connection = match kept.take() {
+                Some(connection) => connection,
+                None => self.connect().await?,
+            };
+            match commands.query_async::<Vec<String>>(&mut connection).await {
+                Ok(ids) => {
+                    let (millis, _) = ids.last().map(|id| parse_id(id)).unwrap_or_default();
+                    self.appended_at.store(millis, Ordering::Relaxed);
+                    *writer = Some(connection);
+                    return Ok(());
+                }
+                Err(error) if is_new => return Err(error),
+                Err(_) => {}
+            }
+        }
+    }
+
     /// Returns the id of the first (`XRANGE - +`) or last (`XREVRANGE + -`) entry.
-    fn edge(
+    async fn edge(
         &self,
-        connection: &mut Connection,
+        connection: &mut MultiplexedConnection,
         [command, from, to]: [&str; 3],
     ) -> RedisResult<Option<(u64, u64)>> {
         let mut range = redis::cmd(command);
         range.arg(&self.key).arg(from).arg(to).arg("COUNT").arg(1);
-        let reply: StreamRangeReply = range.query(connection)?;
+        let reply: StreamRangeReply = range.query_async(connection).await?;
         Ok(reply.ids.first().map(|entry| parse_id(&entry.id)))
     }
 
-    fn next(&mut self, connection: &mut Connection, is_new: bool) -> RedisResult<Batch> {
-        if is_new {
-            // A replacement server may have an earlier clock, and so lower ids.
-            let last = self.edge(connection, ["XREVRANGE", "+", "-"])?;
-            if last.is_none_or(|last| last < self.position) {
-                self.position = (0, 0);
-                self.behind = false;
+    async fn next(&self, reader: &mut Reader) -> RedisResult<Batch> {
+        let mut connection = match reader.connection.take() {
+            Some(connection) => connection,
+            None => {
+                let mut connection = self.connect().await?;
+                // A replacement server may have an earlier clock, and so lower ids.
+                let last = self.edge(&mut connection, ["XREVRANGE", "+", "-"]).await?;
+                if last.is_none_or(|last| last < reader.position) {
+                    reader.position = (0, 0);
+                    reader.behind = false;
+                }
+                connection
             }
-        }
+        };
         let mut batch = Batch::default();
-        if self.behind {
-            let first = self.edge(connection, ["XRANGE", "-", "+"])?;
-            batch.gap = first.is_some_and(|first| first > self.position);
+        if reader.behind {
+            let first = self.edge(&mut connection, ["XRANGE", "-", "+"]).await?;
+            batch.gap = first.is_some_and(|first| first > reader.position);
         }
-        let (millis, sequence) = self.position;
+        let (millis, sequence) = reader.position;
         let mut read = redis::cmd("XREAD");
         read.arg("COUNT").arg(ENTRIES_PER_READ);
         read.arg("BLOCK").arg(BLOCK_MILLIS);
         read.arg("STREAMS").arg(&self.key);
         read.arg(format!("{millis}-{sequence}"));
-        let reply: Option<StreamReadReply> = read.query(connection)?;
+        let reply: Option<StreamReadReply> = read.query_async(&mut connection).await?;
         let streams = reply.into_iter().flat_map(|reply| reply.keys);
         let entries: Vec<_> = streams.flat_map(|stream| stream.ids).collect();
-        self.behind = entries.len() == ENTRIES_PER_READ;
+        reader.behind = entries.len() == ENTRIES_PER_READ;
         for entry in entries {
-            self.position = parse_id(&entry.id);
+            reader.position = parse_id(&entry.id);
             let text: String = entry.get(FIELD).unwrap_or_default();
             match serde_json::from_str::<Vec<Fact>>(&text) {
                 Ok(facts) => batch.facts.extend(facts),
                 Err(_) => batch.undecodable += 1,
             }
         }
+        reader.connection = Some(connection);
         Ok(batch)
     }
 }
@@ -147,8 +170,8 @@ impl Transport for RedisTransport {
             commands.ignore();
             commands.cmd("PEXPIRE").arg(&self.key);
             commands.arg(self.retention_millis).ignore();
-            match tokio::time::timeout(APPEND_TIMEOUT, self.send(commands)).await {
-                Ok(sent) => sent,
+            match tokio::time::timeout(APPEND_TIMEOUT, self.send(&commands)).await {
+                Ok(sent) => sent.map_err(|error| failure(&self.address, &error)),
                 Err(_) => Err(TransportError(format!(
                     "Redis at {}: timed out",
                     self.address
@@ -159,23 +182,15 @@ impl Transport for RedisTransport {
 
     fn read(&self) -> BoxFuture<'_, Result<Batch, TransportError>> {
         Box::pin(async move {
-            let mut reader = Arc::clone(&self.reader).lock_owned().await;
-            blocking(move || {
-                let (pool, cursor) = &mut *reader;
-                pool.run(|connection, is_new| cursor.next(connection, is_new))
-            })
-            .await
+            let mut reader = self.reader.lock().await;
+            let batch = self.next(&mut reader).await;
+            batch.map_err(|error| failure(&self.address, &error))
         })
     }
 }
 
-async fn blocking<T: Send + 'static>(
-    call: impl FnOnce() -> Result<T, redis_pool::Error> + Send + 'static,
-) -> Result<T, TransportError> {
-    match tokio::task::spawn_blocking(call).await {
-        Ok(result) => result.map_err(|error| TransportError(error.0)),
-        Err(_) => Err(TransportError("the Redis call was interrupted".to_owned())),
-    }
+fn failure(address: &str, error: &RedisError) -> TransportError {
+    TransportError(redis_client::failure(address, error).0)
 }
 
 fn parse_id(id: &str) -> (u64, u64) {

@@ -6,7 +6,7 @@ use attribution::event::{Routing, read_list};
 use audit::Transport;
 use audit::transport::{MemoryTransport, RedisTransport};
 use model::Secret;
-use redis_pool::RedisSettings;
+use redis_client::RedisSettings;
 use testkit::redis::{PASSWORD, Redis};
 
 use crate::{SECRET_VALUE, created, event_list};

@@ -94,7 +94,7 @@ impl Cluster {
             },
             Action::Status { name } => self.modify(name, |stored| stored.status += 1),
             Action::RequestDeletion { name } => {
-                self.modify(name, |stored| stored.terminating = true)
+                self.modify(name, |stored| stored.terminating = true);
             }
             Action::ToggleOwner { name } => {
                 self.modify(name, |stored| stored.owned = !stored.owned);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use model::Uid;
 use redis::{Cmd, FromRedisValue};
-use redis_pool::{Pool, RedisSettings};
+use redis_client::{Pool, RedisSettings};
 
 use super::shared::{Records, SharedStore, SharedUpdate, StoreError};
 
@@ -49,7 +49,7 @@ impl RedisStore {
     ///
     /// # Errors
     /// Fails on an invalid address or CA.
-    pub fn new(settings: &RedisSettings) -> Result<Self, redis_pool::Error> {
+    pub fn new(settings: &RedisSettings) -> Result<Self, redis_client::Error> {
         Ok(Self {
             pool: Pool::new(settings, TIMEOUT)?,
             key_prefix: settings.key_prefix.clone(),
@@ -61,7 +61,7 @@ impl RedisStore {
     }
 
     fn query<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, StoreError> {
-        let result = self.pool.run(|connection, _| command.query(connection));
+        let result = self.pool.run(|connection| command.query(connection));
         result.map_err(|error| StoreError(error.0))
     }
 }

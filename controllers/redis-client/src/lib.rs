@@ -1,7 +1,4 @@
-//! The Redis connections of the journal and of attribution.
-//!
-//! A connection is dropped after any error. The library's connection manager would keep one that timed out, and never
-//! retries a rejected login. Calls block, so that the timeout limits a stall and not the transfer of a large journal.
+//! How the journal and attribution reach Redis: address, login, TLS and errors, and a pool for blocking callers.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -33,12 +30,27 @@ pub struct RedisSettings {
     pub ca: Option<Vec<u8>>,
 }
 
+impl RedisSettings {
+    /// Returns a client that has not connected yet.
+    ///
+    /// # Errors
+    /// Fails on an invalid address or CA.
+    pub fn client(&self) -> Result<Client, Error> {
+        let address = &self.address;
+        let invalid = || Error(format!("{address:?} is not HOST:PORT"));
+        let (host, port) = address.rsplit_once(':').ok_or_else(invalid)?;
+        let host = host.trim_matches(['[', ']']).to_owned();
+        let port = port.parse().map_err(|_| invalid())?;
+        client(host, port, self).map_err(|error| failure(address, &error))
+    }
+}
+
 /// Invalid settings or a failed command, with the server's address.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(pub String);
 
-/// Connects on first use, and again after an error.
+/// Blocking connections. One is dropped after any error.
 pub struct Pool {
     client: Client,
     address: String,
@@ -52,30 +64,25 @@ impl Pool {
     /// # Errors
     /// Fails on an invalid address or CA.
     pub fn new(settings: &RedisSettings, timeout: Duration) -> Result<Self, Error> {
-        let address = &settings.address;
-        let invalid = || Error(format!("{address:?} is not HOST:PORT"));
-        let (host, port) = address.rsplit_once(':').ok_or_else(invalid)?;
-        let host = host.trim_matches(['[', ']']).to_owned();
-        let port = port.parse().map_err(|_| invalid())?;
         Ok(Self {
-            client: client(host, port, settings).map_err(|error| failure(address, &error))?,
-            address: address.clone(),
+            client: settings.client()?,
+            address: settings.address.clone(),
             timeout,
             idle: Mutex::default(),
         })
     }
 
     /// Runs commands that are safe to repeat: on an idle connection, and on a new one if that fails, since the server
-    /// may have closed it. The second argument of `commands` is whether the connection is new.
+    /// may have closed it.
     ///
     /// # Errors
     /// Fails if the commands fail on a new connection.
     pub fn run<T>(
         &self,
-        mut commands: impl FnMut(&mut Connection, bool) -> RedisResult<T>,
+        mut commands: impl FnMut(&mut Connection) -> RedisResult<T>,
     ) -> Result<T, Error> {
-        let mut run_on = |mut connection: Connection, is_new| {
-            let value = commands(&mut connection, is_new)?;
+        let mut run_on = |mut connection: Connection| {
+            let value = commands(&mut connection)?;
             let mut idle = self.idle();
             if idle.len() < MAX_IDLE_CONNECTIONS {
                 idle.push(connection);
@@ -83,12 +90,10 @@ impl Pool {
             Ok(value)
         };
         let idle = self.idle().pop();
-        if let Some(Ok(value)) = idle.map(|connection| run_on(connection, false)) {
+        if let Some(Ok(value)) = idle.map(&mut run_on) {
             return Ok(value);
         }
-        let result = self
-            .connect()
-            .and_then(|connection| run_on(connection, true));
+        let result = self.connect().and_then(&mut run_on);
         result.map_err(|error| failure(&self.address, &error))
     }
 
@@ -135,7 +140,8 @@ fn client(host: String, port: u16, settings: &RedisSettings) -> RedisResult<Clie
     }
 }
 
-fn failure(address: &str, error: &RedisError) -> Error {
+/// Adds the address of the server to an error.
+pub fn failure(address: &str, error: &RedisError) -> Error {
     // A socket reports its timeout as "Resource temporarily unavailable".
     match error.is_timeout() {
         true => Error(format!("Redis at {address}: timed out")),
