@@ -1,11 +1,13 @@
 //! Routes changes to the name, tag and digest of an image reference.
 
+use model::RepoPath;
 use serde_json::Value;
 
 use super::entry::keys_for;
 use super::route::{Route, Stop};
-use super::target::{DesiredValue, Part};
+use super::target::{DesiredValue, Part, Written};
 use super::{marker, refuse};
+use crate::PatchMode;
 use crate::image_reference::ImageReference;
 use crate::node::{ImagePart, ImageParts, Site, Supplier};
 use yaml::Step;
@@ -37,13 +39,14 @@ impl Route<'_, '_> {
             (before, after)
         };
         let differing = differing(&before, &after, parts);
+        let patch = self.version_patch(parts)?;
         let is_outside = differing.iter().any(|part| match part.supplier {
             Some(ImagePart::Entry(site)) => !self.router.is_writable(*site),
             Some(ImagePart::Before(supplier)) => match &**supplier {
                 Supplier::Document(site) => !self.router.is_writable(*site),
                 _ => false,
             },
-            None => self.origin().is_some_and(|it| !self.router.is_writable(it)),
+            None => patch.is_none() && self.origin().is_some_and(|it| !self.router.is_writable(it)),
         });
         if is_outside && self.override_in_root(way, old, wanted)? {
             return Ok(());
@@ -101,15 +104,26 @@ impl Route<'_, '_> {
                 }
                 (Some(ImagePart::Entry(site)), None) => return Err(self.pinned(*site, way)?),
                 (Some(ImagePart::Before(supplier)), _) => {
-                    if !matches!(**supplier, Supplier::Document(_)) {
+                    if patch.is_none() && !matches!(**supplier, Supplier::Document(_)) {
                         return Err(self.foreign(supplier, way)?);
                     }
-                    self.document_part(way, part)?;
+                    self.document_part(way, patch.clone(), part)?;
                 }
-                (None, _) => self.document_part(way, part)?,
+                (None, _) => self.document_part(way, patch.clone(), part)?,
             }
         }
         Ok(())
+    }
+
+    /// Returns the writable patch that supplies the tag or digest of an image that an entry only renames.
+    fn version_patch(&mut self, parts: &ImageParts) -> Result<Option<(RepoPath, Written)>, Stop> {
+        if let Some(ImagePart::Before(supplier)) = parts.tag.as_ref().or(parts.digest.as_ref())
+            && let Supplier::Patch(site) = **supplier
+            && self.router.patches != PatchMode::ReadOnly
+        {
+            return Ok(self.router.in_patch(site)?);
+        }
+        Ok(None)
     }
 
     /// Sets or removes keys in the entry that has a value at a site.
@@ -153,8 +167,13 @@ impl Route<'_, '_> {
         Ok(())
     }
 
-    fn document_part(&mut self, way: &[Step], differing: Differing<'_>) -> Result<(), Stop> {
-        let (file, mut target) = self.target(way)?;
+    fn document_part(
+        &mut self,
+        way: &[Step],
+        patch: Option<(RepoPath, Written)>,
+        differing: Differing<'_>,
+    ) -> Result<(), Stop> {
+        let (file, mut target) = patch.map_or_else(|| self.target(way), Ok)?;
         target.part = differing.part;
         let says = differing.wanted.map(Value::String);
         self.say(

@@ -215,21 +215,20 @@ fn marked_in(text: &str) -> Vec<Steps> {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     (0..lines.len())
         .filter(|at| {
-            lines[*at].trim_end().ends_with(MARKER) && !has_comment_line(&lines, *at, &all)
+            lines[*at].trim_end().ends_with(MARKER) && !has_comment_above(&lines, *at, &all)
         })
         .filter_map(|at| first_in(&index, &all, u32::try_from(at + 1).ok()?))
         .collect()
 }
 
-/// Whether a person has put a comment line directly above the key or item that starts in a line, or inside it.
-fn has_comment_line(lines: &[&str], start: usize, all: &Value) -> bool {
+/// Whether a person has put a comment line directly above the key or item that starts in a line.
+fn has_comment_above(lines: &[&str], start: usize, all: &Value) -> bool {
     let indent = |at: usize| lines[at].len() - lines[at].trim_start_matches(' ').len();
     let above = start
         .checked_sub(1)
         .filter(|at| indent(*at) <= indent(start));
-    let inside = (start + 1..lines.len()).take_while(|at| indent(*at) > indent(start));
     // In a block scalar, such a line is content.
-    inside.chain(above).any(|at| {
+    above.is_some_and(|at| {
         lines[at].trim_start().starts_with('#')
             && documents(&[&lines[..at], &lines[at + 1..]].concat().concat()) == *all
     })

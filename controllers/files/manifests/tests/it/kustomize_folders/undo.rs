@@ -146,7 +146,6 @@ fn undo_keeps_lines_with_a_user_comment() {
     for (plain, commented) in [
         ("1\"", "1\" # policy"),
         ("1\"", "1\"\t# policy"),
-        ("1\"", "1\"\n  # policy"),
         ("- name", "# policy\n- name"),
     ] {
         let mut repo = overlay(WEB, "");
@@ -215,4 +214,17 @@ fn extending_a_user_patch_keeps_values_that_only_kustomize_reads_as_strings() {
     start.policy.kustomize.patches = PatchMode::Author;
     let live = web(1, "nginx:1.0") + &env("'y'", "'on'");
     assert_restored(&start, &[format!("{live}        workingDir: /srv\n"), live]);
+}
+
+#[test]
+fn a_new_tag_in_a_patch_keeps_the_name_that_an_entry_replaces() {
+    let more = "images:\n- {name: nginx, newName: mirror/nginx}\npatches:\n- path: p.yaml\n";
+    let mut start = overlay(WEB, more).with("apps/p.yaml", &WEB.replace("1.0", "v1"));
+    start.policy.kustomize.patches = PatchMode::Author;
+    for version in [":v2", ":v2@sha256:aa", "@sha256:aa"] {
+        assert_restored(
+            &start,
+            &[version, ":v1"].map(|it| web(1, &format!("mirror/nginx{it}"))),
+        );
+    }
 }
