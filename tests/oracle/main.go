@@ -52,7 +52,7 @@ func run() error {
 		if err := json.Unmarshal(line, &text); err != nil {
 			return err
 		}
-		if err := answers.Encode(judge([]byte(text))); err != nil {
+		if err := answers.Encode(evaluate([]byte(text))); err != nil {
 			return err
 		}
 		if in.Buffered() == 0 {
@@ -63,7 +63,7 @@ func run() error {
 	}
 }
 
-func judge(text []byte) answer {
+func evaluate(text []byte) answer {
 	documents, err := read(text, true)
 	strict := err == nil
 	if err != nil {

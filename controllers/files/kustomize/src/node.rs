@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_says_what_was_read() {
+    fn a_node_converts_to_the_value_that_was_read() {
         let site = |at| {
             Supplier::Document(Site {
                 file: FileId(0),

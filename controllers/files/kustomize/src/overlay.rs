@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_replaced_made_and_gone_and_the_others_stay() {
+    fn an_overlay_replaces_adds_and_removes_files() {
         let files = ["a/kept", "a/replaced", "b/gone"].map(|it| (path(it), b"before".to_vec()));
         let below = FilesInMemory::from_iter(files);
         let changed = BTreeMap::from([

@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_in_the_repository_looks_it() {
+    fn remote_references_are_recognized() {
         for spelled in [
             "https://example.com/x.yaml",
             "HTTPS://github.com/org/repo",

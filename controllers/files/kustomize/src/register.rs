@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_among_the_bases_is_forgotten_as_well() {
+    fn a_removed_file_is_also_removed_from_bases() {
         let before = "bases:\n- ../base\n- a.yaml\nresources: [b.yaml]\n";
         let after = relisted(before, &[], &["live/app/a.yaml", "live/app/b.yaml"]);
         assert_eq!(after, "bases:\n- ../base\n");
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_root_lists_what_is_there_and_says_no_more() {
+    fn a_new_kustomization_lists_only_the_existing_files() {
         let files = paths(&["live/app/b.yaml", "live/app/x/a.yaml", "live/app/b.yaml"]);
         assert_eq!(
             new_root(&folder("live/app"), &files),
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn who_lists_a_file_and_who_has_to() {
+    fn the_kustomizations_that_list_or_govern_a_file_are_found() {
         let object = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n";
         let files = FilesInMemory::from_iter([
             (

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_preview_names_what_comes_and_what_goes() {
+    fn a_preview_shows_created_and_deleted_files() {
         let files = FilesInMemory::from_iter([(path("old.yaml"), *b"a: 1\n")]);
         let edits = [
             FileEdit {

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_record_knows_the_lists_of_a_pod() {
+    fn pod_lists_have_their_merge_keys() {
         let pod = Shape::of_kind("v1", "Pod").unwrap();
         let containers = pod.field("spec").unwrap().field("containers").unwrap();
         let Shape::Keyed { keys, element } = containers else {
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_built_in_has_no_such_list() {
+    fn custom_kinds_have_no_merge_keys() {
         assert!(Shape::of_kind("example.com/v1", "Pod").is_none());
     }
 }

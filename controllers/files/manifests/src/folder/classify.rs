@@ -25,11 +25,11 @@ impl Folder {
             // generator reads.
             let is_values = file.may_be_values && self.values_files.contains_key(path);
             // What a kustomization lists it needs, so what kustomize says of it counts: nobody can hide such a file.
-            let is_told = file.part == Part::Built && self.builds.blames(path);
+            let is_reported = file.part == Part::Built && self.builds.blames(path);
             let is_input = file.part == Part::Input
                 || (file.documents.is_empty()
                     && self.builds.inputs.reader(path, &self.path).is_some());
-            if !is_values && !is_input && !is_told && !self.is_stray(path) {
+            if !is_values && !is_input && !is_reported && !self.is_stray(path) {
                 issues.extend_from_slice(&file.issues);
             }
         }

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn both_appliers_name_files_in_their_own_way() {
+    fn values_files_of_flux_and_argo_cd_are_found() {
         let application = |spec: Value| json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "spec": spec});
         let files = json!([
             "values.yaml",

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_texts_are_one_and_unused_ones_go() {
+    fn equal_strings_are_shared_and_unused_ones_are_dropped() {
         let mut texts = Texts::default();
         let (mut one, mut other): (Arc<str>, Arc<str>) = ("v1".into(), "v1".into());
         texts.share(&mut one);

@@ -108,10 +108,10 @@ impl MessageTemplates {
             if source.is_empty() {
                 return None;
             }
-            let judged = Template::read(source)
+            let validated = Template::read(source)
                 .map_err(|error| TemplateProblem::Template { field, error })
                 .and_then(|template| validator(field, &template).map(|()| Arc::new(template)));
-            judged.map_err(|problem| problems.push(problem)).ok()
+            validated.map_err(|problem| problems.push(problem)).ok()
         };
         let wording = Self {
             live: take("liveTemplate", &sources.live, examples::try_live),

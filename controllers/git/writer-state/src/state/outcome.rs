@@ -234,7 +234,7 @@ impl BranchState {
         };
         let collection_of =
             |id: &ResourceId| draft.collections().into_iter().find(|one| one.holds(id));
-        let judged = |id: &ResourceId| match &draft.kind {
+        let is_covered = |id: &ResourceId| match &draft.kind {
             super::DraftKind::Window { entries, .. } => entries
                 .iter()
                 .any(|entry| entry.object_id() == id && !is_partial(entry)),
@@ -253,7 +253,7 @@ impl BranchState {
         let known = std::mem::take(&mut target.refused);
         target.refused = known
             .iter()
-            .filter(|(id, _)| !judged(id))
+            .filter(|(id, _)| !is_covered(id))
             .map(|(id, why)| (id.clone(), why.clone()))
             .collect();
         for (id, refusal) in refused {

@@ -16,7 +16,7 @@ pub(super) enum CycleState {
     Waits {
         since: Now,
         /// Whether the wait is long enough to report.
-        is_told: bool,
+        is_reported: bool,
     },
     /// A cycle runs.
     Runs,
@@ -27,16 +27,16 @@ impl CycleState {
     pub(super) fn waits(since: Now) -> Self {
         Self::Waits {
             since,
-            is_told: false,
+            is_reported: false,
         }
     }
 
     /// Marks the wait as reported once it exceeds the timeout.
     pub(super) fn pass(&mut self, now: Now) {
         if self.report_at().is_some_and(|at| at <= now.monotonic)
-            && let Self::Waits { is_told, .. } = self
+            && let Self::Waits { is_reported, .. } = self
         {
-            *is_told = true;
+            *is_reported = true;
         }
     }
 
@@ -45,7 +45,7 @@ impl CycleState {
         match self {
             Self::Waits {
                 since,
-                is_told: true,
+                is_reported: true,
             } => Some(since),
             Self::Waits { .. } | Self::Rests | Self::Runs => None,
         }
@@ -56,7 +56,7 @@ impl CycleState {
         match self {
             Self::Waits {
                 since,
-                is_told: false,
+                is_reported: false,
             } => Some(since.monotonic.saturating_add(TIMEOUT)),
             Self::Waits { .. } | Self::Rests | Self::Runs => None,
         }

@@ -32,7 +32,7 @@ fn refused(words: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn without_a_word_the_documented_defaults_hold_and_attribution_is_off() {
+fn without_flags_the_defaults_apply_and_attribution_is_off() {
     let flags = accepted(&[]).flags;
     assert_eq!(flags.git.branch_buffer_max_size.bytes(), 8 << 20);
     assert_eq!(flags.git.git_refresh_interval, Duration::from_secs(600));
@@ -103,7 +103,7 @@ fn a_value_may_be_the_next_word() {
 }
 
 #[test]
-fn every_problem_is_told_in_one_run() {
+fn all_invalid_flags_are_reported_together() {
     let problems = refused(&[
         "--author-attribution-ttl=0s",
         "--no-such-flag",
@@ -240,7 +240,7 @@ fn an_unknown_flag_gets_claps_message_and_suggestion() {
 }
 
 #[test]
-fn what_may_be_a_secret_is_not_repeated() {
+fn errors_do_not_echo_possible_secrets() {
     for words in [
         &["--redis-password=hunter2"][..],
         &["--redis-password", "hunter2"],

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_off_everywhere_or_at_a_host() {
+    fn a_bind_address_is_disabled_a_wildcard_or_a_host() {
         assert_eq!(listen(""), Ok(Listen::Off));
         assert_eq!(listen("0"), Ok(Listen::Off));
         for text in [":8080", ":0", "127.0.0.1:0", "localhost:9292", "[::1]:8443"] {
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn another_form_is_refused() {
+    fn malformed_bind_addresses_are_rejected() {
         for text in [
             "8080", "host", "host:", ":x", ":70000", "::1:80", "[::1:80", "a b:1", ":+1",
             "/tmp/s:1",

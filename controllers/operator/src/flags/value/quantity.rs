@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_amount_of_bytes_is_refused() {
+    fn invalid_byte_quantities_are_rejected() {
         let cases = [
             "", "0", "0Mi", "-1Mi", "Mi", "8 Mi", "8MB", "8mi", "1.2.3", ".", "16Ei", "1e99", "1e",
             "abc", "8KI", "K",

@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_way_leads_to_the_value_that_is_changed() {
+    fn a_field_path_addresses_the_changed_value() {
         let mut value = serde_json::json!({"a": [{"b": 1}]});
         let key = |key: &str| Step::Key(key.to_owned());
         let steps = [key("a"), Step::Item(0), key("b")];

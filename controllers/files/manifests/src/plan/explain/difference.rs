@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_told_is_in_no_debug_output() {
+    fn debug_output_omits_explained_values() {
         let told = ShownValue::of(Some(&json!("hunter2")));
         assert_eq!(format!("{told:?}"), "Value");
     }
