@@ -105,10 +105,14 @@ impl Live {
                 Content::Sequence(items) => items.get(key.parse::<usize>().ok()?),
                 _ => node.get(key),
             });
+        let empty = format!("{}: {{}}", pointer.rsplit('/').next()?);
+        let may_be_empty = super::archive::text(files).contains(&empty);
         let has_own_key = node.is_some_and(|node| match &node.content {
-            Content::Mapping(fields) => fields
-                .values()
-                .any(|it| matches!(it.supplier, Supplier::Document(_) | Supplier::Patch(_))),
+            Content::Mapping(fields) => fields.values().any(|it| match it.supplier {
+                Supplier::Document(_) => true,
+                Supplier::Patch(_) => !may_be_empty,
+                _ => false,
+            }),
             _ => false,
         });
         let value = wanted.pointer_mut(pointer)?;
