@@ -109,7 +109,9 @@ impl ControlPlaneBuilder {
             || self.audit.webhook.is_some()
             || !self.api_server_flags.is_empty()
             || self.kubectl.is_some();
-        if self.is_shared && !has_options {
+        // The logs of a shared control plane are removed when the process ends.
+        let keeps_logs = std::env::var_os(crate::workbench::KEEP).is_some();
+        if self.is_shared && !has_options && !keeps_logs {
             return pool::acquire();
         }
         let mut wanted = vec![Tool::Etcd, Tool::KubeApiserver];
