@@ -227,6 +227,7 @@ fn parts(supplier: &Supplier, reference: &ImageReference) -> ImageParts {
     }
     let before = || ImagePart::Before(Box::new(supplier.clone()));
     ImageParts {
+        original: supplier.clone(),
         name: before(),
         tag: reference.tag.as_ref().map(|_| before()),
         digest: reference.digest.as_ref().map(|_| before()),

@@ -63,6 +63,8 @@ impl Supplier {
 /// The suppliers of the parts of an image reference.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ImageParts {
+    /// The supplier of the reference before any entry.
+    pub original: Supplier,
     /// The name: `newName` of an entry, or what the reference was before.
     pub name: ImagePart,
     /// The tag, where the reference has one.

@@ -157,6 +157,7 @@ fn has_site(supplier: &Supplier, is_this: &impl Fn(&Site) -> bool) -> bool {
         | Supplier::Literal(site)
         | Supplier::EnvLine(site)
         | Supplier::Entry(site) => is_this(site),
+        Supplier::Image(parts) if has_site(&parts.original, is_this) => true,
         Supplier::Image(parts) => {
             let parts = [Some(&parts.name), parts.tag.as_ref(), parts.digest.as_ref()];
             parts.into_iter().flatten().any(|part| match part {

@@ -115,10 +115,11 @@ impl Route<'_, '_> {
         Ok(())
     }
 
-    /// Returns the writable patch that supplies the tag or digest of an image that an entry only renames.
+    /// Returns the writable patch that supplies an image that an entry only renames.
     fn version_patch(&mut self, parts: &ImageParts) -> Result<Option<(RepoPath, Written)>, Stop> {
-        if let Some(ImagePart::Before(supplier)) = parts.tag.as_ref().or(parts.digest.as_ref())
-            && let Supplier::Patch(site) = **supplier
+        let version = parts.tag.as_ref().or(parts.digest.as_ref());
+        if let Supplier::Patch(site) = parts.original
+            && !matches!(version, Some(ImagePart::Entry(_)))
             && self.router.patches != PatchMode::ReadOnly
         {
             return Ok(self.router.in_patch(site)?);

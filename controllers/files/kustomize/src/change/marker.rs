@@ -221,12 +221,13 @@ fn marked_in(text: &str) -> Vec<Steps> {
         .collect()
 }
 
-/// Whether a person has put a comment line directly above the key or item that starts in a line.
+/// Whether a person has put a comment line directly above the list item that starts in a line. One above a key may be
+/// left over from a key that was removed.
 fn has_comment_above(lines: &[&str], start: usize, all: &Value) -> bool {
     let indent = |at: usize| lines[at].len() - lines[at].trim_start_matches(' ').len();
     let above = start
         .checked_sub(1)
-        .filter(|at| indent(*at) <= indent(start));
+        .filter(|at| indent(*at) <= indent(start) && lines[start].trim_start().starts_with("- "));
     // In a block scalar, such a line is content.
     above.is_some_and(|at| {
         lines[at].trim_start().starts_with('#')

@@ -221,10 +221,18 @@ fn a_new_tag_in_a_patch_keeps_the_name_that_an_entry_replaces() {
     let more = "images:\n- {name: nginx, newName: mirror/nginx}\npatches:\n- path: p.yaml\n";
     let mut start = overlay(WEB, more).with("apps/p.yaml", &WEB.replace("1.0", "v1"));
     start.policy.kustomize.patches = PatchMode::Author;
-    for version in [":v2", ":v2@sha256:aa", "@sha256:aa"] {
+    for version in ["", ":v2", ":v2@sha256:aa", "@sha256:aa"] {
         assert_restored(
             &start,
             &[version, ":v1"].map(|it| web(1, &format!("mirror/nginx{it}"))),
         );
     }
+}
+
+#[test]
+fn a_comment_above_our_key_does_not_pin_it() {
+    let entry = "images:\n- name: nginx\n  newTag: v1\n  # left over\n";
+    let mut repo = overlay(WEB, &format!("{entry}  newName: other{MARKER}\n"));
+    repo.mirror(&web(1, "nginx:v1"));
+    assert_eq!(repo.text(ROOT), format!("{OVERLAY}{entry}"));
 }
