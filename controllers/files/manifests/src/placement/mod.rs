@@ -8,7 +8,7 @@
 //! Paths are case-sensitive, as in Git. Only names that some file system forbids are escaped.
 //!
 //! Reading order: [`declared`] (configuration), [`template`] with [`variable`] and `parse` (the template language),
-//! [`ladder`] (rule order), `builtin` (the fallback path), [`model::segment`](mod@segment) (escaping), [`guards`] (conflicts),
+//! [`ladder`] (rule order), `builtin` (the fallback path), [`model::segment`] (escaping), [`guards`] (conflicts),
 //! [`unplaced`] (refusal reasons).
 
 mod builtin;
