@@ -26,6 +26,7 @@ pub mod node;
 pub mod oidc;
 pub mod pki;
 pub mod ports;
+pub mod pull_requests;
 pub mod redis;
 pub mod relay;
 pub mod review_proxy;

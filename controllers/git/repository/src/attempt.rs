@@ -7,7 +7,7 @@ use crate::sign::SigningKey;
 use crate::snapshot::{self, Snapshots, TreeSnapshot};
 use crate::store::{self, Objects, Store};
 
-pub use crate::store::{CommitText, Pack, TreeEdit};
+pub use crate::store::{CommitText, Merge, MergedTree, Pack, TreeEdit};
 
 /// A chain of in-memory commits on an optional base. The store is not modified, so dropping the attempt undoes it.
 pub struct Attempt {
@@ -15,6 +15,8 @@ pub struct Attempt {
     snapshots: Snapshots,
     base: Option<CommitId>,
     tip: Option<CommitId>,
+    /// Cherry-picks and reverts. They reuse objects of the store that the remote may have pruned.
+    picks: Vec<CommitId>,
 }
 
 impl std::fmt::Debug for Attempt {
@@ -42,6 +44,7 @@ impl Attempt {
             snapshots,
             base: base.cloned(),
             tip: base.cloned(),
+            picks: Vec::new(),
         })
     }
 
@@ -107,6 +110,49 @@ impl Attempt {
         Ok(self.tip.insert(tip).clone())
     }
 
+    /// Merges the changes from `base` to `theirs` into the tree of the tip, without committing. `base` need not be
+    /// an ancestor. Different changes to the content of one file conflict if they touch the same or adjacent lines,
+    /// or if any version is atomic, binary or very large.
+    ///
+    /// # Errors
+    /// Fails when one of the commits is not in the store or the store is damaged.
+    pub fn merge(
+        &mut self,
+        base: &CommitId,
+        theirs: &CommitId,
+        is_atomic: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<Merge, StoreError> {
+        let commits = [Some(base), self.tip.as_ref(), Some(theirs)];
+        Merge::of(&self.objects, commits, is_atomic)
+    }
+
+    /// Commits the result of [`merge`](Self::merge), even if it changes nothing. It is signed if there is a key.
+    ///
+    /// # Errors
+    /// Fails if the second parent is not in the store, or as [`commit_signed`](Self::commit_signed) does.
+    ///
+    /// # Panics
+    /// Panics if the tree of the tip has changed since the merge, because that change would be lost.
+    pub fn commit_merged(
+        &mut self,
+        tree: MergedTree,
+        second_parent: Option<&CommitId>,
+        text: &CommitText,
+        key: Option<&SigningKey>,
+    ) -> Result<CommitId, StoreError> {
+        let parents = [self.tip.as_ref(), second_parent];
+        let tip = tree.commit(&mut self.objects, parents, text, key)?;
+        if second_parent.is_none() {
+            self.picks.push(tip.clone());
+        }
+        Ok(self.tip.insert(tip).clone())
+    }
+
+    /// Continues on another commit. The commits so far stay readable, for example as a merge base.
+    pub fn reset(&mut self, tip: &CommitId) {
+        self.tip = Some(tip.clone());
+    }
+
     fn add(
         &mut self,
         edits: &[TreeEdit],
@@ -120,12 +166,12 @@ impl Attempt {
         Ok(tip)
     }
 
-    /// Packs exactly the objects that the base does not have.
+    /// Packs exactly the objects that the base does not have. The remote must have the second parents of merges.
     ///
     /// # Errors
-    /// Fails when there are more objects than a pack can hold.
+    /// Fails when there are more objects than a pack can hold, or the store is damaged.
     pub fn pack(&self) -> Result<Pack, StoreError> {
-        store::pack_new(&self.objects)
+        store::pack_with(&self.objects, &self.picks)
     }
 
     /// Returns how much memory the new objects take.

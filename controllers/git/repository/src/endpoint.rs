@@ -20,7 +20,7 @@ pub struct Endpoint {
     pub url: RepositoryUrl,
     /// The credential to authenticate with.
     pub credential: Credential,
-    /// The trusted certificate authorities.
+    /// The trusted certificate authorities, and the client certificate.
     pub trust: TlsTrust,
     /// The trusted SSH host keys.
     pub host_keys: HostKeyTrust,

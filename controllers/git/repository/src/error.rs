@@ -51,6 +51,12 @@ pub enum RemoteError {
         /// How long the server asks us to wait.
         retry_after: Option<Duration>,
     },
+    /// A GitHub App gets no token with its current settings.
+    #[error("no token for the GitHub App: {detail}")]
+    AppRefused {
+        /// The cause and the remedy.
+        detail: String,
+    },
     /// 404.
     #[error("the server has no such repository, or hides it from this credential (HTTP 404)")]
     NotFound,
@@ -160,6 +166,7 @@ impl RemoteError {
             Self::Tls { .. }
             | Self::Unauthorized
             | Self::Forbidden { .. }
+            | Self::AppRefused { .. }
             | Self::NotFound
             | Self::NotAGitServer { .. }
             | Self::Redirect { .. }
@@ -187,6 +194,7 @@ impl RemoteError {
         match self {
             Self::Unreachable { detail }
             | Self::Tls { detail }
+            | Self::AppRefused { detail }
             | Self::NotAGitServer { detail }
             | Self::Protocol { detail } => Some(detail),
             Self::Forbidden { words, .. } | Self::ServerError { words, .. } => Some(words),

@@ -8,11 +8,13 @@
 //!
 //! - Connection settings: [`endpoint`], [`credential`], [`host_keys`].
 //! - Remote operations: [`remote`] and [`advertisement`], implemented by `ls_remote`, `fetch` and `push`.
+//! - Requests to a host's JSON API, the only asynchronous calls: [`api`].
 //! - Protocol and transports: `wire`, `session`, `http`, `ssh`.
 //! - Sanitizing server messages: `text`, `redactor`.
 //! - Local objects: [`store`], [`snapshot`], [`attempt`], [`sign`].
 
 pub mod advertisement;
+pub mod api;
 pub mod attempt;
 pub mod credential;
 pub mod endpoint;
@@ -45,7 +47,7 @@ pub use remote::{PushOutcome, PushRequest, Remote};
 pub use sign::{NewSigningKey, SigningFailed, SigningKey, SigningKeyError};
 pub use snapshot::TreeSnapshot;
 pub use ssh::SshRemote;
-pub use store::{CommitHeader, History, HistoryEnd, Store};
+pub use store::{CommitHeader, Divergence, History, HistoryEnd, Merge, MergedTree, Store};
 
 #[cfg(test)]
 mod tests {

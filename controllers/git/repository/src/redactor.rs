@@ -11,12 +11,14 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use crate::credential::Credential;
 use crate::error::RemoteError;
 use crate::remote::PushOutcome;
-use crate::text::HIDDEN;
+use crate::text::{self, HIDDEN};
 
 /// A shorter password would be found in the middle of words.
 const SHORTEST: usize = 4;
 /// The minimum length of a substring that is hidden.
 const PART: usize = 6;
+/// How much of a response body is searched. Less than this is shown.
+const MAX_TEXT_BYTES: usize = 8192;
 /// The characters that are percent-encoded in a URL.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -24,17 +26,14 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
-/// Hides nothing.
-pub(crate) static NOTHING: Redactor = Redactor { forms: Vec::new() };
-
 /// The strings to redact from server messages.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Redactor {
     forms: Vec<Secret<String>>,
 }
 
 impl Redactor {
-    /// Creates a redactor for the transmitted parts of a credential. An SSH key has none.
+    /// Creates a redactor for the transmitted parts of a credential. A private key has none.
     pub(crate) fn over(credential: &Credential) -> Self {
         let mut forms = Vec::new();
         let mut hide = |secret: &str| {
@@ -42,7 +41,7 @@ impl Redactor {
             forms.extend([secret.to_owned(), percent]);
         };
         match credential {
-            Credential::Anonymous | Credential::SshKey(_) => {}
+            Credential::Anonymous | Credential::SshKey(_) | Credential::GitHubApp(_) => {}
             Credential::Bearer(token) => hide(token.expose()),
             Credential::Basic { username, password } => {
                 hide(password.expose());
@@ -54,6 +53,19 @@ impl Redactor {
         Self {
             forms: forms.into_iter().map(Secret::new).collect(),
         }
+    }
+
+    /// Creates a redactor for several credentials.
+    pub(crate) fn over_all<'a>(credentials: impl Iterator<Item = &'a Credential>) -> Self {
+        let forms = credentials.flat_map(|credential| Self::over(credential).forms);
+        Self {
+            forms: forms.collect(),
+        }
+    }
+
+    /// Returns a server's text as one short, redacted line.
+    pub(crate) fn text(&self, bytes: &[u8]) -> String {
+        self.hide(&text::shown(&bytes[..bytes.len().min(MAX_TEXT_BYTES)]))
     }
 
     /// Redacts the messages in an error.

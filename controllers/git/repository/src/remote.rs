@@ -52,7 +52,7 @@ pub trait Remote: Send {
         depth: NonZeroU32,
     ) -> Result<(), RemoteError>;
 
-    /// Updates one branch if it is at the expected commit.
+    /// Updates or deletes one branch if it is at the expected commit.
     fn push(&mut self, request: &PushRequest) -> PushOutcome;
 
     /// Sets or clears a deadline for later calls. Each call still gets at least ten seconds, and a first fetch
@@ -104,11 +104,11 @@ impl<T: Transport + Send> Remote for T {
 /// A compare-and-swap update of one branch. It is safe to send twice.
 #[derive(Debug, Clone)]
 pub struct PushRequest {
-    /// The branch to move or create.
+    /// The branch to move, create or delete.
     pub branch: BranchName,
     /// The expected tip; `None` creates the branch.
     pub expected: Option<CommitId>,
-    /// The new tip.
+    /// The new tip; all zeros deletes the branch.
     pub new: CommitId,
     /// The objects that the remote does not have.
     pub pack: Pack,
@@ -118,12 +118,37 @@ pub struct PushRequest {
     pub must_be_empty: bool,
 }
 
+impl PushRequest {
+    /// Returns a request to delete a branch if it is at `expected`. It also lands if the branch is already gone.
+    pub fn deletion(branch: BranchName, expected: CommitId) -> Self {
+        let zeros = "0".repeat(expected.as_str().len());
+        Self {
+            branch,
+            expected: Some(expected),
+            new: CommitId::new(zeros).expect("because it is as long as another commit id"),
+            pack: Pack::empty(),
+            parent_check: None,
+            must_be_empty: false,
+        }
+    }
+
+    /// Returns whether the request deletes the branch.
+    pub fn is_deletion(&self) -> bool {
+        self.new.as_str().bytes().all(|digit| digit == b'0')
+    }
+
+    /// Returns the tip of the branch once the request has landed.
+    pub(crate) fn wanted_tip(&self) -> Option<&CommitId> {
+        (!self.is_deletion()).then_some(&self.new)
+    }
+}
+
 /// The outcome of a push.
 #[derive(Debug)]
 pub enum PushOutcome {
-    /// The branch is at our commit.
+    /// The branch is at our commit, or is gone after a deletion.
     Landed {
-        /// Our commit.
+        /// Our commit; all zeros after a deletion.
         tip: CommitId,
     },
     /// A precondition failed: the branch or its parent moved, or the repository is no longer empty. Our commit did

@@ -19,7 +19,7 @@ use crate::error::StoreError;
 use crate::store::{Derivation, Objects};
 
 /// The maximum directory depth, which keeps the recursion within the stack.
-const MAX_DEPTH: usize = 128;
+pub(crate) const MAX_DEPTH: usize = 128;
 /// The number of cached root trees: the published one, the pending one, and a few for replays.
 const KEPT: usize = 4;
 

@@ -13,13 +13,15 @@ use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use http_body_util::{BodyExt, Full};
-use rustls::ServerConfig;
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 
 use super::cgi::{Backend, BackendUsage};
 use super::clone::GitClone;
+use super::github_app::{API, GitHubAppStub};
 use super::repository::{ObjectFormat, Repositories, Repository};
 use crate::background::{self, Handler, HttpServer, Response};
 use crate::pki::{Authority, CertifiedKey};
@@ -49,7 +51,7 @@ impl Access {
     }
 
     /// Returns the expected `Authorization` header.
-    fn header(&self) -> Option<String> {
+    pub(super) fn header(&self) -> Option<String> {
         match self {
             Self::Anonymous => None,
             Self::Basic { username, password } => {
@@ -173,6 +175,7 @@ impl GitServer {
         let rules = Rules {
             access: wanted.access,
             read_only: false,
+            app: None,
         };
         let host = Arc::new(Host {
             backend,
@@ -223,8 +226,24 @@ impl GitServer {
     pub fn serve_certificate(&self, keys: &CertifiedKey) -> Result<()> {
         let tls = self.tls.as_ref().context("TLS is not enabled")?;
         self.stop();
-        *lock(&tls.config) = config_for(keys)?;
+        *lock(&tls.config) = config_for(keys, None)?;
         self.resume()
+    }
+
+    /// Closes all connections, and requires a client certificate from that CA.
+    pub fn require_client_certificate(&self, clients: &Authority) -> Result<()> {
+        let tls = self.tls.as_ref().context("TLS is not enabled")?;
+        let keys = tls.authority.issue_server(&["127.0.0.1"])?;
+        self.stop();
+        *lock(&tls.config) = config_for(&keys, Some(clients))?;
+        self.resume()
+    }
+
+    /// Serves the App's endpoints below `/api/v3`, and accepts its tokens besides the required credentials.
+    pub fn install_app(&self, app: GitHubAppStub) -> Arc<GitHubAppStub> {
+        let app = Arc::new(app);
+        lock(&self.host.rules).app = Some(Arc::clone(&app));
+        app
     }
 
     /// Changes the required credentials.
@@ -323,7 +342,7 @@ fn listen(host: &Arc<Host>, tls: Option<&Tls>, port: u16) -> Result<HttpServer> 
     HttpServer::start(address, acceptor, handler)
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -350,18 +369,29 @@ fn config(authority: &Authority, kind: ServerCertificate) -> Result<Arc<ServerCo
         ServerCertificate::Expired => authority.issue_expired_server(&here),
         ServerCertificate::WrongHost => authority.issue_server(&["git.example.com"]),
     }?;
-    config_for(&keys)
+    config_for(&keys, None)
 }
 
-fn config_for(keys: &CertifiedKey) -> Result<Arc<ServerConfig>> {
+fn config_for(keys: &CertifiedKey, clients: Option<&Authority>) -> Result<Arc<ServerConfig>> {
     let certificate =
         CertificateDer::from_pem_slice(keys.certificate.as_bytes()).context("not a certificate")?;
     let key = PrivateKeyDer::from_pem_slice(keys.key.as_bytes()).context("not a private key")?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let verifier = match clients {
+        None => WebPkiClientVerifier::no_client_auth(),
+        Some(clients) => {
+            let mut roots = RootCertStore::empty();
+            roots.add(CertificateDer::from_pem_slice(
+                clients.certificate().as_bytes(),
+            )?)?;
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+                .build()?
+        }
+    };
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .context("no supported TLS version")?
-        .with_no_client_auth()
+        .with_client_cert_verifier(verifier)
         .with_single_cert(vec![certificate], key)
         .context("the key does not fit the certificate")?;
     Ok(Arc::new(config))
@@ -379,6 +409,7 @@ struct Host {
 struct Rules {
     access: Access,
     read_only: bool,
+    app: Option<Arc<GitHubAppStub>>,
 }
 
 impl Rules {
@@ -419,7 +450,16 @@ fn plain(status: StatusCode, text: &'static str) -> Response {
 
 impl Host {
     async fn respond(&self, request: &Parts, body: hyper::body::Incoming) -> Result<Response> {
-        let rules = lock(&self.rules).clone();
+        let mut rules = lock(&self.rules).clone();
+        if let Some(app) = &rules.app {
+            if request.uri.path().starts_with(API) {
+                let body = body.collect().await?.to_bytes();
+                return app.answer(request, &body);
+            }
+            if let Some(access) = app.access_of(request) {
+                rules.access = access;
+            }
+        }
         if let Some(refusal) = rules.refuse(request) {
             return Ok(refusal);
         }

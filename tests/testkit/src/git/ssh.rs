@@ -454,7 +454,7 @@ fn certify(authority: &SshKey, key: &SshKey, names: &str, more: &[&str]) -> Resu
     keygen(&options, &key.private_path.with_extension("pub"))
 }
 
-fn keygen(options: &[&str], path: &Path) -> Result<()> {
+pub(super) fn keygen(options: &[&str], path: &Path) -> Result<()> {
     let output = Command::new("ssh-keygen")
         .args(options)
         .arg(path)

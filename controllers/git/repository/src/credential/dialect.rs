@@ -2,32 +2,14 @@
 
 use model::Secret;
 
-use super::{Credential, CredentialError, KeysFound, SecretData, SshKey, TlsTrust};
+use super::{Credential, CredentialError, GitHubApp, KeysFound, SecretData, SshKey, TlsTrust};
 
 const SSH_KEYS: [&str; 3] = ["ssh-privatekey", "identity", "sshPrivateKey"];
 /// The passphrase of an SSH key: the native name, then Flux's.
 const PASSPHRASES: [&str; 2] = ["ssh-password", "password"];
-/// Client certificate pairs: the Kubernetes type, Flux's older names and Argo CD's.
-const CLIENT_CERTIFICATES: [&str; 6] = [
-    "tls.crt",
-    "tls.key",
-    "certFile",
-    "keyFile",
-    "tlsClientCertData",
-    "tlsClientCertKey",
-];
-const GITHUB_APP: [&str; 3] = [
-    "githubAppID",
-    "githubAppInstallationID",
-    "githubAppPrivateKey",
-];
 
-/// Reads a credential. An SSH key takes precedence over a password, and that over a bearer token. Empty values
-/// count as absent.
+/// Reads the first of SSH key, password, bearer token and GitHub App. Empty values count as absent.
 pub(super) fn read(data: &SecretData) -> Result<Credential, CredentialError> {
-    if let Some(key) = first_present(data, &CLIENT_CERTIFICATES) {
-        return Err(CredentialError::ClientCertificate { key });
-    }
     if let Some(key) = first_present(data, &SSH_KEYS) {
         return ssh_key(data, key);
     }
@@ -66,24 +48,27 @@ fn token(data: &SecretData) -> Result<Credential, CredentialError> {
         }
         return Ok(Credential::Bearer(Secret::new(token)));
     }
-    if let Some(key) = first_present(data, &GITHUB_APP) {
-        return Err(CredentialError::GitHubApp { key });
+    if let Some(app) = GitHubApp::read(data)? {
+        return Ok(Credential::GitHubApp(app));
     }
-    // A Secret with only a CA is valid and means anonymous access.
-    if matches!(TlsTrust::from_secret_data(data)?, TlsTrust::SystemAnd(_)) {
+    // A Secret with only a CA or a client certificate is valid.
+    if TlsTrust::from_secret_data(data)? != TlsTrust::System {
         return Ok(Credential::Anonymous);
     }
     Err(CredentialError::NoKnownKey(KeysFound::of(data)))
 }
 
-fn first_present(data: &SecretData, keys: &[&'static str]) -> Option<&'static str> {
+pub(super) fn first_present(data: &SecretData, keys: &[&'static str]) -> Option<&'static str> {
     keys.iter()
         .copied()
         .find(|key| data.get(*key).is_some_and(|value| !value.is_empty()))
 }
 
 /// Returns a value without its trailing newline.
-fn text(data: &SecretData, key: &'static str) -> Result<Option<String>, CredentialError> {
+pub(super) fn text(
+    data: &SecretData,
+    key: &'static str,
+) -> Result<Option<String>, CredentialError> {
     let Some(value) = data.get(key) else {
         return Ok(None);
     };
@@ -160,11 +145,11 @@ mod tests {
             ),
             (
                 &[("tls.crt", "c"), ("tls.key", "k"), ("password", "p")],
-                Err(CredentialError::ClientCertificate { key: "tls.crt" }),
+                basic_auth("", "p"),
             ),
             (
-                &[("githubAppID", "1")],
-                Err(CredentialError::GitHubApp { key: "githubAppID" }),
+                &[("githubAppID", "1"), ("password", "p")],
+                basic_auth("", "p"),
             ),
             (
                 &[("known_hosts", "h"), ("other", "x")],
@@ -176,17 +161,6 @@ mod tests {
         ];
         for (pairs, expected) in cases {
             assert_eq!(read(&secret(pairs)), expected, "{pairs:?}");
-        }
-    }
-
-    #[test]
-    fn a_secret_with_a_client_certificate_is_rejected() {
-        for key in CLIENT_CERTIFICATES {
-            let pairs = [(key, "hunter2"), ("password", "p"), ("ca.crt", "c")];
-            let refused = read(&secret(&pairs)).unwrap_err();
-            assert_eq!(refused, CredentialError::ClientCertificate { key });
-            let text = refused.to_string();
-            assert!(text.contains(key) && !text.contains("hunter2"), "{text}");
         }
     }
 

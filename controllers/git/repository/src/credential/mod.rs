@@ -1,9 +1,12 @@
 //! How we identify ourselves to a Git host, and which certificates we believe.
 //!
 //! Pure: a Secret's data goes in, a [`Credential`] or the rule that it breaks comes out. Which keys are
-//! read stands in `dialect`, SSH keys in `ssh_key`, certificates in `trust`.
+//! read stands in `dialect`, SSH keys in `ssh_key`, GitHub Apps in `github_app`, certificates in `trust` and
+//! `client_certificate`.
 
+mod client_certificate;
 mod dialect;
+mod github_app;
 mod ssh_key;
 mod trust;
 
@@ -12,6 +15,9 @@ use std::fmt;
 
 use model::{RepositoryUrl, Scheme, Secret};
 
+pub use client_certificate::ClientCertificate;
+pub(crate) use github_app::AppRepository;
+pub use github_app::GitHubApp;
 pub use ssh_key::SshKey;
 pub use trust::{CaBundle, TlsTrust};
 
@@ -34,6 +40,8 @@ pub enum Credential {
     Bearer(Secret<String>),
     /// A private key, for SSH.
     SshKey(SshKey),
+    /// A GitHub App, whose key is exchanged for short-lived tokens.
+    GitHubApp(GitHubApp),
 }
 
 /// A credential that cannot be used. The message is safe to show and tells what to change.
@@ -44,8 +52,8 @@ pub enum CredentialError {
     UsernameWithoutPassword,
     /// The Secret has none of the keys that are read.
     #[error(
-        "the Secret contains no Git credential: it needs password (and username), bearerToken, or an SSH key as \
-         ssh-privatekey, identity or sshPrivateKey; it {0}"
+        "the Secret contains no Git credential: it needs password (and username), bearerToken, githubAppID and \
+         githubAppPrivateKey, or an SSH key as ssh-privatekey, identity or sshPrivateKey; it {0}"
     )]
     NoKnownKey(KeysFound),
     /// The value is no private key, or in a form that is not read.
@@ -93,23 +101,25 @@ pub enum CredentialError {
         /// The key of the Secret.
         key: &'static str,
     },
-    /// A client certificate, which is not supported.
-    #[error(
-        "the Secret contains a client certificate in {key}, which is not supported: remove the certificate and \
-         its key"
-    )]
-    ClientCertificate {
+    /// One of two keys that belong together is missing.
+    #[error("the Secret has {found} but no {missing}")]
+    Incomplete {
+        /// The key that the Secret has.
+        found: &'static str,
+        /// The key to add.
+        missing: &'static str,
+    },
+    /// A value of the wrong form.
+    #[error("the Secret's {key} must be {expected}")]
+    Invalid {
         /// The key of the Secret.
         key: &'static str,
+        /// A description of a valid value.
+        expected: &'static str,
     },
-    /// The private key of a GitHub App, which is not supported.
-    #[error(
-        "the Secret contains a GitHub App credential in {key}, which is not supported: use a token"
-    )]
-    GitHubApp {
-        /// The key of the Secret.
-        key: &'static str,
-    },
+    /// A URL that names no repository of a GitHub host.
+    #[error("a GitHub App needs a URL such as https://github.com/OWNER/REPOSITORY")]
+    NotAGitHubRepository,
     /// The value is not text.
     #[error("the Secret's {key} is not UTF-8 text")]
     NotText {
@@ -191,13 +201,18 @@ impl Credential {
         dialect::read(data)
     }
 
+    /// Returns a token in the form that GitHub takes for Git.
+    pub(crate) fn github_token(token: Secret<String>) -> Self {
+        Self::Basic {
+            username: "x-access-token".to_owned(),
+            password: token,
+        }
+    }
+
     /// Returns the credential in the form that the host takes: GitHub accepts a token for Git only as a password.
     pub(crate) fn for_host(&self, host: &str) -> Self {
         match self {
-            Self::Bearer(token) if host == "github.com" => Self::Basic {
-                username: "x-access-token".to_owned(),
-                password: token.clone(),
-            },
+            Self::Bearer(token) if host == "github.com" => Self::github_token(token.clone()),
             other => other.clone(),
         }
     }
@@ -218,9 +233,10 @@ pub fn check(
         (Scheme::Http | Scheme::Https, Credential::SshKey(_)) => {
             Err(CredentialError::SshKeyForHttp)
         }
-        (Scheme::Http, Credential::Basic { .. } | Credential::Bearer(_)) if !allow_http => {
+        (Scheme::Http, _) if !allow_http && *credential != Credential::Anonymous => {
             Err(CredentialError::PlainHttp)
         }
+        (_, Credential::GitHubApp(app)) => app.check(url, allow_http),
         (Scheme::Http | Scheme::Https, _) => Ok(()),
     }
 }

@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Read};
 
 use bytes::{Buf, Bytes};
 
-use super::exchange::from_reqwest;
+use super::client::from_reqwest;
 use crate::error::RemoteError;
 use crate::session::{Failure, ResponseLimit, ResponseStream, Waiter};
 

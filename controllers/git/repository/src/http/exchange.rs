@@ -1,25 +1,24 @@
 //! A smart HTTP session: the ref advertisement, then any number of service calls.
 
-use std::error::Error as _;
 use std::time::{Duration, Instant, SystemTime};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use gix_transport::Protocol as GixProtocol;
 use gix_transport::client::blocking_io::Transport as GixTransport;
 use gix_transport::client::blocking_io::http::Transport as GixHttpTransport;
-use reqwest::header::{
-    ACCEPT, AUTHORIZATION, CONTENT_TYPE, DATE, HeaderValue, LOCATION, RETRY_AFTER, USER_AGENT,
-};
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION, USER_AGENT};
 use reqwest::{RequestBuilder, Response, StatusCode, Url};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
+use super::app_token::Purpose;
+use super::authenticator::Authenticator;
 use super::body::ResponseReader;
+use super::client::{authorization, build_client, from_reqwest};
 use super::gix_backend::GixHttp;
 use super::redirect::{BaseUrl, MAX_REDIRECTS};
-use crate::credential::{Credential, TlsTrust};
-use crate::endpoint::{Endpoint, Limits, ProxyPolicy};
+use super::retry_after::retry_after;
+use crate::credential::Credential;
+use crate::endpoint::{Endpoint, Limits};
 use crate::error::RemoteError;
 use crate::redactor::Redactor;
 use crate::session::{
@@ -29,22 +28,19 @@ use crate::text;
 
 /// The `User-Agent`. Some hosts serve the Git protocol only to `git/...`.
 const AGENT: &str = concat!("git/gitops-reverser-", env!("CARGO_PKG_VERSION"));
-/// The longest `Retry-After` delay that is honoured.
-const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 /// The limit for reading the body of an error response.
 const MAX_ERROR_BODY_BYTES: usize = 1024;
-/// How long an idle connection is kept; shorter than the usual limit of servers and their proxies.
-const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A Git repository over HTTP(S). Keep it for the life of an endpoint: it and its clones share a connection pool.
 #[derive(Debug, Clone)]
 pub struct HttpRemote {
     client: reqwest::Client,
+    /// The client for other origins, which has no client certificate.
+    anonymous_client: reqwest::Client,
     runtime: Handle,
     cancel: CancellationToken,
     base: BaseUrl,
-    authorization: Option<HeaderValue>,
-    redactor: Redactor,
+    authenticator: Authenticator,
     limits: Limits,
     end_by: Option<Instant>,
 }
@@ -80,13 +76,18 @@ impl HttpRemote {
         let credential = endpoint
             .credential
             .for_host(url.host_str().unwrap_or_default());
+        let tls = url.scheme() == "https" || matches!(credential, Credential::GitHubApp(_));
+        let anonymous_client = build_client(endpoint, None, tls)?;
         Ok(Self {
-            client: build_client(endpoint, url.scheme() == "https")?,
+            client: match endpoint.trust.client_certificate() {
+                None => anonymous_client.clone(),
+                certificate => build_client(endpoint, certificate, tls)?,
+            },
+            anonymous_client,
             runtime,
             cancel,
             base: BaseUrl::new(url),
-            authorization: authorization(&credential)?,
-            redactor: Redactor::over(&credential),
+            authenticator: Authenticator::new(credential, &endpoint.url, Purpose::Git)?,
             limits: endpoint.limits,
             end_by: None,
         })
@@ -104,8 +105,8 @@ impl Transport for HttpRemote {
         self.end_by = deadline;
     }
 
-    fn redactor(&self) -> &Redactor {
-        &self.redactor
+    fn redactor(&self) -> Redactor {
+        self.authenticator.redactor()
     }
 
     fn begin(
@@ -133,7 +134,7 @@ impl Session for HttpSession {
     fn advertise(&mut self) -> Result<ResponseReader, RemoteError> {
         let resource = format!("info/refs?service={}", self.service.as_str());
         for _ in 0..=MAX_REDIRECTS {
-            let request = self.http.client.get(self.base.join(&resource));
+            let request = self.client().get(self.base.join(&resource));
             let mut response = self.send(request).map_err(|failed| failed.error)?;
             if response.status().is_redirection() {
                 let rule = |rule| RemoteError::Redirect { rule };
@@ -162,8 +163,7 @@ impl Session for HttpSession {
     ) -> Result<ResponseReader, CallError> {
         let service = self.service.as_str();
         let request = self
-            .http
-            .client
+            .client()
             .post(self.base.join(service))
             .header(CONTENT_TYPE, format!("application/x-{service}-request"))
             .header(ACCEPT, format!("application/x-{service}-result"))
@@ -204,15 +204,49 @@ impl HttpSession {
         self.http.limits.max_fetch_bytes
     }
 
-    fn send(&self, mut request: RequestBuilder) -> Result<Response, CallError> {
+    fn client(&self) -> &reqwest::Client {
+        if self.base.same_origin(&self.http.base) {
+            &self.http.client
+        } else {
+            &self.http.anonymous_client
+        }
+    }
+
+    /// Sends a request, and once more with a new token if a GitHub App's token gets a 401.
+    fn send(&self, request: RequestBuilder) -> Result<Response, CallError> {
+        if !self.base.same_origin(&self.http.base) {
+            return self.send_as(request, &Credential::Anonymous);
+        }
+        let credential = self.credential()?;
+        let copy = request.try_clone();
+        let response = self.send_as(request, &credential)?;
+        if response.status() == StatusCode::UNAUTHORIZED
+            && self.http.authenticator.invalidate(&credential)
+            && let Some(copy) = copy
+        {
+            return self.send_as(copy, &self.credential()?);
+        }
+        Ok(response)
+    }
+
+    fn credential(&self) -> Result<Credential, CallError> {
+        let credential = self.http.authenticator.credential(&self.http.client);
+        self.waiter
+            .wait("the token of the GitHub App", credential)
+            .map_err(unsent)
+    }
+
+    fn send_as(
+        &self,
+        mut request: RequestBuilder,
+        credential: &Credential,
+    ) -> Result<Response, CallError> {
         request = request.header(USER_AGENT, AGENT);
         if self.protocol == Protocol::Two {
             request = request.header("Git-Protocol", "version=2");
         }
-        if self.base.same_origin(&self.http.base)
-            && let Some(authorization) = &self.http.authorization
-        {
-            request = request.header(AUTHORIZATION, authorization.clone());
+        if let Some(value) = authorization(credential).map_err(unsent)? {
+            request = request.header(AUTHORIZATION, value);
         }
         let mut connect_failed = false;
         let sending = async {
@@ -246,12 +280,12 @@ impl HttpSession {
                 rule: "only the first request of a session may be redirected",
             },
             StatusCode::FORBIDDEN => RemoteError::Forbidden {
-                retry_after: retry_after(response),
+                retry_after: retry_after(response.headers(), SystemTime::now()),
                 words: self.error_body(response),
             },
             _ => RemoteError::ServerError {
                 status: status.as_u16(),
-                retry_after: retry_after(response),
+                retry_after: retry_after(response.headers(), SystemTime::now()),
                 words: self.error_body(response),
             },
         })
@@ -296,55 +330,11 @@ impl HttpSession {
     }
 }
 
-fn build_client(endpoint: &Endpoint, tls: bool) -> Result<reqwest::Client, RemoteError> {
-    let mut builder = reqwest::Client::builder()
-        .redirect(reqwest::redirect::Policy::none())
-        .retry(reqwest::retry::never())
-        .referer(false)
-        .no_gzip()
-        .http1_only()
-        .tcp_nodelay(true)
-        .pool_idle_timeout(POOL_IDLE_TIMEOUT)
-        // A request can start before the previous connection is back in the pool, and then opens a second one. Keeping
-        // both avoids a handshake each time.
-        .pool_max_idle_per_host(2)
-        .connect_timeout(endpoint.limits.connect_timeout);
-    if endpoint.proxy == ProxyPolicy::Direct {
-        builder = builder.no_proxy();
+fn unsent(error: RemoteError) -> CallError {
+    CallError {
+        error,
+        sent: Sent::Nothing,
     }
-    if let TlsTrust::SystemAnd(bundle) = &endpoint.trust {
-        let config = super::tls::client_config(bundle).map_err(|error| RemoteError::Tls {
-            detail: text::shown(error.to_string().as_bytes()),
-        })?;
-        builder = builder.tls_backend_preconfigured(config);
-    } else if !tls {
-        // Plain HTTP needs no root certificates, and loading the system's is slow and can fail.
-        builder = builder.tls_certs_only([]);
-    }
-    builder
-        .build()
-        .map_err(|error| from_reqwest(&error, "the client"))
-}
-
-fn authorization(credential: &Credential) -> Result<Option<HeaderValue>, RemoteError> {
-    let text = match credential {
-        Credential::Anonymous => return Ok(None),
-        Credential::Basic { username, password } => {
-            let pair = STANDARD.encode(format!("{username}:{}", password.expose()));
-            format!("Basic {pair}")
-        }
-        Credential::Bearer(token) => format!("Bearer {}", token.expose()),
-        Credential::SshKey(_) => {
-            return Err(RemoteError::Unsupported {
-                what: "an SSH key cannot authenticate over HTTP",
-            });
-        }
-    };
-    let mut value = HeaderValue::from_str(&text).map_err(|_| RemoteError::Unsupported {
-        what: "the token contains characters that are not valid in an HTTP header",
-    })?;
-    value.set_sensitive(true);
-    Ok(Some(value))
 }
 
 /// Classifies a failed request: after 3xx or 4xx the service did not run; after 5xx it may have.
@@ -353,89 +343,5 @@ fn effect_of(status: StatusCode) -> Sent {
         Sent::Rejected
     } else {
         Sent::Unknown
-    }
-}
-
-fn retry_after(response: &Response) -> Option<Duration> {
-    let text = |name| response.headers().get(name)?.to_str().ok();
-    parse_retry_after(text(RETRY_AFTER)?, text(DATE), SystemTime::now())
-}
-
-/// Parses `Retry-After`: seconds, or a date relative to the response's `Date` header.
-fn parse_retry_after(text: &str, date: Option<&str>, clock: SystemTime) -> Option<Duration> {
-    let text = text.trim();
-    let wait = match text.parse() {
-        Ok(seconds) => Duration::from_secs(seconds),
-        Err(_) => {
-            let now = date.and_then(|date| httpdate::parse_http_date(date).ok());
-            let now = now.unwrap_or(clock);
-            let at = httpdate::parse_http_date(text).ok()?;
-            at.duration_since(now).unwrap_or_default()
-        }
-    };
-    Some(wait.min(MAX_RETRY_AFTER))
-}
-
-/// Converts a client error. Only its causes are reported, because its own message contains the URL.
-pub(super) fn from_reqwest(error: &reqwest::Error, phase: &'static str) -> RemoteError {
-    let mut cause = error.source();
-    let mut detail = None;
-    while let Some(current) = cause {
-        if let Some(tls) = tls_error(current) {
-            return RemoteError::Tls {
-                detail: text::shown(tls.to_string().as_bytes()),
-            };
-        }
-        detail = Some(current.to_string());
-        cause = current.source();
-    }
-    if error.is_timeout() {
-        let phase = if error.is_connect() {
-            "no connection"
-        } else {
-            phase
-        };
-        return RemoteError::TimedOut { phase };
-    }
-    RemoteError::Unreachable {
-        detail: text::shown(detail.unwrap_or_else(|| phase.to_owned()).as_bytes()),
-    }
-}
-
-/// Finds a rustls error, which I/O errors wrap without exposing it as their source.
-fn tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
-    let mut current = error;
-    loop {
-        if let Some(tls) = current.downcast_ref() {
-            return Some(tls);
-        }
-        current = current.downcast_ref::<std::io::Error>()?.get_ref()?;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_after_is_parsed_from_seconds_and_dates() {
-        let noon = "Sun, 29 Nov 2026 12:00:00 GMT";
-        let later = "Sun, 29 Nov 2026 12:01:30 GMT";
-        let clock = httpdate::parse_http_date(noon).unwrap();
-        let an_hour_ahead = clock + Duration::from_secs(3600);
-        let cases = [
-            ("7", None, Some(7)),
-            (" 7 ", Some(noon), Some(7)),
-            ("999999", None, Some(3600)),
-            (later, None, Some(0)),
-            (later, Some(noon), Some(90)),
-            (noon, Some(later), Some(0)),
-            ("soon", Some(noon), None),
-            ("-1", None, None),
-        ];
-        for (text, date, seconds) in cases {
-            let wait = parse_retry_after(text, date, an_hour_ahead);
-            assert_eq!(wait, seconds.map(Duration::from_secs), "{text:?} {date:?}");
-        }
     }
 }

@@ -56,6 +56,16 @@ impl BaseUrl {
     }
 }
 
+/// Returns the target of an API's redirect. Another origin must not get the credential, and without one an API hides
+/// what is private, so such a redirect is refused.
+pub(super) fn within_origin(from: &Url, location: &str) -> Result<Url, &'static str> {
+    let target = from.join(location).map_err(|_| "its target is not a URL")?;
+    if target.origin() != from.origin() {
+        return Err("the API redirects to another host, port or scheme");
+    }
+    Ok(target)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,30 +1,37 @@
-//! TLS towards a Git host whose certificate, or certificate authority, comes from the credential Secret.
+//! TLS with the certificates of the credential Secret.
 
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_name;
 use rustls::server::ParsedCertificate;
+use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-use crate::credential::CaBundle;
+use crate::credential::{CaBundle, ClientCertificate};
 
-/// Returns a configuration that trusts the system's roots and the bundle.
-pub(super) fn client_config(bundle: &CaBundle) -> Result<ClientConfig, Error> {
+/// Returns a configuration that trusts the system's roots and the bundle, and presents the certificate.
+pub(super) fn client_config(
+    bundle: Option<&CaBundle>,
+    certificate: Option<&ClientCertificate>,
+) -> Result<ClientConfig, Error> {
+    let bundle = bundle
+        .map(CaBundle::certificates)
+        .unwrap_or_default()
+        .to_vec();
     let builder = ClientConfig::builder();
     let roots = rustls_platform_verifier::Verifier::new_with_extra_roots(
-        bundle.certificates().iter().cloned(),
+        bundle.clone(),
         Arc::clone(builder.crypto_provider()),
     )?;
-    let verifier = Verifier {
-        roots,
-        bundle: bundle.clone(),
-    };
-    Ok(builder
+    let builder = builder
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_no_client_auth())
+        .with_custom_certificate_verifier(Arc::new(Verifier { roots, bundle }));
+    Ok(match certificate.map(ClientCertificate::certified_key) {
+        Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
+        None => builder.with_no_client_auth(),
+    })
 }
 
 /// The standard verification, with one addition: a server may present a certificate of the bundle itself even though
@@ -32,7 +39,7 @@ pub(super) fn client_config(bundle: &CaBundle) -> Result<ClientConfig, Error> {
 #[derive(Debug)]
 struct Verifier {
     roots: rustls_platform_verifier::Verifier,
-    bundle: CaBundle,
+    bundle: Vec<CertificateDer<'static>>,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -53,7 +60,7 @@ impl ServerCertVerifier for Verifier {
                 if matches!(
                     error.0.downcast_ref(),
                     Some(webpki::Error::CaUsedAsEndEntity)
-                ) && self.bundle.certificates().contains(certificate) =>
+                ) && self.bundle.contains(certificate) =>
             {
                 verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
                 Ok(ServerCertVerified::assertion())

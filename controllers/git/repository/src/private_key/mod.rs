@@ -8,7 +8,11 @@ mod short_scalar;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use russh::keys::{PrivateKey, decode_secret_key};
+use rustls::sign::SigningKey;
+use rustls_pki_types::PrivateKeyDer;
 
 use block::Block;
 use cost::{is_too_slow, is_too_slow_pkcs8};
@@ -66,6 +70,13 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
         true => KeyProblem::WrongPassphrase,
         false => KeyProblem::Unreadable,
     })
+}
+
+/// Parses an unencrypted PKCS#1, SEC1 or PKCS#8 key, for TLS or a JWT.
+pub(crate) fn read_unencrypted(pem: &[u8]) -> Option<Arc<dyn SigningKey>> {
+    let bytes = Block::of(std::str::from_utf8(pem).ok()?)?.bytes()?;
+    let key = PrivateKeyDer::try_from(bytes.as_slice()).ok()?;
+    rustls::crypto::ring::sign::any_supported_type(&key).ok()
 }
 
 fn open(key: PrivateKey, file: &[u8], passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {

@@ -37,7 +37,7 @@ pub(super) fn compare(
     request: &PushRequest,
 ) -> Result<(), Box<PushOutcome>> {
     let now = advertisement.branch(&request.branch);
-    if now == Some(&request.new) {
+    if now == request.wanted_tip() {
         let tip = request.new.clone();
         return Err(Box::new(PushOutcome::Landed { tip }));
     }
@@ -67,6 +67,9 @@ pub(super) fn compare(
         return Err(unsupported(
             "the server does not support report-status, so the result of a push would be unknown",
         ));
+    }
+    if request.is_deletion() && !capabilities.has("delete-refs") {
+        return Err(unsupported("the server does not support deleting branches"));
     }
     Ok(())
 }
@@ -99,7 +102,7 @@ pub(super) fn after_rejection(
     rejection: &Rejection<'_>,
 ) -> PushOutcome {
     let now = advertisement.branch(&request.branch);
-    if now == Some(&request.new) {
+    if now == request.wanted_tip() {
         let tip = request.new.clone();
         return PushOutcome::Landed { tip };
     }

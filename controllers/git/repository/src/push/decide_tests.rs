@@ -122,6 +122,26 @@ fn nothing_is_sent_to_a_server_without_report_status() {
 }
 
 #[test]
+fn no_deletion_is_sent_to_a_server_without_delete_refs() {
+    let deletion = PushRequest::deletion(branch("main"), id('a'));
+    let capabilities = capabilities_of("report-status");
+    let outcome = compare(&server(&[("main", 'a')]), &capabilities, &deletion);
+    assert_eq!(kind(&outcome.unwrap_err()), "failed");
+}
+
+#[test]
+fn a_rejected_deletion_has_landed_if_the_branch_is_gone() {
+    let deletion = PushRequest::deletion(branch("main"), id('a'));
+    let rejection = Rejection {
+        reason: "failed to delete",
+        unpacked: true,
+        words: "",
+    };
+    let outcome = after_rejection(server(&[]), &deletion, &rejection);
+    assert_eq!(kind(&outcome), "landed");
+}
+
+#[test]
 fn a_rejection_is_classified_by_the_current_branch_tip() {
     let cases = [
         ('b', "pre-receive hook declined", true, "landed"),

@@ -227,7 +227,12 @@ fn encode(
         line.push(' ');
         line.push_str(AGENT);
     }
-    let pack = request.pack.encode(receiver)?;
+    // The protocol forbids a pack after a deletion, even an empty one.
+    let pack = if request.is_deletion() {
+        Vec::new()
+    } else {
+        request.pack.encode(receiver)?
+    };
     let mut body = Vec::with_capacity(line.len() + pack.len() + 16);
     packet::write_data(&mut body, line.as_bytes());
     packet::write_flush(&mut body);

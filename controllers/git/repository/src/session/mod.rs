@@ -66,7 +66,7 @@ pub(crate) trait Transport {
     fn end_by(&mut self, moment: Option<Instant>);
 
     /// Returns the redactor for server messages.
-    fn redactor(&self) -> &Redactor;
+    fn redactor(&self) -> Redactor;
 
     /// Starts a session that must end within `timeout`. No request is sent yet.
     fn begin(

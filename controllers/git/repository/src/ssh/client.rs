@@ -15,7 +15,7 @@ use crate::credential::Credential;
 use crate::endpoint::{Endpoint, Limits, ProxyPolicy};
 use crate::error::RemoteError;
 use crate::host_keys::HostAddress;
-use crate::redactor::{NOTHING, Redactor};
+use crate::redactor::Redactor;
 use crate::session::{Protocol, Service, Transport, Waiter};
 
 /// The interval of the idle check. The connection is closed after several idle checks in a row.
@@ -107,8 +107,8 @@ impl Transport for SshRemote {
         self.end_by = moment;
     }
 
-    fn redactor(&self) -> &Redactor {
-        &NOTHING
+    fn redactor(&self) -> Redactor {
+        Redactor::default()
     }
 
     fn begin(

@@ -26,13 +26,13 @@ pub struct CommitText {
 pub(super) fn add(
     objects: &mut Objects,
     tree: ObjectId,
-    parent: Option<ObjectId>,
+    parents: impl IntoIterator<Item = ObjectId>,
     text: &CommitText,
     key: Option<&SigningKey>,
 ) -> Result<ObjectId, StoreError> {
     let mut commit = Commit {
         tree,
-        parents: parent.into_iter().collect(),
+        parents: parents.into_iter().collect(),
         author: dated(&text.author, text.time_ms),
         committer: dated(&text.committer, text.time_ms),
         encoding: None,

@@ -5,7 +5,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use gix::ObjectId;
-use model::{CommitId, Signature};
+use gix::actor::SignatureRef;
+use gix::objs::CommitRefIter;
+use model::{CommitId, Millis, Signature};
 
 use super::commit_id;
 use super::objects::{Objects, object_id};
@@ -38,25 +40,38 @@ impl History {
     }
 }
 
-/// The parents and the committer of a commit.
+/// The parents and the metadata of a commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitHeader {
     /// The parents, first parent first. The store may lack them.
     pub parents: Vec<CommitId>,
     /// `None` if the header cannot be parsed.
     pub committer: Option<Signature>,
+    /// `None` if the header cannot be parsed.
+    pub author: Option<Signature>,
+    /// The message as stored, with its final newline. Invalid UTF-8 is replaced.
+    pub message: String,
+    /// The committer's time in Unix milliseconds; zero if it is invalid.
+    pub time_ms: Millis,
 }
 
 pub(super) fn header(objects: &Objects, id: &CommitId) -> Result<CommitHeader, StoreError> {
+    let parents = objects.commit(id)?.parents;
+    let bytes = objects.encoded_commit(&object_id(id)?)?;
+    let commit = CommitRefIter::from_bytes(&bytes, objects.hash_kind());
+    let committer = commit.committer().ok();
+    let seconds = committer.as_ref().map_or(0, |who| who.seconds());
     Ok(CommitHeader {
-        parents: objects
-            .commit(id)?
-            .parents
-            .iter()
-            .map(|id| commit_id(id))
-            .collect(),
-        committer: objects.committer(&object_id(id)?)?,
+        parents: parents.iter().map(|id| commit_id(id)).collect(),
+        committer: committer.map(signature),
+        author: commit.author().ok().map(signature),
+        message: commit.message().unwrap_or_default().to_string(),
+        time_ms: u64::try_from(seconds).unwrap_or(0).saturating_mul(1000),
     })
+}
+
+fn signature(who: SignatureRef<'_>) -> Signature {
+    Signature::cleaned(&who.name.to_string(), &who.email.to_string())
 }
 
 pub(super) fn between(

@@ -1,15 +1,20 @@
 //! The local object store of one branch: a bare repository used only as a cache.
 //!
-//! `objects` reads objects and buffers new ones. `tree`, `tree_edit` and `commit` build them, and `pack` and
-//! `delta` encode them for sending. `history` walks commits, and `pack_stats` decides when to replace the store. It
-//! contains no credential or remote URL, and no outside configuration is read.
+//! `objects` reads objects and buffers new ones. `tree`, `tree_edit`, `merge` and `commit` build them, and `pack`,
+//! `repack` and `delta` encode them for sending. `history` and `divergence` walk commits, `diff` compares trees, and
+//! `pack_stats` decides when to replace the store. It contains no credential or remote URL, and no outside
+//! configuration is read.
 
 mod commit;
 mod delta;
+mod diff;
+mod divergence;
 mod history;
+mod merge;
 mod objects;
 mod pack;
 mod pack_stats;
+mod repack;
 mod tree;
 mod tree_edit;
 
@@ -24,7 +29,7 @@ use gix::error::{Class, ResourceExhaustionKind};
 use gix::odb::store::init::Slots;
 use gix::progress::DynNestedProgress;
 use gix::refs::transaction::PreviousValue;
-use model::{CommitId, Content, ContentId, Contents, FolderPath, ReadError};
+use model::{CommitId, Content, ContentId, Contents, FolderPath, ReadError, RepoPath};
 
 use crate::advertisement::ObjectFormat;
 use crate::attempt::Attempt;
@@ -34,12 +39,15 @@ use crate::snapshot::{self, Snapshots, TreeSnapshot};
 use crate::text;
 
 pub use commit::CommitText;
+pub use divergence::Divergence;
 pub use history::{CommitHeader, History, HistoryEnd};
+pub use merge::{Merge, MergedTree};
 use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;
 pub(crate) use pack::Receiver;
 use pack_stats::PackStats;
+pub(crate) use repack::pack_with;
 pub use tree_edit::TreeEdit;
 
 /// The store's only ref: the base for the next process. It also keeps the output of `git fsck` clean.
@@ -190,7 +198,41 @@ impl Store {
         history::between(&self.objects, &self.shallow_file(), tip, base, limit)
     }
 
-    /// Returns the parents and the committer of a commit.
+    /// Returns where `tip` diverged from `other`. The answer is exact; it is `None` if the commits are unrelated or
+    /// the store has too little of their history.
+    ///
+    /// # Errors
+    /// Fails when one of the commits is not in the store or the store is damaged.
+    pub fn divergence(
+        &self,
+        tip: &CommitId,
+        other: &CommitId,
+    ) -> Result<Option<Divergence>, StoreError> {
+        divergence::find(&self.objects, tip, other)
+    }
+
+    /// Lists the paths that differ between two commits, sorted. It is empty only if their trees are equal. Invalid
+    /// names are percent-encoded.
+    ///
+    /// # Errors
+    /// Fails when one of the commits is not in the store or the store is damaged.
+    pub fn changed_paths(
+        &self,
+        from: &CommitId,
+        to: &CommitId,
+    ) -> Result<Vec<RepoPath>, StoreError> {
+        diff::changed_paths(&self.objects, from, to)
+    }
+
+    /// Packs these commits for a receiver that has their other ancestors.
+    ///
+    /// # Errors
+    /// Fails when one of the commits is not in the store or the store is damaged.
+    pub fn pack_of(&self, commits: &[CommitId]) -> Result<Pack, StoreError> {
+        pack_with(&self.objects, commits)
+    }
+
+    /// Returns the parents and the metadata of a commit.
     ///
     /// # Errors
     /// Fails when the commit is not in the store or the store is damaged.
@@ -429,10 +471,7 @@ pub(crate) fn add_commit(
     key: Option<&SigningKey>,
 ) -> Result<Option<CommitId>, StoreError> {
     objects.check_present()?;
-    let before = parent.map(|parent| objects.commit(parent)).transpose()?;
-    let before = before.map(|links| links.tree);
-    let empty = ObjectId::empty_tree(objects.hash_kind());
-    let root = before.filter(|tree| *tree != empty);
+    let root = objects.root(parent)?;
     let after = tree_edit::apply(objects, root, edits)?;
     if after == root {
         return Ok(None);
@@ -459,9 +498,4 @@ pub(crate) fn add_empty_commit(
     };
     let parent = parent.map(object_id).transpose()?;
     commit::add(objects, tree, parent, text, key).map(|id| commit_id(&id))
-}
-
-/// Packs all new objects.
-pub(crate) fn pack_new(objects: &Objects) -> Result<Pack, StoreError> {
-    Pack::of_new(objects)
 }

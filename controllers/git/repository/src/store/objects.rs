@@ -184,17 +184,19 @@ impl Objects {
         Ok(Some(CommitLinks { tree, parents }))
     }
 
-    /// Returns the committer of a commit, or `None` when the commit is not here or names none.
-    pub(crate) fn committer(&self, id: &ObjectId) -> Result<Option<model::Signature>, StoreError> {
+    /// Returns the tree of a commit; `None` if there is no commit or its tree is empty.
+    pub(super) fn root(&self, commit: Option<&CommitId>) -> Result<Option<ObjectId>, StoreError> {
+        let links = commit.map(|commit| self.commit(commit)).transpose()?;
+        Ok(links
+            .map(|links| links.tree)
+            .filter(|id| !id.is_empty_tree()))
+    }
+
+    /// Returns a commit as Git encodes it.
+    pub(super) fn encoded_commit(&self, id: &ObjectId) -> Result<Arc<[u8]>, StoreError> {
         let mut buffer = Vec::new();
-        let data = self.commit_bytes(id, &mut buffer)?;
-        let committer = data.and_then(|data| {
-            CommitRefIter::from_bytes(data, self.hash_kind())
-                .committer()
-                .ok()
-        });
-        Ok(committer
-            .map(|it| model::Signature::cleaned(&it.name.to_string(), &it.email.to_string())))
+        let bytes = self.commit_bytes(id, &mut buffer)?;
+        bytes.map(Arc::from).ok_or_else(|| self.missing(id))
     }
 
     fn commit_bytes<'a>(
@@ -219,6 +221,14 @@ impl Objects {
         let bytes = self.find(id, Kind::Tree, &mut buffer)?;
         let bytes = bytes.ok_or_else(|| self.missing(id))?;
         Tree::parse(bytes, self.hash_kind()).ok_or_else(|| self.unparsable(id))
+    }
+
+    /// Reads a tree; `None` stands for the empty tree, which need not be stored.
+    pub(super) fn tree_or_empty(&self, id: Option<ObjectId>) -> Result<Tree, StoreError> {
+        match id.filter(|id| !id.is_empty_tree()) {
+            Some(id) => self.tree(&id),
+            None => Ok(Tree::empty(self.hash_kind())),
+        }
     }
 
     /// Returns how a tree that is in memory was made from another.

@@ -39,17 +39,15 @@ pub(crate) enum Receiver {
 }
 
 impl Pack {
-    /// Takes all new objects.
-    pub(super) fn of_new(objects: &Objects) -> Result<Self, StoreError> {
-        Self::of(objects, objects.new_objects())
-    }
-
     /// Takes all accepted objects.
     pub(super) fn of_accepted(objects: &Objects) -> Result<Self, StoreError> {
         Self::of(objects, objects.accepted())
     }
 
-    fn of(objects: &Objects, new: &BTreeMap<ObjectId, NewObject>) -> Result<Self, StoreError> {
+    pub(super) fn of(
+        objects: &Objects,
+        new: &BTreeMap<ObjectId, NewObject>,
+    ) -> Result<Self, StoreError> {
         let count = u32::try_from(new.len())
             .map_err(|_| objects.damage("a push has more objects than a pack can contain"))?;
         let of_kind = |kind| new.iter().filter(move |(_, object)| object.kind() == kind);
@@ -96,7 +94,7 @@ impl Pack {
         Ok(bytes)
     }
 
-    #[cfg(test)]
+    /// Returns a placeholder for a request that sends no pack.
     pub(crate) fn empty() -> Self {
         Self {
             dir: std::path::Path::new("").into(),

@@ -114,6 +114,33 @@ impl Tree {
         })
     }
 
+    /// Returns the changes that turn this tree into another, one per name.
+    pub(super) fn diff(&self, to: &Self) -> Vec<EntryChange> {
+        let slot = |entry: EntryRef<'_>| Some((entry.mode, entry.oid.to_owned()));
+        let mut slots: BTreeMap<&BStr, [Option<Slot>; 2]> = BTreeMap::new();
+        let mut remaining = to.entries().peekable();
+        for old in self.entries() {
+            while let Some(new) = remaining.next_if(|new| order(new, &old).is_lt()) {
+                slots.entry(new.filename).or_default()[1] = slot(new);
+            }
+            if remaining.next_if_eq(&old).is_none() {
+                slots.entry(old.filename).or_default()[0] = slot(old);
+            }
+        }
+        for new in remaining {
+            slots.entry(new.filename).or_default()[1] = slot(new);
+        }
+        slots
+            .into_iter()
+            .filter(|(_, [before, after])| before != after)
+            .map(|(name, [before, after])| EntryChange {
+                name: name.to_owned(),
+                before,
+                after,
+            })
+            .collect()
+    }
+
     /// Returns the tree with the changes applied. Each name may be changed only once.
     pub(super) fn changed(&self, changes: &[EntryChange]) -> Changed {
         let mut edits = self.by_chunk(changes);

@@ -44,10 +44,7 @@ pub(super) fn apply(
             edit,
         })
         .collect();
-    let mut rewrite = Rewrite {
-        objects,
-        staged: BTreeMap::new(),
-    };
+    let mut rewrite = Rewrite::new(objects);
     let tree = rewrite.folder(root, steps)?;
     let staged = rewrite.staged;
     objects.add(staged)?;
@@ -75,22 +72,25 @@ struct Below<'a> {
     deeper: Vec<Step<'a>>,
 }
 
-struct Rewrite<'a> {
+/// Builds trees and blobs without adding them to the objects.
+pub(super) struct Rewrite<'a> {
     objects: &'a Objects,
-    staged: BTreeMap<ObjectId, NewObject>,
+    pub(super) staged: BTreeMap<ObjectId, NewObject>,
 }
 
-impl Rewrite<'_> {
+impl<'a> Rewrite<'a> {
+    pub(super) fn new(objects: &'a Objects) -> Self {
+        let staged = BTreeMap::new();
+        Self { objects, staged }
+    }
+
     /// Rewrites one folder; `None` stands for a folder without entries, which Git does not keep.
     fn folder(
         &mut self,
         tree: Option<ObjectId>,
         steps: Vec<Step<'_>>,
     ) -> Result<Option<ObjectId>, StoreError> {
-        let base = match &tree {
-            Some(id) => self.objects.tree(id)?,
-            None => Tree::empty(self.objects.hash_kind()),
-        };
+        let base = self.objects.tree_or_empty(tree)?;
         let mut changes = Vec::new();
         for (name, below) in by_name(steps) {
             let before = base.get(name.as_ref());
@@ -103,6 +103,16 @@ impl Rewrite<'_> {
                 });
             }
         }
+        self.stage_tree(tree, &base, changes)
+    }
+
+    /// Stages `base`, whose id is `tree`, with the changes applied; `None` if no entry is left.
+    pub(super) fn stage_tree(
+        &mut self,
+        tree: Option<ObjectId>,
+        base: &Tree,
+        mut changes: Vec<EntryChange>,
+    ) -> Result<Option<ObjectId>, StoreError> {
         if changes.is_empty() {
             return Ok(tree);
         }
@@ -155,9 +165,12 @@ impl Rewrite<'_> {
             return Ok(None);
         };
         let mode = before.map_or_else(|| EntryKind::Blob.into(), |(mode, _)| mode);
+        Ok(Some((mode, self.stage_blob(content)?)))
+    }
+
+    pub(super) fn stage_blob(&mut self, content: &[u8]) -> Result<ObjectId, StoreError> {
         let id = gix::objs::compute_hash(self.objects.hash_kind(), Kind::Blob, content);
-        let id = self.stage(id, NewObject::Blob(content.as_slice().into()))?;
-        Ok(Some((mode, id)))
+        self.stage(id, NewObject::Blob(content.into()))
     }
 
     /// Rewrites a subdirectory.

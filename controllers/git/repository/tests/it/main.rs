@@ -6,12 +6,20 @@
     reason = "a test reports a failure by panicking, and runs reference programs"
 )]
 
+mod api;
+mod client_certificate;
+mod deletion;
+mod divergence;
+mod fast_import;
 mod faults;
 mod fsck;
+mod github_app;
 mod host_variants;
+mod merge;
 mod proxy;
 mod push;
 mod remote;
+mod repack;
 mod signing;
 mod ssh;
 mod ssh_faults;

@@ -219,7 +219,13 @@ impl Gitea {
     }
 
     /// Calls the API and returns the response body, or `null` if it is empty.
-    fn api(&self, account: &Account, method: &str, path: &str, body: &Value) -> Result<Value> {
+    pub(super) fn api(
+        &self,
+        account: &Account,
+        method: &str,
+        path: &str,
+        body: &Value,
+    ) -> Result<Value> {
         let response = self.call(account, method, path, body)?;
         if response.body.trim().is_empty() {
             return Ok(Value::Null);

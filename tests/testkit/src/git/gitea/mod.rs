@@ -4,6 +4,7 @@
 
 mod api;
 mod client;
+mod pull_requests;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -211,6 +212,8 @@ fn configuration(
          [database]\n\
          DB_TYPE = sqlite3\n\
          PATH = {data}/gitea.db\n\
+         SQLITE_JOURNAL_MODE = WAL\n\
+         SQLITE_TIMEOUT = 30000\n\
          [security]\n\
          INSTALL_LOCK = true\n\
          SECRET_KEY = of-no-use-to-anybody\n\
