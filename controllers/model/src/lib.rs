@@ -17,6 +17,7 @@ mod layout;
 pub mod name;
 pub mod object;
 pub mod path;
+mod pull_request;
 pub mod refusal;
 pub mod repository_url;
 pub mod resource;
@@ -46,6 +47,7 @@ pub use object::{
     ObjectDigest, WithheldField,
 };
 pub use path::{FolderPath, InvalidPath, RepoPath};
+pub use pull_request::{PullRequest, PullRequestState};
 pub use refusal::{Actor, IssueKind, Location, Refusal, RefusalCode, RefusalScope};
 pub use repository_url::{InvalidUrl, RepositoryId, RepositoryUrl, Scheme};
 pub use resource::{Collection, ResourceId, Scope, Sensitivity, ServedType, TypeId};

@@ -1,0 +1,145 @@
+//! Bitbucket Cloud. Bitbucket Data Center has a different API.
+
+use model::CommitId;
+use repository::api::{AuthScheme, Method, Url};
+use repository::{Credential, Endpoint};
+use serde_json::{Value, json};
+
+use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title};
+use crate::client::{ACCEPT_JSON, Client, Page};
+use crate::error::Result;
+use crate::location::{Location, join};
+use crate::{Branches, NewPullRequest, json};
+
+pub(crate) struct BitbucketCloud {
+    client: Client,
+}
+
+impl BitbucketCloud {
+    pub(crate) fn new(endpoint: &Endpoint, location: Location) -> Result<Self, String> {
+        // Git takes an access token as this user's password, but the API only as a bearer token.
+        let scheme = match &endpoint.credential {
+            Credential::Basic { username, .. }
+                if matches!(username.as_str(), "" | "x-token-auth") =>
+            {
+                AuthScheme::Bearer
+            }
+            _ => AuthScheme::AsGiven,
+        };
+        let (workspace, name) = (location.owner.as_str(), location.name.as_str());
+        let url = join(&location.api, ["repositories", workspace, name]);
+        let client = Client::new(endpoint, scheme, url, &[ACCEPT_JSON])?;
+        Ok(Self { client })
+    }
+}
+
+impl HostApi for BitbucketCloud {
+    const COLLECTION: &'static str = "pullrequests";
+    const DESCRIPTION: &'static str = "/description";
+    const MAX_DESCRIPTION: usize = 32_768;
+    const LISTS_ARE_ABRIDGED: bool = true;
+    const CREATE_OVERWRITES: bool = true;
+
+    fn client(&self) -> &Client {
+        &self.client
+    }
+
+    fn list_url(&self, branches: &Branches, filter: Filter) -> Url {
+        // The query language quotes strings as JSON does.
+        let (head, base) = (json!(branches.head), json!(branches.base));
+        let mut condition =
+            format!("source.branch.name = {head} AND destination.branch.name = {base}");
+        let mut query = vec![
+            ("sort", "-created_on"),
+            ("pagelen", PAGE_SIZE),
+            ("state", "OPEN"),
+        ];
+        match filter {
+            // `q` can override `state`.
+            Filter::Open => condition.push_str(" AND state = \"OPEN\""),
+            Filter::All => {
+                query.extend(["MERGED", "DECLINED", "SUPERSEDED"].map(|state| ("state", state)));
+            }
+        }
+        query.push(("q", condition.as_str()));
+        self.client.url(Self::COLLECTION, &query)
+    }
+
+    async fn page(&self, url: Url) -> Result<Page> {
+        let body = self.client.get(url.clone()).await?;
+        Page::new(body["values"].clone(), url, body["next"].as_str())
+    }
+
+    fn is_between(&self, pull: &Value, branches: &Branches) -> Result<bool> {
+        let repository = json::text(pull, "/destination/repository/full_name")?;
+        Ok(pull["source"]["repository"]["full_name"] == repository
+            && json::text(pull, "/source/branch/name")? == branches.head.as_str()
+            && json::text(pull, "/destination/branch/name")? == branches.base.as_str())
+    }
+
+    fn summary(&self, pull: &Value) -> Result<Summary> {
+        let state = match json::text(pull, "/state")? {
+            "OPEN" | "DRAFT" | "QUEUED" => State::Open,
+            "MERGED" => State::Merged,
+            "DECLINED" | "SUPERSEDED" => State::Closed,
+            _ => return Err(json::invalid("/state")),
+        };
+        Ok(Summary {
+            number: json::id(pull, "/id")?,
+            url: json::web_url(pull, "/links/html/href")?,
+            state,
+            // None can be reopened, so the newest is the last to end.
+            ended_at: None,
+        })
+    }
+
+    /// Expands the abbreviated hash.
+    async fn final_head(&self, pull: &Value) -> Result<CommitId> {
+        const HASH: &str = "/source/commit/hash";
+        let short = json::text(pull, HASH)?;
+        if !(7..=64).contains(&short.len()) || !short.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(json::invalid(HASH));
+        }
+        let url = self.client.url(&format!("commit/{short}"), &[]);
+        let commit = json::commit(&self.client.get(url).await?, "/hash")?;
+        // A branch that is named like the hash would resolve to another commit.
+        if !commit.as_str().starts_with(short) {
+            return Err(json::invalid("/hash"));
+        }
+        Ok(commit)
+    }
+
+    fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {
+        json!({
+            "source": {"branch": {"name": branches.head}},
+            "destination": {"branch": {"name": branches.base}},
+            "title": title(new, ""),
+            "description": new.description,
+            "draft": new.is_draft,
+        })
+    }
+
+    /// There are no labels, and `connect` refuses them.
+    async fn add_labels(&self, _number: u64, _labels: &[String]) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    /// An update requires the title and resets omitted fields, so they are read and sent back.
+    async fn update(&self, number: u64, description: &str) -> Result<Value> {
+        let path = format!("pullrequests/{number}");
+        let url = self.client.url(&path, &[]);
+        let pull = self.client.get(url).await?;
+        let mut body = json!({"title": json::text(&pull, "/title")?, "description": description});
+        for key in ["reviewers", "close_source_branch", "draft"] {
+            if let Some(value) = pull.get(key) {
+                body[key] = value.clone();
+            }
+        }
+        self.client.write(Method::PUT, &path, body).await
+    }
+
+    async fn close(&self, number: u64) -> Result<Value> {
+        let path = format!("pullrequests/{number}/decline");
+        self.client.write(Method::POST, &path, json!({})).await
+    }
+}

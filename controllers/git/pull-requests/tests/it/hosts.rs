@@ -1,0 +1,129 @@
+//! The differences between hosts.
+
+use model::PullRequestState::{Closed, Merged, Open};
+use pull_requests::HostKind::{AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
+use serde_json::json;
+
+use crate::support::{HEAD, Script, commit, ok, page, pull};
+
+#[tokio::test]
+async fn a_branch_name_stays_text_in_a_query() {
+    let condition =
+        r#"source.branch.name = "live/a#b%2F&c=\"d\"+é" AND destination.branch.name = "main""#;
+    for (kind, key, expected) in [
+        (GitHub, "head", format!("acme:{HEAD}")),
+        (GitLab, "source_branch", HEAD.to_owned()),
+        (
+            AzureDevOps,
+            "searchCriteria.sourceRefName",
+            format!("refs/heads/{HEAD}"),
+        ),
+        (BitbucketCloud, "q", condition.to_owned()),
+    ] {
+        let script = Script::start(kind, &[page(kind, &[])]).await;
+        assert_eq!(script.find(None).await, Ok(None));
+        assert_eq!(script.requests()[1].query(key), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_draft_is_marked_by_a_field_or_within_the_title_limit() {
+    for (kind, key, expected) in [
+        (GitHub, "draft", json!(true)),
+        (
+            GitLab,
+            "title",
+            json!(format!("Draft: {}", "é".repeat(248))),
+        ),
+        (Gitea, "title", json!(format!("WIP: {}", "é".repeat(250)))),
+        (AzureDevOps, "isDraft", json!(true)),
+        (BitbucketCloud, "draft", json!(true)),
+    ] {
+        let mut replies = vec![ok(pull(kind, &[]))];
+        if kind == BitbucketCloud {
+            replies.insert(0, page(kind, &[]));
+        }
+        let script = Script::start(kind, &replies).await;
+        script.open_draft(&"é".repeat(255)).await.unwrap();
+        assert_eq!(script.requests().last().unwrap().body[key], expected);
+    }
+}
+
+#[tokio::test]
+async fn the_final_head_comes_from_the_ref_of_the_pull_request() {
+    let head = json!({"ref": "refs/pull/7/head", "object": {"sha": commit("b")}});
+    let merged = ("merged_at", json!("2026-01-01T10:00:00Z"));
+    let deleted = ("head/ref", json!("refs/pull/7/head"));
+    for (kind, change, refs, expected) in [
+        (Gitea, deleted, json!([head]), Closed(commit("b"))),
+        (GitHub, merged, head, Merged(commit("b"))),
+    ] {
+        let ended = pull(kind, &[("state", json!("closed")), change]);
+        let script = Script::start(kind, &[page(kind, &[]), page(kind, &[ended]), ok(refs)]).await;
+        assert_eq!(script.found(None).await.state, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_merge_in_progress_is_open() {
+    let locked = pull(GitLab, &[("state", json!("locked"))]);
+    let script = Script::start(GitLab, &[page(GitLab, &[]), page(GitLab, &[locked])]).await;
+    assert_eq!(script.found(None).await.state, Open);
+}
+
+#[tokio::test]
+async fn azure_pages_by_offset_and_returns_the_whole_description() {
+    let kind = AzureDevOps;
+    let fork = || page(kind, &[pull(kind, &[("forkSource", json!({}))])]);
+    let described = |length| pull(kind, &[("description", json!("d".repeat(length)))]);
+    let replies = [
+        fork(),
+        fork(),
+        page(kind, &[described(400)]),
+        ok(described(900)),
+    ];
+    let script = Script::start(kind, &replies).await;
+    assert_eq!(script.found(None).await.description.len(), 900);
+    assert_eq!(script.requests()[2].query("$skip"), "2");
+}
+
+#[tokio::test]
+async fn bitbucket_expands_a_hash_only_to_a_commit_that_starts_with_it() {
+    let kind = BitbucketCloud;
+    for (short, full, expected) in [
+        ("aaaaaaaaaaaa", "a", Some(Merged(commit("a")))),
+        ("aaaaaaaaaaaa", "b", None),
+        ("", "a", None),
+    ] {
+        let merged = pull(
+            kind,
+            &[
+                ("state", json!("MERGED")),
+                ("source/commit/hash", json!(short)),
+            ],
+        );
+        let replies = [
+            ok(merged),
+            page(kind, &[]),
+            page(kind, &[]),
+            ok(json!({"hash": commit(full)})),
+        ];
+        let script = Script::start(kind, &replies).await;
+        let found = script.find(Some(7)).await.ok();
+        assert_eq!(found.map(|found| found.unwrap().state), expected);
+    }
+}
+
+#[tokio::test]
+async fn bitbucket_keeps_the_title_and_reviewers_of_an_open_pull_request() {
+    let kind = BitbucketCloud;
+    let open = || pull(kind, &[("reviewers", json!([{"uuid": "1"}]))]);
+    let script = Script::start(kind, &[page(kind, &[open()]), ok(open())]).await;
+    script.open_draft("Ours").await.unwrap();
+    script.host.update(7, "d").await.unwrap();
+    let mut writes = script.requests();
+    writes.retain(|request| !request.head.starts_with("GET"));
+    assert_eq!(writes.len(), 1);
+    let expected = json!({"title": "Theirs", "description": "d", "reviewers": [{"uuid": "1"}]});
+    assert_eq!(writes[0].body, expected);
+}
