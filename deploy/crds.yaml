@@ -227,6 +227,56 @@ spec:
                 required:
                 - name
                 type: object
+              pullRequests:
+                description: Lets GitBranches with spec.pullRequest use the API of the Git host. They report any problem with these settings.
+                properties:
+                  apiURL:
+                    description: The base URL of the API. By default it is derived from spec.url.
+                    maxLength: 2048
+                    minLength: 1
+                    type: string
+                  host:
+                    description: The kind of Git host; Gitea also stands for Forgejo. It is detected for their public services.
+                    enum:
+                    - GitHub
+                    - GitLab
+                    - Gitea
+                    - AzureDevOps
+                    - BitbucketCloud
+                    type: string
+                  labels:
+                    description: Labels to add to new pull requests.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  secretRef:
+                    description: Secret in this namespace with a credential for the API. Defaults to spec.secretRef; required if that has an SSH key.
+                    properties:
+                      group:
+                        default: ''
+                        description: 'API group of the referenced object; always the core group. Default: "".'
+                        enum:
+                        - ''
+                        type: string
+                      kind:
+                        default: Secret
+                        description: 'Kind of the referenced object. Default: "Secret".'
+                        enum:
+                        - Secret
+                        type: string
+                      name:
+                        description: Name of the Secret, in this object's own namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
               secretRef:
                 description: Secret in this namespace with a credential that can push to the repository. If omitted, access is anonymous.
                 properties:
@@ -385,6 +435,9 @@ spec:
       name: Message
       priority: 1
       type: string
+    - jsonPath: .status.pullRequest.url
+      name: PullRequest
+      type: string
     name: v1alpha3
     schema:
       openAPIV3Schema:
@@ -515,13 +568,28 @@ spec:
                 - message: 'gitProviderRef is immutable: delete this object and create a new one'
                   rule: self == oldSelf
               parentBranch:
-                description: The branch to start from if the branch does not exist yet. It is never written. Defaults to the remote's default branch.
+                description: The branch to start from if the branch does not exist yet, and the base of its pull requests. It is never written. Defaults to the remote's default branch.
                 maxLength: 244
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: not a name that Git accepts for a branch
                   rule: self != '@' && self != 'HEAD' && !self.startsWith('-') && !self.endsWith('.') && !self.matches('[\\x00-\\x20\\x7f~^:?*\\[\\\\]|\\.\\.|@\\{|//|^/|/$|(^|/)\\.|\\.lock(/|$)')
+              pullRequest:
+                description: Proposes the commits of the branch to its parent in pull requests; {} is enough. The GitProvider must have spec.pullRequests.
+                properties:
+                  draft:
+                    default: false
+                    description: 'Opens new pull requests as drafts. Default: false.'
+                    type: boolean
+                  title:
+                    description: The title of new pull requests. Defaults to "Live changes on BRANCH".
+                    maxLength: 240
+                    type: string
+                    x-kubernetes-validations:
+                    - message: title must be one line of text
+                      rule: self.matches('[^\\p{Z}]') && !self.matches('[\\p{Cc}\\p{Zl}\\p{Zp}]')
+                type: object
             required:
             - branch
             - gitProviderRef
@@ -530,6 +598,9 @@ spec:
             - fieldPath: .parentBranch
               message: 'parentBranch is immutable, adding or removing it included: delete this object and create a new one'
               rule: has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch)
+            - fieldPath: .pullRequest
+              message: a pull request needs a branch other than parentBranch
+              rule: '!has(self.pullRequest) || !has(self.parentBranch) || self.parentBranch != self.branch'
           status:
             description: Observed state of a GitBranch.
             properties:
@@ -589,13 +660,47 @@ spec:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               lastPushNoticeAt:
-                description: When a GitReceiver last received a push notification for this branch.
+                description: When a GitReceiver last received a push notification for this branch, or for the base of its pull requests.
                 format: date-time
                 type: string
               observedGeneration:
                 description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
+              pullRequest:
+                description: The open pull request, or else the last one.
+                properties:
+                  number:
+                    description: Its number at the Git host.
+                    format: int64
+                    type: integer
+                  state:
+                    description: Open, Merged, or Closed without a merge.
+                    enum:
+                    - Open
+                    - Merged
+                    - Closed
+                    type: string
+                  url:
+                    description: Its web page.
+                    type: string
+                required:
+                - number
+                - state
+                - url
+                type: object
+              pullRequestBranch:
+                description: The state of the branch that the operator needs after a restart. Set only with spec.pullRequest.
+                properties:
+                  commit:
+                    description: The last known tip. It outlasts the branch until its commits are known to be merged or closed.
+                    type: string
+                  created:
+                    description: Whether the operator created the branch, and so may delete it.
+                    type: boolean
+                required:
+                - created
+                type: object
               remote:
                 description: The last verified state of the branch on the remote.
                 properties:
@@ -2548,6 +2653,9 @@ spec:
       name: Message
       priority: 1
       type: string
+    - jsonPath: .status.pullRequestURL
+      name: PullRequest
+      type: string
     name: v1alpha3
     schema:
       openAPIV3Schema:
@@ -2715,6 +2823,9 @@ spec:
                 description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
+              pullRequestURL:
+                description: The pull request that contains the commit, if the GitBranch has spec.pullRequest. It appears after Pushed.
+                type: string
             type: object
         required:
         - spec

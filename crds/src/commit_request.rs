@@ -22,6 +22,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::status("Pushed", ConditionType::Pushed).wide(),
     Column::status("Applied", ConditionType::Applied).wide(),
     Column::MESSAGE,
+    Column::text("PullRequest", ".status.pullRequestURL"),
 ];
 
 /// Desired state of a CommitRequest.
@@ -159,4 +160,11 @@ pub struct CommitRequestStatus {
     /// The revision that the applier reports as applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_revision: Option<String>,
+    /// The pull request that contains the commit, if the GitBranch has spec.pullRequest. It appears after Pushed.
+    #[serde(
+        default,
+        rename = "pullRequestURL",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub pull_request_url: Option<String>,
 }

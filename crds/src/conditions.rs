@@ -26,6 +26,8 @@ words! {
         EncryptionConfigured = "EncryptionConfigured",
         /// Every unpushed change is stored in the journal, on disk or in Redis.
         JournalWritten = "JournalWritten",
+        /// There is nothing to propose, or a pull request has the commits of the branch. Only with spec.pullRequest.
+        PullRequestReady = "PullRequestReady",
         /// The GitBranch owns its branch and is ready.
         GitBranchReady = "GitBranchReady",
         /// The KubeProvider is ready.
@@ -115,6 +117,26 @@ words! {
         RecoveringParentBranch = "RecoveringParentBranch",
         /// The operator cannot write to its disk.
         StorageUnavailable = "StorageUnavailable",
+        /// The branch has no changes that its parent lacks.
+        NothingToPropose = "NothingToPropose",
+        /// An open pull request has the commits of the branch.
+        PullRequestOpen = "PullRequestOpen",
+        /// A person closed the pull request without a merge.
+        PullRequestClosed = "PullRequestClosed",
+        /// The GitProvider has no spec.pullRequests.
+        PullRequestsNotEnabled = "PullRequestsNotEnabled",
+        /// The GitProvider's spec.pullRequests, or its Secret, cannot be used.
+        PullRequestsMisconfigured = "PullRequestsMisconfigured",
+        /// The API of the Git host refuses the credential.
+        HostUnauthorized = "HostUnauthorized",
+        /// The rate limit of the Git host's API is reached.
+        RateLimited = "RateLimited",
+        /// The API of the Git host is unreachable, or its answer is an error or unusable.
+        HostApiFailed = "HostAPIFailed",
+        /// The branch cannot be compared with its parent, merged with it or deleted.
+        BranchUpdateFailed = "BranchUpdateFailed",
+        /// The parent cannot be merged into the branch.
+        Conflict = "Conflict",
         // KubeProvider.
         /// The operator's own identity is used.
         InCluster = "InCluster",
@@ -259,6 +281,8 @@ words! {
         ApplierClaimNotFound = "ApplierClaimNotFound",
         /// The applier applies another repository or branch.
         SourceMismatch = "SourceMismatch",
+        /// The GitTarget names an applier claim, and its GitBranch has spec.pullRequest.
+        ClaimWithPullRequest = "ClaimWithPullRequest",
         /// No GitTarget names the applier claim.
         NotReferenced = "NotReferenced",
         // WatchRule and ClusterWatchRule.

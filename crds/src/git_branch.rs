@@ -27,7 +27,11 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::number("Targets", ".status.gitTargetCount").wide(),
     Column::age("Verified", ".status.remote.lastVerifiedAt").wide(),
     Column::MESSAGE,
+    Column::text("PullRequest", ".status.pullRequest.url"),
 ];
+
+/// The longest title of a pull request. It leaves room for a draft's prefix within the hosts' 255 characters.
+pub const MAX_TITLE_LENGTH: usize = 240;
 
 /// Desired state of a GitBranch.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -42,7 +46,12 @@ pub(crate) const COLUMNS: &[Column] = &[
     doc = "GitBranch claims one branch of a GitProvider's repository for the GitTargets that write to it."
 )]
 #[serde(rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-validations" = [schema::immutable_optional("parentBranch")]))]
+#[schemars(extend("x-kubernetes-validations" = [
+    schema::immutable_optional("parentBranch"),
+    Rule::new("!has(self.pullRequest) || !has(self.parentBranch) || self.parentBranch != self.branch")
+        .message("a pull request needs a branch other than parentBranch")
+        .field_path(".pullRequest"),
+]))]
 pub struct GitBranchSpec {
     /// The GitProvider with the repository and credential. Its allowedGitBranches must allow this namespace and
     /// branch.
@@ -54,8 +63,8 @@ pub struct GitBranchSpec {
         extend("x-kubernetes-validations" = [schema::immutable("branch"), branch_name()])
     )]
     pub branch: String,
-    /// The branch to start from if the branch does not exist yet. It is never written. Defaults to the remote's
-    /// default branch.
+    /// The branch to start from if the branch does not exist yet, and the base of its pull requests. It is never
+    /// written. Defaults to the remote's default branch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 244), extend("x-kubernetes-validations" = [branch_name()]))]
     pub parent_branch: Option<String>,
@@ -70,6 +79,30 @@ pub struct GitBranchSpec {
         )
     )]
     pub allowed_git_targets: Option<Vec<BranchWriterGrant>>,
+    /// Proposes the commits of the branch to its parent in pull requests; {} is enough. The GitProvider must have
+    /// spec.pullRequests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PullRequestSettings>,
+}
+
+/// The settings of new pull requests.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PullRequestSettings {
+    /// The title of new pull requests. Defaults to "Live changes on BRANCH".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(max = MAX_TITLE_LENGTH),
+        extend("x-kubernetes-validations" = [
+            Rule::new(r"self.matches('[^\\p{Z}]') && !self.matches('[\\p{Cc}\\p{Zl}\\p{Zp}]')")
+                .message("title must be one line of text"),
+        ])
+    )]
+    pub title: Option<String>,
+    /// Opens new pull requests as drafts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = false))]
+    pub draft: Option<bool>,
 }
 
 /// Adds Git's rules for branch names, so that an invalid name is rejected at admission with a clear message.
@@ -104,12 +137,53 @@ pub struct GitBranchStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub git_target_count: Option<i32>,
-    /// When a GitReceiver last received a push notification for this branch.
+    /// When a GitReceiver last received a push notification for this branch, or for the base of its pull requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_push_notice_at: Option<Time>,
     /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
+    /// The open pull request, or else the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PullRequest>,
+    /// The state of the branch that the operator needs after a restart. Set only with spec.pullRequest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request_branch: Option<PullRequestBranch>,
+}
+
+/// A pull request from the branch to its parent.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PullRequest {
+    /// Its number at the Git host.
+    pub number: i64,
+    /// Its web page.
+    pub url: String,
+    /// Open, Merged, or Closed without a merge.
+    pub state: PullRequestState,
+}
+
+words! {
+    /// The state of a pull request.
+    pub enum PullRequestState {
+        /// It awaits review.
+        Open = "Open",
+        /// It was merged, by any method.
+        Merged = "Merged",
+        /// It was closed without a merge.
+        Closed = "Closed",
+    }
+}
+
+/// The state of a branch that neither the host nor the refs record.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PullRequestBranch {
+    /// Whether the operator created the branch, and so may delete it.
+    pub created: bool,
+    /// The last known tip. It outlasts the branch until its commits are known to be merged or closed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
 }
 
 /// The state of a branch on the remote.

@@ -11,6 +11,7 @@ use crate::columns::Column;
 use crate::grants::GitBranchGrant;
 use crate::references::{KnownHostsReference, SecretReference};
 use crate::schema;
+use crate::words::words;
 
 /// The printer columns of `kubectl get`.
 pub(crate) const COLUMNS: &[Column] = &[
@@ -57,6 +58,47 @@ pub struct GitProviderSpec {
     /// Committer identity and commit signing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<CommitIdentity>,
+    /// Lets GitBranches with spec.pullRequest use the API of the Git host. They report any problem with these
+    /// settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_requests: Option<PullRequests>,
+}
+
+/// Access to the pull request API of a Git host.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PullRequests {
+    /// The kind of Git host; Gitea also stands for Forgejo. It is detected for their public services.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<GitHost>,
+    /// The base URL of the API. By default it is derived from spec.url.
+    #[serde(default, rename = "apiURL", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub api_url: Option<String>,
+    /// Secret in this namespace with a credential for the API. Defaults to spec.secretRef; required if that has an
+    /// SSH key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretReference>,
+    /// Labels to add to new pull requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 255)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub labels: Option<Vec<String>>,
+}
+
+words! {
+    /// A kind of Git host with a pull request API.
+    pub enum GitHost {
+        /// GitHub, including GitHub Enterprise.
+        GitHub = "GitHub",
+        /// GitLab.
+        GitLab = "GitLab",
+        /// Gitea or Forgejo.
+        Gitea = "Gitea",
+        /// Azure DevOps.
+        AzureDevOps = "AzureDevOps",
+        /// Bitbucket Cloud.
+        BitbucketCloud = "BitbucketCloud",
+    }
 }
 
 /// Committer identity and commit signing.

@@ -31,9 +31,13 @@ fn page(kind: &str) -> Page {
         "GitProvider" => page(
             include_str!("../samples/gitprovider.yaml"),
             &[],
-            &["guides/credentials", "guides/commit-signing", "operations/security"],
+            &["guides/credentials", "guides/commit-signing", "guides/pull-requests", "operations/security"],
         ),
-        "GitBranch" => page(include_str!("../samples/gitbranch.yaml"), &[C::JournalWritten], &["operations/security"]),
+        "GitBranch" => page(
+            include_str!("../samples/gitbranch.yaml"),
+            &[C::JournalWritten, C::PullRequestReady],
+            &["guides/pull-requests", "operations/security"],
+        ),
         "KubeProvider" => page(
             include_str!("../samples/kubeprovider.yaml"),
             &[C::Validated, C::AdmissionReviewsReceived, C::AuditFactsReceived, C::CommitRequestsServed],

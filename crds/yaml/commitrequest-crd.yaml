@@ -37,6 +37,9 @@ spec:
       name: Message
       priority: 1
       type: string
+    - jsonPath: .status.pullRequestURL
+      name: PullRequest
+      type: string
     name: v1alpha3
     schema:
       openAPIV3Schema:
@@ -204,6 +207,9 @@ spec:
                 description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
+              pullRequestURL:
+                description: The pull request that contains the commit, if the GitBranch has spec.pullRequest. It appears after Pushed.
+                type: string
             type: object
         required:
         - spec

@@ -9,7 +9,7 @@ use aggregation::{
 };
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use model::{Author, GitBranchKey};
+use model::{Author, GitBranchKey, PullRequestState};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -100,6 +100,9 @@ struct Status {
     /// The last push that the server accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_push: Option<LastPush>,
+    /// The open pull request, or else the last one; absent until the Git host has named one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pull_request: Option<PullRequest>,
     /// The targets that write the branch.
     targets: Vec<Target>,
     /// The applier claims that those targets name.
@@ -146,6 +149,17 @@ struct LastPush {
     commit: String,
     /// When it was accepted.
     at: String,
+}
+
+/// A pull request from the branch to its parent.
+#[derive(Debug, Serialize, JsonSchema)]
+struct PullRequest {
+    /// Its number at the Git host.
+    number: u64,
+    /// Its web page.
+    url: String,
+    /// Open, Merged or Closed.
+    state: &'static str,
 }
 
 /// One target on the branch.
@@ -217,6 +231,12 @@ const COLUMNS: &[Column] = &[
         1,
     ),
     column("Message", ColumnType::String, "What happened.", 1),
+    column(
+        "Pull Request",
+        ColumnType::String,
+        "The open pull request, or else the last one.",
+        1,
+    ),
 ];
 
 const fn column(
@@ -294,6 +314,7 @@ impl Resource for BranchStatuses {
             status["nextRetryAt"].clone(),
             status["intake"].clone(),
             status["message"].clone(),
+            status["pullRequest"]["url"].clone(),
         ]
     }
 
@@ -434,6 +455,7 @@ fn status(view: &BranchView) -> Status {
             commit: push.commit.to_string(),
             at: text(push.at),
         }),
+        pull_request: pull_request(view),
         appliers: view
             .appliers
             .iter()
@@ -477,6 +499,19 @@ fn status(view: &BranchView) -> Status {
     }
     status.conditions = conditions(view, &status);
     status
+}
+
+fn pull_request(view: &BranchView) -> Option<PullRequest> {
+    let latest = view.pull_request.as_ref()?.latest.as_ref()?;
+    Some(PullRequest {
+        number: latest.number,
+        url: latest.url.clone(),
+        state: match latest.state {
+            PullRequestState::Open => "Open",
+            PullRequestState::Merged(_) => "Merged",
+            PullRequestState::Closed(_) => "Closed",
+        },
+    })
 }
 
 fn target_of(name: &str, target: &status_store::TargetView) -> Target {

@@ -230,6 +230,7 @@ fn view(buffered_bytes: usize) -> BranchView {
         intake: IntakeState::Open,
         drain: None,
         journal: JournalState::Healthy,
+        pull_request: None,
         last_push: None,
         targets: Default::default(),
     }

@@ -51,6 +51,9 @@ spec:
       name: Message
       priority: 1
       type: string
+    - jsonPath: .status.pullRequest.url
+      name: PullRequest
+      type: string
     name: v1alpha3
     schema:
       openAPIV3Schema:
@@ -181,13 +184,28 @@ spec:
                 - message: 'gitProviderRef is immutable: delete this object and create a new one'
                   rule: self == oldSelf
               parentBranch:
-                description: The branch to start from if the branch does not exist yet. It is never written. Defaults to the remote's default branch.
+                description: The branch to start from if the branch does not exist yet, and the base of its pull requests. It is never written. Defaults to the remote's default branch.
                 maxLength: 244
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: not a name that Git accepts for a branch
                   rule: self != '@' && self != 'HEAD' && !self.startsWith('-') && !self.endsWith('.') && !self.matches('[\\x00-\\x20\\x7f~^:?*\\[\\\\]|\\.\\.|@\\{|//|^/|/$|(^|/)\\.|\\.lock(/|$)')
+              pullRequest:
+                description: Proposes the commits of the branch to its parent in pull requests; {} is enough. The GitProvider must have spec.pullRequests.
+                properties:
+                  draft:
+                    default: false
+                    description: 'Opens new pull requests as drafts. Default: false.'
+                    type: boolean
+                  title:
+                    description: The title of new pull requests. Defaults to "Live changes on BRANCH".
+                    maxLength: 240
+                    type: string
+                    x-kubernetes-validations:
+                    - message: title must be one line of text
+                      rule: self.matches('[^\\p{Z}]') && !self.matches('[\\p{Cc}\\p{Zl}\\p{Zp}]')
+                type: object
             required:
             - branch
             - gitProviderRef
@@ -196,6 +214,9 @@ spec:
             - fieldPath: .parentBranch
               message: 'parentBranch is immutable, adding or removing it included: delete this object and create a new one'
               rule: has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch)
+            - fieldPath: .pullRequest
+              message: a pull request needs a branch other than parentBranch
+              rule: '!has(self.pullRequest) || !has(self.parentBranch) || self.parentBranch != self.branch'
           status:
             description: Observed state of a GitBranch.
             properties:
@@ -255,13 +276,47 @@ spec:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
               lastPushNoticeAt:
-                description: When a GitReceiver last received a push notification for this branch.
+                description: When a GitReceiver last received a push notification for this branch, or for the base of its pull requests.
                 format: date-time
                 type: string
               observedGeneration:
                 description: The metadata.generation that this status reflects.
                 format: int64
                 type: integer
+              pullRequest:
+                description: The open pull request, or else the last one.
+                properties:
+                  number:
+                    description: Its number at the Git host.
+                    format: int64
+                    type: integer
+                  state:
+                    description: Open, Merged, or Closed without a merge.
+                    enum:
+                    - Open
+                    - Merged
+                    - Closed
+                    type: string
+                  url:
+                    description: Its web page.
+                    type: string
+                required:
+                - number
+                - state
+                - url
+                type: object
+              pullRequestBranch:
+                description: The state of the branch that the operator needs after a restart. Set only with spec.pullRequest.
+                properties:
+                  commit:
+                    description: The last known tip. It outlasts the branch until its commits are known to be merged or closed.
+                    type: string
+                  created:
+                    description: Whether the operator created the branch, and so may delete it.
+                    type: boolean
+                required:
+                - created
+                type: object
               remote:
                 description: The last verified state of the branch on the remote.
                 properties:

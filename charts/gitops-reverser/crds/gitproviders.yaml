@@ -227,6 +227,56 @@ spec:
                 required:
                 - name
                 type: object
+              pullRequests:
+                description: Lets GitBranches with spec.pullRequest use the API of the Git host. They report any problem with these settings.
+                properties:
+                  apiURL:
+                    description: The base URL of the API. By default it is derived from spec.url.
+                    maxLength: 2048
+                    minLength: 1
+                    type: string
+                  host:
+                    description: The kind of Git host; Gitea also stands for Forgejo. It is detected for their public services.
+                    enum:
+                    - GitHub
+                    - GitLab
+                    - Gitea
+                    - AzureDevOps
+                    - BitbucketCloud
+                    type: string
+                  labels:
+                    description: Labels to add to new pull requests.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  secretRef:
+                    description: Secret in this namespace with a credential for the API. Defaults to spec.secretRef; required if that has an SSH key.
+                    properties:
+                      group:
+                        default: ''
+                        description: 'API group of the referenced object; always the core group. Default: "".'
+                        enum:
+                        - ''
+                        type: string
+                      kind:
+                        default: Secret
+                        description: 'Kind of the referenced object. Default: "Secret".'
+                        enum:
+                        - Secret
+                        type: string
+                      name:
+                        description: Name of the Secret, in this object's own namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
               secretRef:
                 description: Secret in this namespace with a credential that can push to the repository. If omitted, access is anonymous.
                 properties:

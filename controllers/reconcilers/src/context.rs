@@ -22,6 +22,7 @@ use crate::convert::grants;
 use crate::events::EventRecorder;
 use crate::failure::Failure;
 use crate::fingerprint_key::FingerprintKeys;
+use crate::git_branch::hosts::Hosts;
 use crate::git_branch::push_notice::PushNotices;
 use crate::git_receiver::{Rejections, WebhookPaths};
 use crate::kube_provider::KubeClients;
@@ -44,6 +45,7 @@ pub(crate) struct Context {
     pub(crate) webhook_paths: WebhookPaths,
     pub(crate) rejections: Rejections,
     pub(crate) push_notices: PushNotices,
+    pub(crate) hosts: Hosts,
     pub(crate) request_sources: crate::commit_request::SourceClusters,
     pub(crate) kube_clients: KubeClients,
     pub(crate) dispatchers: Dispatchers,
@@ -137,6 +139,17 @@ impl Stores {
     pub(crate) fn targets_naming(&self, claim: &ClaimKey) -> Vec<Arc<GitTarget>> {
         self.git_targets
             .state_filter(|target| claim_of(target).as_ref() == Some(claim))
+    }
+
+    /// Returns whether the GitBranch of a target has `spec.pullRequest`.
+    pub(crate) fn is_proposed(&self, target: &GitTarget) -> bool {
+        let branch = git_branch_of(target).and_then(|branch| branch.find(&self.git_branches));
+        branch.is_some_and(|branch| branch.spec.pull_request.is_some())
+    }
+
+    /// Returns the applier claim that a target names, unless pull requests rule it out.
+    pub(crate) fn usable_claim(&self, target: &GitTarget) -> Option<ClaimKey> {
+        claim_of(target).filter(|_| !self.is_proposed(target))
     }
 
     /// Returns the repository and the branch that a GitBranch writes; `None` unless its GitProvider grants them.

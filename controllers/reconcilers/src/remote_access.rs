@@ -18,6 +18,9 @@ use crate::place::NamespacedName;
 use crate::proof::{self, Proof, ProofError};
 use crate::settings::Settings;
 
+const NEEDS_API_CREDENTIAL: &str = "the host's API needs a token or a GitHub App: set spec.pullRequests.secretRef to \
+    a Secret that has one, and no SSH key";
+
 /// A Git endpoint that is ready to be checked.
 #[derive(Debug, Clone)]
 pub(crate) struct Access {
@@ -67,13 +70,7 @@ pub(crate) async fn read(
     };
     let secret = secret.as_ref().map(|(place, secret)| (*place, secret));
     let credential = match secret {
-        Some((place, secret)) => {
-            // Decrypting a key is slow by design.
-            let (place, data) = (place.clone(), data(secret));
-            let reading = tokio::task::spawn_blocking(move || credential(&place, &data));
-            let read = reading.await;
-            read.map_err(|_| Failure::Stopped("the task that reads the credential"))?
-        }
+        Some((place, secret)) => read_credential(place, secret).await?,
         None => Ok((Credential::Anonymous, TlsTrust::System)),
     };
     let mut access = match credential
@@ -89,7 +86,57 @@ pub(crate) async fn read(
     Ok(Ok(access))
 }
 
+/// Builds the endpoint for the host's API from the named Secret, or else from the GitProvider's own.
+pub(crate) async fn read_for_api(
+    context: &Context,
+    place: &NamespacedName,
+    provider: &GitProvider,
+    secret_name: Option<&str>,
+) -> Result<Result<Access, AccessError>, Failure> {
+    let git_place = secret_of(place, provider);
+    let api_place = match secret_name {
+        Some(name) => NamespacedName::named(place.namespace.as_str(), name),
+        None => git_place.clone(),
+    };
+    let Some(api_place) = api_place else {
+        return Ok(Err(AccessError::Url(NEEDS_API_CREDENTIAL.to_owned())));
+    };
+    let Some(secret) = context.secret(&api_place).await? else {
+        return Ok(Err(AccessError::SecretNotFound(api_place)));
+    };
+    let access = read_credential(&api_place, &secret)
+        .await?
+        .and_then(|credential| {
+            prepare_for_api(
+                provider,
+                (&api_place, &secret),
+                credential,
+                &context.settings,
+            )
+        });
+    let Some(git_place) = git_place.filter(|git_place| *git_place != api_place) else {
+        return Ok(access);
+    };
+    let Some(git_secret) = context.secret(&git_place).await? else {
+        return Ok(Err(AccessError::SecretNotFound(git_place)));
+    };
+    Ok(access.and_then(|access| access.with_tls_fallback(&git_place, &git_secret)))
+}
+
 impl Access {
+    /// Takes a missing CA or client certificate from another Secret.
+    fn with_tls_fallback(
+        mut self,
+        place: &NamespacedName,
+        secret: &Secret,
+    ) -> Result<Self, AccessError> {
+        let trust = TlsTrust::from_secret_data(&data(secret));
+        let trust = trust.map_err(|error| malformed(place, error))?;
+        self.endpoint.trust = self.endpoint.trust.or(&trust);
+        self.stamp = format!("{} {}", self.stamp, incarnation(secret));
+        Ok(self)
+    }
+
     fn believe(&mut self, host_keys: HostKeys) {
         self.stamp = format!("{} {}", self.stamp, host_keys.stamp);
         self.endpoint.host_keys = host_keys.trust;
@@ -227,29 +274,74 @@ fn secret_of(place: &NamespacedName, provider: &GitProvider) -> Option<Namespace
     NamespacedName::named(place.namespace.as_str(), &reference.name)
 }
 
+/// Parses a Secret on a blocking thread, because decrypting a key is slow by design.
+async fn read_credential(
+    place: &NamespacedName,
+    secret: &Secret,
+) -> Result<Result<(Credential, TlsTrust), AccessError>, Failure> {
+    let (place, data) = (place.clone(), data(secret));
+    let read = tokio::task::spawn_blocking(move || credential(&place, &data)).await;
+    read.map_err(|_| Failure::Stopped("the task that reads the credential"))
+}
+
+fn malformed(secret: &NamespacedName, problem: impl ToString) -> AccessError {
+    AccessError::SecretMalformed {
+        secret: secret.clone(),
+        problem: problem.to_string(),
+    }
+}
+
 fn credential(
     secret: &NamespacedName,
     data: &SecretData,
 ) -> Result<(Credential, TlsTrust), AccessError> {
-    let malformed = |error: CredentialError| AccessError::SecretMalformed {
-        secret: secret.clone(),
-        problem: error.to_string(),
-    };
+    let malformed = |error: CredentialError| malformed(secret, error);
     let credential = Credential::from_secret_data(data).map_err(malformed)?;
     let trust = TlsTrust::from_secret_data(data).map_err(malformed)?;
     Ok((credential, trust))
 }
 
-/// Builds an endpoint without its host keys.
+/// Builds an endpoint for Git, without its host keys.
 fn prepare(
+    provider: &GitProvider,
+    secret: Option<(&NamespacedName, &Secret)>,
+    credential: (Credential, TlsTrust),
+    settings: &Settings,
+) -> Result<Access, AccessError> {
+    let access = unchecked(provider, secret, credential, settings)?;
+    let endpoint = &access.endpoint;
+    repository::check(&endpoint.url, &endpoint.credential, settings.allow_git_http)
+        .map_err(|error| AccessError::Url(error.to_string()))?;
+    Ok(access)
+}
+
+fn prepare_for_api(
+    provider: &GitProvider,
+    (place, secret): (&NamespacedName, &Secret),
+    credential: (Credential, TlsTrust),
+    settings: &Settings,
+) -> Result<Access, AccessError> {
+    let access = unchecked(provider, Some((place, secret)), credential, settings)?;
+    match &access.endpoint.credential {
+        Credential::Anonymous | Credential::SshKey(_) => {
+            return Err(malformed(place, NEEDS_API_CREDENTIAL));
+        }
+        Credential::GitHubApp(app) => app
+            .check(&access.endpoint.url, settings.allow_git_http)
+            .map_err(|error| malformed(place, error))?,
+        Credential::Basic { .. } | Credential::Bearer(_) => {}
+    }
+    Ok(access)
+}
+
+/// Builds an endpoint without checking that its credential fits the URL.
+fn unchecked(
     provider: &GitProvider,
     secret: Option<(&NamespacedName, &Secret)>,
     (credential, trust): (Credential, TlsTrust),
     settings: &Settings,
 ) -> Result<Access, AccessError> {
     let url = RepositoryUrl::new(&provider.spec.url)
-        .map_err(|error| AccessError::Url(error.to_string()))?;
-    repository::check(&url, &credential, settings.allow_git_http)
         .map_err(|error| AccessError::Url(error.to_string()))?;
     let secret = secret.map(|(_, secret)| incarnation(secret));
     let endpoint = Endpoint {
@@ -354,6 +446,32 @@ mod tests {
         };
         assert_eq!(stamp("1"), stamp("1"));
         assert_ne!(stamp("1"), stamp("2"));
+    }
+
+    #[test]
+    fn the_api_needs_a_token_and_takes_missing_certificates_from_the_git_secret() {
+        let place = NamespacedName::named("ns", "api").unwrap();
+        let provider = provider("git@git.example.com:o/r");
+        let for_api = |secret: &Secret| {
+            let credential = credential(&place, &data(secret)).unwrap();
+            prepare_for_api(&provider, (&place, secret), credential, &settings(false))
+        };
+        let authority = testkit::pki::Authority::new("ca").unwrap();
+        let (pem, keys) = (
+            authority.certificate(),
+            authority.issue_client("me", None).unwrap(),
+        );
+        let ca = ("ca.crt", pem.as_str());
+        let certificate = ("tls.crt", keys.certificate.as_str());
+        let key = ("tls.key", keys.key.as_str());
+        let git = secret("1", &[certificate, key]);
+        let error = for_api(&git).unwrap_err().to_string();
+        assert!(error.contains("spec.pullRequests.secretRef"), "{error}");
+
+        let alone = for_api(&secret("2", &[("password", "p"), ca])).unwrap();
+        let both = alone.clone().with_tls_fallback(&place, &git).unwrap();
+        assert!(matches!(both.endpoint.trust, TlsTrust::Mutual(Some(_), _)));
+        assert_ne!(both.stamp, alone.stamp);
     }
 
     #[test]

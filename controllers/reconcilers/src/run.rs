@@ -32,6 +32,7 @@ use crate::events::{EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
 use crate::first_pass::FirstPass;
 use crate::follow::{self, Change};
+use crate::git_branch::hosts::Hosts;
 use crate::git_branch::push_notice::PushNotices;
 use crate::git_receiver::{self, ReceiverBackend, Rejections, WebhookPaths};
 use crate::git_target::observers::{self, Observers};
@@ -147,6 +148,7 @@ impl Reconcilers {
             webhook_paths: WebhookPaths::default(),
             rejections: Rejections::default(),
             push_notices: PushNotices::default(),
+            hosts: Hosts::default(),
             checkpoints: checkpoints::CheckpointStatus::default(),
             stores_ready: CancellationToken::new(),
             request_sources: commit_request::SourceClusters::default(),

@@ -226,7 +226,18 @@ fn status_due(before: &BranchView, now: &BranchView) -> Option<Duration> {
     if before.base.is_none() && now.base.is_some() {
         return Some(READY_DEBOUNCE);
     }
-    if before.publication != now.publication || before.journal != now.journal {
+    // The next process has only the status to tell it about the branch, and Events follow the status.
+    let recorded = |view: &BranchView| {
+        let proposal = view.pull_request.as_ref();
+        proposal.map(|it| (it.branch.clone(), it.latest.clone()))
+    };
+    if recorded(before) != recorded(now) {
+        return Some(Duration::ZERO);
+    }
+    if before.publication != now.publication
+        || before.journal != now.journal
+        || before.pull_request != now.pull_request
+    {
         return Some(DEBOUNCE);
     }
     match (&before.base, &now.base) {
@@ -365,6 +376,7 @@ mod tests {
             intake: IntakeState::Open,
             drain: None,
             journal: JournalState::Healthy,
+            pull_request: None,
             last_push: None,
             targets: targets.iter().map(of).collect(),
         }
@@ -444,6 +456,24 @@ mod tests {
             Some(Duration::from_secs(55))
         );
         assert_eq!(status_due(&at(0), &at(90_000)), Some(DEBOUNCE));
+    }
+
+    #[test]
+    fn a_new_branch_record_is_written_at_once_and_other_progress_soon() {
+        let with = |change: fn(&mut status_store::PullRequestView)| {
+            let mut proposal = status_store::PullRequestView::default();
+            change(&mut proposal);
+            BranchView {
+                pull_request: Some(Arc::new(proposal)),
+                ..view(&[])
+            }
+        };
+        let before = with(|_| ());
+        let created = with(|it| it.branch.is_created = true);
+        let proposed = with(|it| it.progress = status_store::PullRequestProgress::Proposed);
+        assert_eq!(status_due(&before, &before), None);
+        assert_eq!(status_due(&before, &created), Some(Duration::ZERO));
+        assert_eq!(status_due(&before, &proposed), Some(DEBOUNCE));
     }
 
     #[test]

@@ -36,6 +36,8 @@ pub struct BranchView {
     pub drain: Option<DrainState>,
     /// Whether accepted changes are kept on the disk until they are settled.
     pub journal: JournalState,
+    /// Set if the branch is proposed in pull requests.
+    pub pull_request: Option<Arc<crate::PullRequestView>>,
     /// The last push that the server accepted.
     pub last_push: Option<PushView>,
     pub targets: BTreeMap<TargetKey, TargetView>,

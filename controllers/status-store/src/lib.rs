@@ -13,6 +13,7 @@ pub mod directory;
 pub mod explanation;
 pub mod metrics;
 pub mod publish;
+pub mod pull_request_view;
 pub mod shared_view;
 pub mod source_view;
 
@@ -28,6 +29,9 @@ pub use branch_view::{
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use publish::{Publisher, Reader};
+pub use pull_request_view::{
+    BranchRecord, PullRequestFailure, PullRequestLink, PullRequestProgress, PullRequestView,
+};
 pub use shared_view::{ReadRequest, SharedView};
 pub use source_view::{
     ApiHealth, RuleResolution, SourceView, StreamState, StreamView, TargetStreams,

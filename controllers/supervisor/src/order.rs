@@ -49,6 +49,8 @@ pub struct BranchOrder {
     /// Changes whenever the remote's configuration does, such as with the Secret's resourceVersion.
     pub remote_stamp: String,
     pub remote: RemoteFactory,
+    /// Set if the branch is proposed in pull requests. Adding or removing it starts a new writer.
+    pub pull_request: Option<writer::PullRequestOrder>,
 }
 
 /// Source of a branch's signing key.

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use writer::cycle::{GitContext, Inspection};
 use writer::journal::{FileStore, Journal, JournalKey, Owner, SharedJournals};
 use writer::shell::Dependencies;
-use writer::{BranchActor, BranchHandle, HostLimiter};
+use writer::{BranchActor, BranchHandle, HostLimiter, Proposal};
 
 use crate::catalogs::CatalogsByTarget;
 use crate::event_loop::Settings;
@@ -81,6 +81,7 @@ pub(crate) struct BranchSlot {
     pub(crate) sink: Arc<BranchSink>,
     pub(crate) view: Reader<BranchView>,
     pub(crate) inspection: Arc<Inspection>,
+    pub(crate) proposal: Option<Arc<Proposal>>,
     pub(crate) cancel: CancellationToken,
     /// Aborts Git sessions immediately, unlike `cancel`.
     pub(crate) calls: CancellationToken,
@@ -117,13 +118,23 @@ pub(crate) fn enlist_branch(
     let store = stores::of(&term.directory, &order.uid);
     let git_context = git_context(order, &store, lookups, &calls)?;
     let inspection = Arc::new(Inspection::default());
-    let git_context = git_context.inspected_by(Arc::clone(&inspection));
+    let proposal = order
+        .pull_request
+        .clone()
+        .map(|it| Arc::new(Proposal::new(it)));
+    let git_context = git_context
+        .inspected_by(Arc::clone(&inspection))
+        .proposed_by(proposal.clone());
     let spare = {
-        let inspection = Arc::clone(&inspection);
+        let (inspection, proposal) = (Arc::clone(&inspection), proposal.clone());
         let (order, lookups, calls) = (order.clone(), lookups.clone(), calls.clone());
         move || {
             let spare = git_context_or_log(&order, &store, &lookups, &calls)?;
-            Some(spare.inspected_by(Arc::clone(&inspection)))
+            Some(
+                spare
+                    .inspected_by(Arc::clone(&inspection))
+                    .proposed_by(proposal.clone()),
+            )
         }
     };
     let journal_key = Publisher::new(order.journal_key.clone());
@@ -155,6 +166,7 @@ pub(crate) fn enlist_branch(
         sink,
         view,
         inspection,
+        proposal,
         cancel: CancellationToken::new(),
         calls,
         started: Instant::now(),

@@ -10,6 +10,9 @@ spec:
     namespace: orchard
   branch: release/live
   parentBranch: main
+  pullRequest:
+    title: Live changes in the vineyard
+    draft: true
   allowedGitTargets:
     - consumerNamespaces:
         from: Same

@@ -48,3 +48,11 @@ spec:
         kind: Secret
         name: vineyard-signing
       generateWhenMissing: true
+  pullRequests:
+    host: Gitea
+    apiURL: https://git.example.org/api/v1
+    secretRef:
+      group: ""
+      kind: Secret
+      name: vineyard-api-token
+    labels: [from-cluster]

@@ -28,6 +28,14 @@ GitProvider:
   - {path: "spec.knownHostsRef", type: "Object", list: field table}
   - {path: "spec.knownHostsRef.kind", type: "string", enum: ["ConfigMap", "Secret"], default: "ConfigMap", list: references}
   - {path: "spec.knownHostsRef.name", type: "string", required: true, list: references}
+  - {path: "spec.pullRequests", type: "Object", list: field table}
+  - {path: "spec.pullRequests.apiURL", type: "string", list: field table}
+  - {path: "spec.pullRequests.host", type: "string", enum: ["GitHub", "GitLab", "Gitea", "AzureDevOps", "BitbucketCloud"], list: field table}
+  - {path: "spec.pullRequests.labels", type: "[]string", list: field table}
+  - {path: "spec.pullRequests.secretRef", type: "Object", list: field table}
+  - {path: "spec.pullRequests.secretRef.group", type: "string", enum: [""], default: "", list: references}
+  - {path: "spec.pullRequests.secretRef.kind", type: "string", enum: ["Secret"], default: "Secret", list: references}
+  - {path: "spec.pullRequests.secretRef.name", type: "string", required: true, list: references}
   - {path: "spec.secretRef", type: "Object", list: field table}
   - {path: "spec.secretRef.group", type: "string", enum: [""], default: "", list: references}
   - {path: "spec.secretRef.kind", type: "string", enum: ["Secret"], default: "Secret", list: references}
@@ -61,6 +69,9 @@ GitBranch:
   - {path: "spec.gitProviderRef.name", type: "string", required: true, list: references}
   - {path: "spec.gitProviderRef.namespace", type: "string", list: references}
   - {path: "spec.parentBranch", type: "string", list: field table}
+  - {path: "spec.pullRequest", type: "Object", list: field table}
+  - {path: "spec.pullRequest.draft", type: "boolean", default: false, list: field table}
+  - {path: "spec.pullRequest.title", type: "string", list: field table}
   - {path: "status.conditions", type: "[]Object", list: status}
   - {path: "status.conditions[].lastTransitionTime", type: "string", required: true, list: status}
   - {path: "status.conditions[].message", type: "string", required: true, list: status}
@@ -72,6 +83,13 @@ GitBranch:
   - {path: "status.lastHandledReconcileAt", type: "string", list: status}
   - {path: "status.lastPushNoticeAt", type: "string", list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
+  - {path: "status.pullRequest", type: "Object", list: status}
+  - {path: "status.pullRequest.number", type: "integer", required: true, list: status}
+  - {path: "status.pullRequest.state", type: "string", required: true, enum: ["Open", "Merged", "Closed"], list: status}
+  - {path: "status.pullRequest.url", type: "string", required: true, list: status}
+  - {path: "status.pullRequestBranch", type: "Object", list: status}
+  - {path: "status.pullRequestBranch.commit", type: "string", list: status}
+  - {path: "status.pullRequestBranch.created", type: "boolean", required: true, list: status}
   - {path: "status.remote", type: "Object", list: status}
   - {path: "status.remote.commit", type: "string", required: true, list: status}
   - {path: "status.remote.lastVerifiedAt", type: "string", list: status}
@@ -436,3 +454,4 @@ CommitRequest:
   - {path: "status.conditions[].status", type: "string", required: true, enum: ["True", "False", "Unknown"], list: status}
   - {path: "status.conditions[].type", type: "string", required: true, list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
+  - {path: "status.pullRequestURL", type: "string", list: status}

@@ -18,6 +18,7 @@ objects:
     commit:
       committer: {name: Somebody, email: somebody@example.org}
       signing: {secretRef: {name: signing}}
+    pullRequests: {secretRef: {name: token}, labels: [a]}
   GitBranch:
     gitProviderRef: {name: provider, namespace: elsewhere}
     branch: main
@@ -566,6 +567,7 @@ cases:
       - GitProvider spec.secretRef.name
       - GitProvider spec.knownHostsRef.name
       - GitProvider spec.commit.signing.secretRef.name
+      - GitProvider spec.pullRequests.secretRef.name
       - GitBranch spec.gitProviderRef.name
       - KubeProvider spec.secretRef.name
       - GitTarget spec.gitBranchRef.name
@@ -588,6 +590,7 @@ cases:
       - GitProvider spec.secretRef.name
       - GitProvider spec.knownHostsRef.name
       - GitProvider spec.commit.signing.secretRef.name
+      - GitProvider spec.pullRequests.secretRef.name
       - GitBranch spec.gitProviderRef.name
       - KubeProvider spec.secretRef.name
       - GitTarget spec.gitBranchRef.name
@@ -610,6 +613,7 @@ cases:
       - GitProvider spec.secretRef.name
       - GitProvider spec.knownHostsRef.name
       - GitProvider spec.commit.signing.secretRef.name
+      - GitProvider spec.pullRequests.secretRef.name
       - GitBranch spec.gitProviderRef.name
       - KubeProvider spec.secretRef.name
       - GitTarget spec.gitBranchRef.name
@@ -665,6 +669,7 @@ cases:
   - at:
       - GitProvider spec.secretRef.group
       - GitProvider spec.commit.signing.secretRef.group
+      - GitProvider spec.pullRequests.secretRef.group
       - GitTarget spec.encryption.secretRef.group
     accepted: ""
     refused: apps
@@ -673,6 +678,7 @@ cases:
   - at:
       - GitProvider spec.secretRef.kind
       - GitProvider spec.commit.signing.secretRef.kind
+      - GitProvider spec.pullRequests.secretRef.kind
       - GitTarget spec.encryption.secretRef.kind
     accepted: Secret
     refused: ConfigMap
@@ -838,12 +844,15 @@ cases:
   # GitProvider.
   - at:
       - GitProvider spec.url
+      - GitProvider spec.pullRequests.apiURL
+      - GitProvider spec.pullRequests.labels[0]
     accepted: "git@git.example.org:a/b.git"
     refused: ""
     says:
       - "PLACE: Invalid value: \"\": PLACE in body should be at least 1 chars long"
   - at:
       - GitProvider spec.url
+      - GitProvider spec.pullRequests.apiURL
     accepted: {text: a, times: 2048}
     refused: {text: a, times: 2049}
     says:
@@ -873,6 +882,24 @@ cases:
     refused: {text: a, times: 257}
     says:
       - "PLACE: Too long: may not be more than 256 bytes"
+  - at:
+      - GitProvider spec.pullRequests.host
+    accepted: Gitea
+    refused: Gerrit
+    says:
+      - "PLACE: Unsupported value: \"Gerrit\": supported values: \"GitHub\", \"GitLab\", \"Gitea\", \"AzureDevOps\", \"BitbucketCloud\""
+  - at:
+      - GitProvider spec.pullRequests.labels
+    accepted: {list: a%, times: 64}
+    refused: {list: a%, times: 65}
+    says:
+      - "PLACE: Too many: 65: must have at most 64 items"
+  - at:
+      - GitProvider spec.pullRequests.labels[0]
+    accepted: {text: a, times: 255}
+    refused: {text: a, times: 256}
+    says:
+      - "PLACE: Too long: may not be more than 255 bytes"
 
   # GitBranch.
   - at:
@@ -1043,6 +1070,30 @@ cases:
     refused: "a\u007f"
     says:
       - "PLACE: Invalid value: \"a\\x7f\": not a name that Git accepts for a branch"
+  - at:
+      - GitBranch spec
+    accepted: {gitProviderRef: {name: a}, branch: live, parentBranch: main, pullRequest: {}}
+    refused: {gitProviderRef: {name: a}, branch: main, parentBranch: main, pullRequest: {}}
+    says:
+      - "PLACE.pullRequest: Invalid value: a pull request needs a branch other than parentBranch"
+  - at:
+      - GitBranch spec.pullRequest.title
+    accepted: {text: a, times: 240}
+    refused: {text: a, times: 241}
+    says:
+      - "PLACE: Too long: may not be more than 240 bytes"
+  - at:
+      - GitBranch spec.pullRequest.title
+    accepted: "a b"
+    refused: "a\nb"
+    says:
+      - "PLACE: Invalid value: \"a\\nb\": title must be one line of text"
+  - at:
+      - GitBranch spec.pullRequest.title
+    accepted: a
+    refused: " "
+    says:
+      - "PLACE: Invalid value: \" \": title must be one line of text"
 
   # KubeProvider.
   - at:

@@ -25,6 +25,9 @@ pub struct CycleRequest {
     pub doubtful: Vec<Unanswered>,
     /// Time after which the cycle stops retrying, in milliseconds.
     pub budget: Millis,
+    /// The wall time of the cycle's start, which its merge commits carry.
+    #[serde(default)]
+    pub started_at: Millis,
     /// Whether planned writes may be pushed now.
     pub publish: bool,
     /// Whether to read the remote's refs even if there is nothing to write.
@@ -60,6 +63,12 @@ pub struct CycleOutcome {
     pub base: Option<ProvedBase>,
     /// The tip, if it is a new external commit.
     pub foreign: Option<CommitId>,
+    /// The tip of the parent, if the branch is proposed in pull requests.
+    #[serde(default)]
+    pub parent: Option<CommitId>,
+    /// The last tip of a deleted branch that could not be restored.
+    #[serde(default)]
+    pub lost: Option<CommitId>,
     /// Number of pushes that failed because the branch had moved.
     #[serde(default)]
     pub lost_races: u32,
@@ -96,7 +105,7 @@ pub enum FetchReason {
     Moved,
     /// The local store had grown too large and was replaced.
     Renewal,
-    /// History was deepened to search for an unanswered push, or for the commit of a checkpoint.
+    /// History was deepened to search for an unanswered push, the commit of a checkpoint, or a merge base.
     Unanswered,
 }
 

@@ -142,6 +142,12 @@ pub enum Occurrence {
         /// What was lost, and why.
         cause: String,
     },
+    /// A pull request's branch was deleted, and commits that may not have been merged cannot be pushed again.
+    UnmergedCommitsLost {
+        branch: GitBranchKey,
+        /// Its last tip.
+        commit: CommitId,
+    },
     /// A `GitBranch` was removed with accepted changes that were neither published nor refused.
     GivenUp {
         branch: GitBranchKey,

@@ -13,6 +13,7 @@ pub mod effect;
 pub mod journal;
 pub mod message;
 pub mod observation;
+pub mod pull_request;
 pub mod record;
 mod report;
 pub mod save;

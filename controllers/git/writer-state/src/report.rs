@@ -34,6 +34,7 @@ pub(crate) fn view(state: &BranchState) -> BranchView {
         intake: state.intake(),
         drain: state.drain_state(),
         journal: JournalState::Off,
+        pull_request: None,
         last_push: state.last_push().cloned(),
         appliers: state.applier_views(),
         targets: state

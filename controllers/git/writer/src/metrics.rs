@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{GitBranchKey, GitProviderKey, Refusal, TargetKey, TypeId};
+use model::{GitBranchKey, GitProviderKey, PullRequestState, Refusal, TargetKey, TypeId};
 use prometheus::{Histogram, IntCounter};
 use status_store::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use status_store::{BranchView, DirectoryReader, IntakeState, JournalState, Publication};
@@ -159,6 +159,19 @@ const WRITES_DROPPED: FamilySpec<3> = FamilySpec {
               lost its grant). A resync restores their state without their authors.",
     act: "The last four increase without a deletion or a change of folder: the log names the branch and how many.",
 };
+const HOST_CALLS: FamilySpec<4> = FamilySpec {
+    name: "pull_request_calls_total",
+    labels: ["gitbranch_namespace", "gitbranch_name", "call", "outcome"],
+    meaning: "Calls to the pull request API of the Git host (find, open, label, update or close) by outcome: ok, \
+              unauthorized, rate_limited or failed. One call can take several HTTP requests.",
+    act: "Failures persist: read the PullRequestReady condition of the GitBranch; commits are pushed meanwhile.",
+};
+const PULL_REQUEST_OPEN: FamilySpec<4> = FamilySpec {
+    name: "pull_request_open",
+    labels: WRITER,
+    meaning: "1 while the branch is known to have an open pull request, else 0; absent without spec.pullRequest.",
+    act: "It stays 1 for days: live changes wait for a review.",
+};
 const JOURNAL_FAILING: FamilySpec<4> = FamilySpec {
     name: "journal_failing",
     labels: WRITER,
@@ -239,6 +252,7 @@ pub struct Metrics {
     journalled: Family<IntCounter, 3>,
     journal_recovered: Family<IntCounter, 3>,
     writes_dropped: Family<IntCounter, 3>,
+    host_calls: Family<IntCounter, 4>,
 }
 
 /// The families as one branch writer uses them.
@@ -276,6 +290,7 @@ impl Metrics {
             journalled: registrar.counter(JOURNALLED)?,
             journal_recovered: registrar.counter(JOURNAL_RECOVERED)?,
             writes_dropped: registrar.counter(WRITES_DROPPED)?,
+            host_calls: registrar.counter(HOST_CALLS)?,
         })
     }
 
@@ -330,6 +345,12 @@ fn gauges(registrar: &mut Registrar, directory: &DirectoryReader) -> Result<(), 
     gauge(JOURNAL_FAILING, |view| match view.journal {
         JournalState::Off | JournalState::Healthy | JournalState::Unkeyed => Some(0.0),
         JournalState::Unread { .. } | JournalState::Failing { .. } => Some(1.0),
+    })?;
+    gauge(PULL_REQUEST_OPEN, |view| {
+        let latest = view.pull_request.as_ref()?.latest.as_ref();
+        Some(f64::from(
+            latest.is_some_and(|it| it.state == PullRequestState::Open),
+        ))
     })?;
     gauge(NEXT_RETRY, |view| match view.publication {
         Publication::Healthy | Publication::Waiting { .. } => None,
@@ -534,6 +555,12 @@ impl BranchMetrics {
         for (reason, count) in &verdict.tally.encrypted {
             of_target(encryptions, reason.as_str(), *count);
         }
+    }
+
+    pub(crate) fn note_host_call(&self, call: &str, outcome: &str) {
+        let [branch_namespace, branch, ..] = self.worker();
+        let labels = [branch_namespace, branch, call, outcome];
+        self.families.host_calls.with(labels).inc();
     }
 
     pub(crate) fn note_dropped_announcement(&self) {

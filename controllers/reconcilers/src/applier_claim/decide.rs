@@ -259,7 +259,11 @@ fn not_bound(subject: &Candidate, source: Option<&Source>) -> Problem {
     }
     reasons.dedup();
     let reason = match reasons[..] {
-        [shared @ (Reason::SourceMismatch | Reason::NamespaceNotAuthorized)] => shared,
+        [
+            shared @ (Reason::SourceMismatch
+            | Reason::NamespaceNotAuthorized
+            | Reason::ClaimWithPullRequest),
+        ] => shared,
         _ => Reason::NotBound,
     };
     Problem::new(reason, messages.join(". "))

@@ -23,6 +23,10 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
 
+/// The message of `ClaimWithPullRequest`, on the claim and on the target.
+pub(crate) const WITH_PULL_REQUEST: &str = "a claim cannot be combined with spec.pullRequest of the GitBranch; remove \
+                                            that, or spec.applierClaimRef of the GitTarget";
+
 /// Reconciles the claims of both kinds.
 pub(crate) struct ApplierClaims(pub(crate) Arc<Context>);
 

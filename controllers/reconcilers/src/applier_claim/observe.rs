@@ -10,7 +10,7 @@ use model::{
 };
 use policy::grants::admit_applier;
 
-use super::{Claim, Memory, claim_of};
+use super::{Claim, Memory, WITH_PULL_REQUEST};
 use crate::context::{Context, Stores};
 use crate::convert::{conditions, grants};
 use crate::git_target;
@@ -25,7 +25,7 @@ pub(super) struct Observed {
     pub(super) subject: Candidate,
     /// The other claims of the same kind that name an applier of the same name.
     pub(super) rivals: Vec<Candidate>,
-    /// The admitted GitTargets of the claim's namespace that do not name it.
+    /// The admitted GitTargets of the claim's namespace that do not use it.
     pub(super) bystanders: Vec<Binding>,
     /// `None` if the claim may not read its applier, or has no reason to.
     pub(super) inspection: Option<Result<Inspection, Problem>>,
@@ -97,7 +97,7 @@ pub(super) async fn observe(context: &Context, claim: Claim, memory: &mut Memory
     let rivals = Claim::all(stores).filter(|one| one.key != claim.key && one.applier() == applier);
     let bystanders = stores.git_targets.state_filter(|target| {
         target.metadata.namespace.as_deref() == Some(claim.key.namespace.as_str())
-            && claim_of(target).as_ref() != Some(&claim.key)
+            && stores.usable_claim(target).as_ref() != Some(&claim.key)
     });
     let bystanders = bystanders.into_iter();
     Observed {
@@ -116,7 +116,18 @@ pub(super) async fn observe(context: &Context, claim: Claim, memory: &mut Memory
 fn candidate(context: &Context, claim: Claim) -> Candidate {
     let stores = &context.stores;
     let targets = stores.targets_naming(&claim.key).into_iter();
-    let mut targets: Vec<_> = targets.filter_map(|target| bind(stores, target)).collect();
+    let targets = targets.filter_map(|target| {
+        let is_proposed = stores.is_proposed(&target);
+        let (key, mut binding) = bind(stores, target)?;
+        if is_proposed && binding.is_ok() {
+            binding = Err(Problem::new(
+                Reason::ClaimWithPullRequest,
+                WITH_PULL_REQUEST,
+            ));
+        }
+        Some((key, binding))
+    });
+    let mut targets: Vec<_> = targets.collect();
     for (key, binding) in &mut targets {
         let findings = context.observers.of_claimed(key, &claim.applier());
         let findings = findings.filter(|it| !it.appliers.is_empty() || it.failure.is_some());

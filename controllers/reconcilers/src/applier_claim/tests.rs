@@ -179,6 +179,15 @@ fn a_denial_hands_back_and_a_regrant_does_not_interrupt_that() {
 }
 
 #[test]
+fn a_claim_hands_back_when_its_target_gets_pull_requests() {
+    let mut proposed = observed(holding(), Some("b"));
+    proposed.subject.targets[0].1 = Err(Problem::new(Reason::ClaimWithPullRequest, "no"));
+    proposed.inspection = None;
+    assert_eq!(goal(&proposed), HAND_BACK);
+    assert_eq!(shown(&proposed)[0], "False ClaimWithPullRequest");
+}
+
+#[test]
 fn a_read_error_never_starts_a_hand_back() {
     for (reason, expected) in [
         (Reason::Unreachable, HOLD),

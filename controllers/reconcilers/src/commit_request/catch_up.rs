@@ -6,7 +6,7 @@ use crds::CommitRequest;
 use crds::conditions::Reason;
 use kube::ResourceExt;
 use model::{ClaimKey, CommitId, GitBranchKey, TargetKey};
-use status_store::{ApplierView, FollowedCommit};
+use status_store::{ApplierView, BranchView, FollowedCommit, Reader};
 use tokio::time::{Instant, sleep, timeout};
 use writer::applier::ApplierReport;
 use writer::{BranchHandle, BranchMessage};
@@ -14,7 +14,6 @@ use writer::{BranchHandle, BranchMessage};
 use super::admission::{self, Admission};
 use super::server::{RETRY_INTERVAL, Server, warn_retrying};
 use super::status::{self, Applied};
-use crate::applier_claim::claim_of;
 use crate::context::git_branch_of;
 use crate::failure::has_code;
 use crate::place::NamespacedName;
@@ -25,10 +24,18 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Server {
-    /// Returns the claim that a target names.
+    /// Returns the claim that a target names and can use.
     pub(super) fn claim_named_by(&self, target: &TargetKey) -> Option<ClaimKey> {
         let target = NamespacedName::from(target).find(&self.context.stores.git_targets)?;
-        claim_of(&target)
+        self.context.stores.usable_claim(&target)
+    }
+
+    /// Returns the view of a target's branch writer.
+    pub(super) fn branch_view(&self, target: &TargetKey) -> Option<Reader<BranchView>> {
+        let target = NamespacedName::from(target).find(&self.context.stores.git_targets)?;
+        let branch = GitBranchKey::from(&git_branch_of(&target)?);
+        let directory = self.context.supervisor.directory().now();
+        Some(directory.branches.get(&branch)?.view.clone())
     }
 
     /// Follows the apply until it is settled. If the process stops first, the next one reports it as lost.
@@ -61,11 +68,7 @@ impl Server {
         writer: &BranchHandle,
     ) -> Applied {
         let deadline = Instant::now() + APPLY_TIMEOUT;
-        let object = NamespacedName::from(target).find(&self.context.stores.git_targets);
-        let branch = object.and_then(|target| git_branch_of(&target));
-        let directory = self.context.supervisor.directory().now();
-        let entry = branch.and_then(|branch| directory.branches.get(&GitBranchKey::from(&branch)));
-        let mut reader = entry.map(|entry| entry.view.clone());
+        let mut reader = self.branch_view(target);
         let mut has_asked = false;
         loop {
             let view = reader.as_ref().map(|reader| reader.now());

@@ -2,12 +2,13 @@
 //!
 //! The control cluster and every source cluster that serves requests each have a [`server`], which watches the
 //! cluster's requests and runs one task per request. The task checks [`admission`], then [`save`] resolves the author,
-//! hands the request to the branch writer and follows it. [`catch_up`] follows the apply, [`status`] builds the
-//! conditions and [`retention`] deletes finished requests.
+//! hands the request to the branch writer and follows it. [`catch_up`] follows the apply, [`pull_request`] adds the
+//! link, [`status`] builds the conditions and [`retention`] deletes finished requests.
 
 mod admission;
 mod catch_up;
 mod metrics;
+mod pull_request;
 mod retention;
 mod save;
 mod server;

@@ -294,9 +294,16 @@ impl Server {
                         .await;
                     let claim = self.claim_named_by(&save.target);
                     let ending = Ending::of(outcome, &writer.branch, claim.is_some());
-                    self.finish(request, &ending).await;
-                    // If the writer has ended, its successor forgets the save after a while.
-                    let _ended = writer.handle.forget_save(save.uid.clone()).await;
+                    let finish = async {
+                        self.finish(request, &ending).await;
+                        // If the writer has ended, its successor forgets the save after a while.
+                        let _ended = writer.handle.forget_save(save.uid.clone()).await;
+                    };
+                    // Concurrently, because the pull request may end while the status is written.
+                    let search = self.find_pull_request(&save.target, outcome.commit.as_ref());
+                    if let ((), Some(url)) = futures::future::join(finish, search).await {
+                        self.link_pull_request(request, &url).await;
+                    }
                     if let (Some(claim), Some(commit)) = (&claim, &outcome.commit)
                         && status::awaits_apply(request)
                     {

@@ -165,6 +165,15 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             reason: "WritesDropped".to_owned(),
             message: describe_dropped(dropped),
         },
+        Occurrence::UnmergedCommitsLost { commit, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "UnmergedCommitsLost".to_owned(),
+            message: format!(
+                "the branch was deleted at commit {commit}, which is not known to be merged and cannot be pushed \
+                 again; a resync proposes what is still in the cluster, without its authors"
+            ),
+        },
         Occurrence::JournalLost { cause, .. } => PendingEvent {
             about,
             warning: true,

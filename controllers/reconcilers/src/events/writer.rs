@@ -96,7 +96,7 @@ impl EventWriter {
             | Occurrence::ControllerOwned { target, .. }
             | Occurrence::RemovalWithheld { target, .. }
             | Occurrence::Refused { target, .. } => target,
-            Occurrence::Dropped { branch, .. } => {
+            Occurrence::Dropped { branch, .. } | Occurrence::UnmergedCommitsLost { branch, .. } => {
                 let object = NamespacedName::from(branch).find(&self.git_branches)?;
                 return Some(occurrence_event(occurrence, object.object_ref(&())));
             }

@@ -13,6 +13,7 @@ use super::Memory;
 use super::decide::{Decision, Step};
 use super::eligibility::Eligibility;
 use super::observe::Observed;
+use super::pull_request;
 use super::rotation::{self, Origin};
 use crate::claims::ClaimRequest;
 use crate::context::Context;
@@ -62,6 +63,9 @@ pub(super) async fn apply(
             context
                 .event_recorder
                 .ready_changed(observed.object.as_ref(), old, new);
+            if let Some(event) = pull_request::event(&observed.object, &decision.status) {
+                context.event_recorder.emit(event);
+            }
             if decision.remote_is_fresh {
                 memory.remote_written_at = Some(observed.now);
             }
@@ -181,6 +185,7 @@ fn order(
         committer: remote_access::committer(provider),
         signing: signing::order(&context.client, observed.provider_place.as_ref()?, provider),
         journal_key: observed.journal_key.clone().and_then(Result::ok),
+        pull_request: pull_request::order(observed, &candidate.repository),
         remote_stamp: access.stamp.clone(),
         remote: rotation::factory(access.clone(), origin),
     })

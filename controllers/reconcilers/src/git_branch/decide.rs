@@ -11,7 +11,7 @@ use status_store::{BranchView, JournalState, Publication, PublicationErrorKind};
 
 use super::eligibility::{self, Eligibility};
 use super::observe::Observed;
-use super::remote_status;
+use super::{pull_request, remote_status};
 use crate::convert::{conditions, times};
 use crate::settings::Settings;
 
@@ -69,6 +69,7 @@ pub(super) fn decide(
     if let Some(remote) = &remote {
         status.remote.clone_from(&remote.remote);
     }
+    pull_request::record(observed, &mut status);
     if let Some(request) = &observed.request {
         status.last_handled_reconcile_at = Some(request.clone());
     }
@@ -149,6 +150,7 @@ fn evaluate(
             }
         }
     }
+    pull_request::gate(observed, before, &mut set);
     set
 }
 
@@ -222,8 +224,9 @@ fn writer(observed: &Observed, before: &GitBranchStatus, set: &mut ConditionSet)
             let (verdict, reason) = of_error(*fault);
             let since = times::text(*since);
             let retry_at = times::text(*retry_at);
+            let hint = pull_request::hint(view, *fault);
             let text = format!(
-                "nothing could be published since {since}: {message}; next attempt at {retry_at}"
+                "nothing could be published since {since}: {message}{hint}; next attempt at {retry_at}"
             );
             set.contribute(verdict, reason, text);
         }

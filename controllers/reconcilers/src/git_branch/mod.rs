@@ -3,7 +3,9 @@
 mod apply;
 mod decide;
 mod eligibility;
+pub(crate) mod hosts;
 mod observe;
+pub(crate) mod pull_request;
 pub(crate) mod push_notice;
 mod remote_status;
 mod resume;
@@ -76,6 +78,9 @@ impl Kind for GitBranches {
             None => held_before,
         };
         observed.journal_key = observe::journal_key(&self.0, &observed.claim).await?;
+        if observed.claim == ClaimState::Holds {
+            observed.host = hosts::of(&self.0, &observed).await;
+        }
         observe::writer(&self.0, &mut observed, memory);
         let mut decision = decide::decide(&observed, &eligibility, &self.0.settings);
         push_notice::publish(

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use crds::{GitBranch, GitProvider};
 use model::{GitBranchKey, Millis};
 use policy::{ClaimState, Consumer};
+use pull_requests::Host;
 use sops::JournalKey;
 use status_store::BranchView;
 
 use super::Memory;
 use super::eligibility::Eligibility;
+use super::hosts::Unavailable;
 use crate::context::{Context, fresh_request, git_provider_of};
 use crate::convert::grants;
 use crate::failure::Failure;
@@ -39,6 +41,8 @@ pub(super) struct Observed {
     pub(super) remote_written_at: Option<Millis>,
     /// The key for sensitive journal content, or why there is none; `None` while the branch is not owned.
     pub(super) journal_key: Option<Result<JournalKey, String>>,
+    /// The client of the host's API, or why there is none; `None` unless the branch is owned and has pull requests.
+    pub(super) host: Option<Result<Arc<dyn Host>, Unavailable>>,
     /// Whether the writer that was told to end is known to have ended.
     pub(super) drained: bool,
 }
@@ -79,6 +83,7 @@ pub(super) fn objects(
         view: None,
         remote_written_at: None,
         journal_key: None,
+        host: None,
         drained: false,
     }
 }

@@ -11,7 +11,7 @@ use policy::ClaimState;
 
 use super::eligibility::{self, Eligibility};
 use super::observe::{self, Observed, Proven};
-use super::{Memory, apply};
+use super::{Memory, apply, hosts};
 use crate::claims::ClaimRequest;
 use crate::context::{Context, places};
 use crate::convert::conditions;
@@ -46,6 +46,7 @@ pub(super) async fn resume(
         return Ok(false);
     }
     observed.journal_key = observe::journal_key(context, &claim).await?;
+    observed.host = hosts::of(context, observed).await;
     observed.proof = Some(Proven {
         access: Some(access),
         result: Ok(()),

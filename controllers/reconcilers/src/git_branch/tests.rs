@@ -9,6 +9,8 @@ use status_store::{
     BaseView, BranchView, IntakeState, JournalState, ProvedBy, Publication, PublicationErrorKind,
 };
 
+mod pull_request;
+
 use super::decide::{Decision, Step, decide};
 use super::eligibility::{Eligibility, eligibility, question};
 use super::observe::{Observed, Proven};
@@ -55,6 +57,7 @@ fn view(publication: Publication) -> BranchView {
         intake: IntakeState::Open,
         drain: None,
         journal: JournalState::Healthy,
+        pull_request: None,
         last_push: None,
         targets: Default::default(),
     }
@@ -95,6 +98,7 @@ fn holds() -> Observed {
         view: Some(Arc::new(view(Publication::Healthy))),
         remote_written_at: None,
         journal_key: None,
+        host: None,
         drained: false,
     }
 }

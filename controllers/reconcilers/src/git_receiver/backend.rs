@@ -76,7 +76,11 @@ impl Backend for ReceiverBackend {
         let directory = context.supervisor.directory().now();
         let mut is_woken = false;
         for (key, writer) in &directory.branches {
-            if push.is_to_branch(&writer.repository, &writer.branch) {
+            let view = writer.view.now();
+            let base = view.pull_request.as_ref().and_then(|it| it.base.as_ref());
+            if push.is_to_branch(&writer.repository, &writer.branch)
+                || base.is_some_and(|base| push.is_to_branch(&writer.repository, base))
+            {
                 // If the supervisor has stopped, so does the process, and the next one reads every branch.
                 let _stopped = context.supervisor.push_notice(key).await;
                 push_notice::record(context, key, &writer.repository).await;

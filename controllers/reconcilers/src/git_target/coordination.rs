@@ -8,7 +8,7 @@ use writer::applier::Coordination;
 
 use super::observe::Observed;
 use super::sharing;
-use crate::applier_claim::Claim;
+use crate::applier_claim::{Claim, WITH_PULL_REQUEST};
 use crate::convert::conditions;
 
 /// Returns the settings of a shared folder.
@@ -40,6 +40,11 @@ pub(super) fn gate(observed: &Observed, set: &mut ConditionSet) {
 }
 
 fn evaluate(observed: &Observed, name: &str) -> (Verdict, Reason, String) {
+    let branch = observed.subject.branch.as_ref();
+    if branch.is_some_and(|branch| branch.spec.pull_request.is_some()) {
+        let message = format!("{name} is not used: {WITH_PULL_REQUEST}");
+        return (Verdict::Stalled, Reason::ClaimWithPullRequest, message);
+    }
     let Some(claim) = &observed.claim else {
         let message = format!(
             "{name} does not exist, so the applier applies on its own schedule; create it, or remove \

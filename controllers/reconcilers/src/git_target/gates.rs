@@ -13,6 +13,7 @@ use status_store::{
 
 use super::observe::Observed;
 use crate::convert::{conditions, times};
+use crate::git_branch::pull_request;
 
 pub(super) fn branch(observed: &Observed) -> ReadyGate {
     let subject = &observed.subject;
@@ -249,7 +250,7 @@ pub(super) fn outage(observed: &Observed) -> Option<Outage> {
                 _ => OutageCause::Other,
             },
             since: times::text(*since),
-            failed: message.clone(),
+            failed: format!("{message}{}", pull_request::hint(view, *fault)),
             intake_paused: view.intake == IntakeState::Paused,
             retry_at: Some(times::text(*retry_at)),
         }),

@@ -32,7 +32,7 @@ pub(super) struct Observed {
     /// Every KubeProvider: any of them may carry the audit route of this target's.
     pub(super) providers: Vec<Arc<KubeProvider>>,
     pub(super) rules: Vec<Rule>,
-    /// The applier claim that the target names, if it exists.
+    /// The applier claim that the target names, if it exists and the GitBranch has no pull requests.
     pub(super) claim: Option<Claim>,
     /// The repository and branch that the target writes; `None` unless it is granted.
     pub(super) remote_branch: Option<(RepositoryId, BranchName)>,
@@ -108,7 +108,9 @@ pub(super) fn observe(
         siblings: siblings.collect(),
         providers: stores.kube_providers.state(),
         rules: stores.rules_of(place),
-        claim: claim_of(&subject.object).and_then(|key| Claim::find(stores, &key)),
+        claim: stores
+            .usable_claim(&subject.object)
+            .and_then(|key| Claim::find(stores, &key)),
         remote_branch: admission::remote_branch(stores, &subject),
         encryption,
         sensitivity: context.settings.sensitivity.clone(),
@@ -153,11 +155,14 @@ fn observer_subject(observed: &Observed) -> Option<Subject> {
     let target = &observed.subject;
     (admission::is_admitted(target) && !sharing::is_ignored(&target.object)).then_some(())?;
     let (repository, branch) = observed.remote_branch.clone()?;
+    let spec = &target.branch.as_ref()?.spec;
+    let parent = spec.parent_branch.as_deref().unwrap_or("HEAD");
     Some(Subject {
         target: observed.key.clone(),
         git_branch: GitBranchKey::from(target.branch_place.as_ref()?),
         repository,
         branch,
+        base: spec.pull_request.as_ref().map(|_| parent.to_owned()),
         folder: FolderPath::new(&target.object.spec.path).ok()?,
         declared: sharing::declared(&target.object)
             .or(claim_of(&target.object).map(|claim| claim.kind)),

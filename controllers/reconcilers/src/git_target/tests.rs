@@ -126,6 +126,7 @@ fn branch_view(target: TargetView, publication: Publication) -> Arc<BranchView> 
         intake: IntakeState::Open,
         drain: None,
         journal: JournalState::Healthy,
+        pull_request: None,
         last_push: None,
         targets: BTreeMap::from([(key(), target)]),
     })

@@ -213,11 +213,15 @@ impl Supervisor {
         };
         let same_writer = slot.order.identity == order.identity
             && slot.order.uid == order.uid
+            && slot.proposal.is_some() == order.pull_request.is_some()
             && slot.order.provider == order.provider
             && slot.order.provider_uid == order.provider_uid;
         if slot.retiring || !same_writer {
             slot.successor = Some(order);
             return self.retire(&key).await;
+        }
+        if let Some((proposal, settings)) = slot.proposal.as_ref().zip(order.pull_request.clone()) {
+            proposal.configure(settings);
         }
         if slot.order.committer != order.committer {
             let _gone = slot
@@ -489,13 +493,14 @@ impl Supervisor {
     }
 
     fn branch_ended(&mut self, key: GitBranchKey) {
-        let Some(slot) = self.branches.remove(&key) else {
+        let Some(mut slot) = self.branches.remove(&key) else {
             return;
         };
         // An abandoned Git job must not run concurrently with the next writer's.
         slot.calls.cancel();
         self.publish_directory();
         if !slot.retiring {
+            slot.order.pull_request = slot.proposal.map(|it| it.order());
             let (again, ran) = (
                 RestartKind::Branch(Box::new(slot.order)),
                 slot.started.elapsed(),

@@ -51,6 +51,7 @@ fn key() -> GitBranchKey {
 
 fn order(remote: RemoteFactory) -> BranchOrder {
     BranchOrder {
+        pull_request: None,
         identity: BranchIdentity {
             key: key(),
             repository: RepositoryUrl::new("https://git.example/config")

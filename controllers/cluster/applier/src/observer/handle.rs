@@ -25,6 +25,8 @@ pub struct Subject {
     pub git_branch: GitBranchKey,
     pub repository: RepositoryId,
     pub branch: BranchName,
+    /// The base of the branch's pull requests, if it has any; `HEAD` is the default branch.
+    pub base: Option<String>,
     pub folder: FolderPath,
     /// The tool that `spec.appliedBy` names.
     pub declared: Option<ApplierKind>,

@@ -160,23 +160,31 @@ impl Observer {
         })
     }
 
+    /// Returns whether a source is the target's branch, or the base of its pull requests.
     async fn is_own_branch(&self, source: Option<&Source>) -> Result<bool, Unread> {
         let (repository, branch) = (&self.subject.repository, &self.subject.branch);
-        let Some(source) = source else {
+        let source =
+            source.filter(|it| Source::new(&it.url, branch.as_str()).is(repository, branch));
+        let Some(followed) = source.map(|it| it.branch.as_str()) else {
             return Ok(false);
         };
-        if source.branch != "HEAD"
-            || !Source::new(&source.url, branch.as_str()).is(repository, branch)
-        {
-            return Ok(source.is(repository, branch));
+        let mut own = vec![branch.as_str()];
+        own.extend(self.subject.base.as_deref());
+        if own.contains(&followed) {
+            return Ok(true);
+        }
+        if followed != "HEAD" && !own.contains(&"HEAD") {
+            return Ok(false);
         }
         let inspection = self.host.inspection_of(&self.subject.target).await;
         let inspection = inspection
             .filter(|it| it.base().is_some())
             .ok_or(Unread::NoCommit)?;
-        Ok(inspection
-            .default_branch()
-            .is_none_or(|default| default == *branch))
+        let default = inspection.default_branch();
+        Ok(match followed {
+            "HEAD" => default.is_none_or(|default| own.contains(&default.as_str())),
+            named => default.is_some_and(|default| default.as_str() == named),
+        })
     }
 
     fn is_inside(&self, path: &AppliedPath) -> bool {

@@ -171,6 +171,15 @@ impl Folder {
         &self.path
     }
 
+    /// Returns whether one of the files is in the folder, or is an input of one of its builds.
+    pub fn reads_any(&self, files: &[RepoPath]) -> bool {
+        let (graph, files) = (self.builds.graph(), BTreeSet::from_iter(files));
+        let readers = graph.folders().filter_map(|folder| graph.get(folder));
+        let mut inputs = readers.flat_map(|reader| reader.possible_files().chain([&reader.path]));
+        files.iter().any(|file| self.path.contains(file))
+            || (!files.is_empty() && inputs.any(|input| files.contains(input)))
+    }
+
     /// Updates the index to a tree. Unchanged files are not read again.
     ///
     /// # Errors

@@ -1,13 +1,15 @@
-//! Comparisons of a shared folder across commits. The Git job reads the commits and calls these.
+//! Comparisons of a folder across commits. The Git job reads the commits and calls these.
 //!
 //! [`Reduction`] reduces a snapshot to what users changed; the functions answer the
-//! [`HistoryQueries`](crate::applier::HistoryQueries).
+//! [`HistoryQueries`](crate::applier::HistoryQueries) and describe pull requests.
 
 mod history;
+mod objects;
 mod preview;
 mod snapshot;
 
 pub use history::{explains_removal, range_explains, reduced_objects};
+pub use objects::{changed_objects, operation};
 pub use snapshot::Reduction;
 
 pub use preview::without_applied_values;

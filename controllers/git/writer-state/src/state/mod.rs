@@ -106,6 +106,8 @@ pub struct BranchState {
     pending: VecDeque<Arc<PendingWrite>>,
     next_id: WriteId,
     base: Option<Base>,
+    /// The tip of the parent, if the branch is proposed in pull requests.
+    parent: Option<CommitId>,
     /// The newest external commit.
     foreign: Option<CommitId>,
     /// Whether the next cycle may plan on the base without asking the remote first.
@@ -138,6 +140,8 @@ pub struct BranchState {
 
 /// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
 const RECHECK_INTERVAL: Millis = 10_000;
+/// How often it is read while a pull request's branch exists, to notice the merge and changes of the parent.
+const PULL_REQUEST_INTERVAL: Millis = 60_000;
 
 impl BranchState {
     /// Creates the initial state. The first step requests a read of the remote.
@@ -152,6 +156,7 @@ impl BranchState {
             pending: VecDeque::new(),
             next_id: WriteId::FIRST,
             base: None,
+            parent: None,
             foreign: None,
             trusted: false,
             unanswered: Vec::new(),
@@ -358,8 +363,11 @@ impl BranchState {
     /// Returns when the next cycle has to run, or `None` when nothing asks for one.
     fn next_cycle_at(&self) -> Option<Millis> {
         let recheck = self.targets.has_refusals().then_some(RECHECK_INTERVAL);
+        let is_proposed =
+            self.parent.is_some() && self.base.as_ref().is_some_and(|it| it.commit.is_some());
         let interval = recheck
             .into_iter()
+            .chain(is_proposed.then_some(PULL_REQUEST_INTERVAL))
             .chain(self.settings.refresh_interval)
             .min();
         let refresh = match (&self.base, interval) {
@@ -415,6 +423,7 @@ impl BranchState {
             known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
             unanswered: self.unanswered.clone(),
             doubtful: self.recovery.doubtful().to_vec(),
+            started_at: now.wall,
             budget: self.settings.cycle_budget,
             publish: self.publish_at() <= now.monotonic,
             ls_remote: self.ls_remote_wanted || (self.drafts.is_empty() && self.pending.is_empty()),
@@ -472,7 +481,7 @@ impl BranchState {
         self.foreign.as_ref()
     }
 
-    pub(crate) fn open_window(&self) -> Option<&OpenWindow> {
+    pub fn open_window(&self) -> Option<&OpenWindow> {
         self.window.as_ref()
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{Collection, CommitId, Now, Refusal, RefusalScope, ResourceId, TargetKey};
+use model::{Collection, CommitId, FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
 use status_store::{CollectionProgress, FolderState, ProvedBy, PublicationErrorKind, PushView};
 
 use super::writes::{Draft, PendingWrite, WriteSource};
@@ -27,7 +27,24 @@ impl BranchState {
         self.cycle = CycleState::Rests;
         self.saves.note_refusals(&outcome);
         self.note_tip(&outcome);
+        if let Some(commit) = outcome.lost {
+            self.targets.resync_overlapping(&FolderPath::root());
+            let branch = self.identity.key.clone();
+            effects.push(Effect::Announce(Box::new(
+                Occurrence::UnmergedCommitsLost { branch, commit },
+            )));
+        }
         if let Some(proved) = outcome.base {
+            // Without a branch, writes are planned on the parent.
+            if proved.parent.is_some()
+                && self
+                    .base
+                    .as_ref()
+                    .is_some_and(|it| it.parent != proved.parent)
+            {
+                self.targets.reconsider_refusals();
+            }
+            self.parent = outcome.parent;
             self.take_base(now, proved);
         }
         if outcome.foreign.is_some() {

@@ -16,6 +16,7 @@ pub(super) fn from_remote(error: &RemoteError) -> CycleError {
     let kind = match error {
         RemoteError::Unauthorized
         | RemoteError::Forbidden { .. }
+        | RemoteError::AppRefused { .. }
         | RemoteError::SshKeyRefused { .. } => PublicationErrorKind::Credential,
         RemoteError::Store(_) | RemoteError::HistoryMissing => PublicationErrorKind::Store,
         // A held ref lock is transient, like a lost race.

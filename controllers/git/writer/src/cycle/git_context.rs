@@ -18,6 +18,8 @@ use super::CycleError;
 use super::cycle_error::{from_read, from_remote, from_store, store_error, store_is_closed};
 use super::inspection::Inspection;
 use super::keep::Kept;
+use super::pull_request::BranchCache;
+use crate::Proposal;
 use crate::journal::Sent;
 use crate::message::TargetConfig;
 use crate::state::{BranchIdentity, WriteId};
@@ -120,8 +122,11 @@ pub struct GitContext {
     /// Records pushes; `None` disables recording.
     pub(super) ledger: Option<Box<dyn Ledger>>,
     /// `None` allows every push.
-    pub(super) fence: Option<Arc<dyn Fence>>,
+    pub(crate) fence: Option<Arc<dyn Fence>>,
     pub(super) foreign_changes: super::overwrite::ForeignChanges,
+    /// Set if the branch is proposed in pull requests.
+    pub(crate) proposal: Option<Arc<Proposal>>,
+    pub(super) branch_cache: BranchCache,
     /// State published for the views.
     pub(super) inspection: Arc<Inspection>,
 }
@@ -239,6 +244,8 @@ impl GitContext {
             renew_after: None,
             ledger: None,
             fence: None,
+            proposal: None,
+            branch_cache: BranchCache::default(),
             foreign_changes: super::overwrite::ForeignChanges::default(),
             inspection: Arc::default(),
         }
@@ -248,6 +255,12 @@ impl GitContext {
     #[must_use]
     pub fn inspected_by(self, inspection: Arc<Inspection>) -> Self {
         Self { inspection, ..self }
+    }
+
+    /// Proposes the branch in pull requests, if there is a proposal.
+    #[must_use]
+    pub fn proposed_by(self, proposal: Option<Arc<Proposal>>) -> Self {
+        Self { proposal, ..self }
     }
 
     /// Publishes the commit that the next write builds on. There is none while the parent is missing.
@@ -308,7 +321,10 @@ impl GitContext {
         let (Some(store), Some(base_commit)) = (&self.store, &self.base_commit) else {
             return false;
         };
-        if self.renew_after.is_some_and(|after| Instant::now() < after) {
+        // It may be the only place that has the last commits of a deleted branch.
+        let is_needed = base_commit.tip.is_none()
+            && (self.proposal.as_ref()).is_some_and(|it| it.state().record.tip.is_some());
+        if is_needed || self.renew_after.is_some_and(|after| Instant::now() < after) {
             return false;
         }
         let Some(root) = base_commit.root.clone().filter(|_| store.is_worn()) else {
@@ -354,6 +370,7 @@ impl GitContext {
         self.store = None;
         self.projection = None;
         self.base_commit = None;
+        self.branch_cache = BranchCache::default();
         self.folders = Folders::default();
         self.earlier_folders = Folders::default();
         if let Err(cycle_error) = remove_folder(&self.folder) {

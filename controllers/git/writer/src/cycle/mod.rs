@@ -15,6 +15,7 @@ mod order;
 mod overwrite;
 mod projection;
 mod publish;
+mod pull_request;
 mod recovered;
 mod saves;
 mod shared;

@@ -11,7 +11,7 @@ use status_store::{ProvedBy, PublicationErrorKind};
 
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::{BaseCommit, GitContext};
-use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, Unanswered};
+use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, Unanswered, pull_request};
 use crate::state::PendingWrite;
 
 /// Maximum number of consecutive lost races in one cycle.
@@ -42,6 +42,7 @@ pub(super) struct Cycle<'a> {
     depth: NonZeroU32,
     /// The signing key, cached on first use.
     pub signing: Option<Option<Arc<SigningKey>>>,
+    pub pull_request: pull_request::CycleState,
 }
 
 /// The server's answer to a push.
@@ -58,6 +59,7 @@ impl GitContext {
     pub fn run(&mut self, request: CycleRequest) -> CycleOutcome {
         let pending = request.pending.clone();
         let mut cycle = Cycle {
+            pull_request: pull_request::CycleState::new(self.proposal.as_deref()),
             git: self,
             request,
             outcome: CycleOutcome::default(),
@@ -73,6 +75,9 @@ impl GitContext {
         let result = cycle.work();
         cycle.git.remote.end_by(None);
         cycle.pending.append(&mut cycle.deferred);
+        if result.is_ok() || cycle.outcome.published.is_some() {
+            cycle.report_branch();
+        }
         cycle.scan_remaining();
         cycle.forget_folders();
         if result.is_ok() && cycle.pending.is_empty() && cycle.git.renew_worn_store() {
@@ -95,6 +100,7 @@ impl Cycle<'_> {
         let deadline = Instant::now() + Duration::from_millis(self.request.budget);
         let needs_ls_remote = !self.request.trusted
             || self.request.ls_remote
+            || self.git.proposal.is_some()
             || !self.request.unanswered.is_empty()
             || !self.request.doubtful.is_empty()
             || self.has_undecided_save()
@@ -106,6 +112,7 @@ impl Cycle<'_> {
                 return Ok(());
             }
             self.settle_unanswered()?;
+            self.prepare_branch()?;
         }
         self.answer_queries()?;
         let mut losses = 0;
@@ -169,6 +176,7 @@ impl Cycle<'_> {
                         return Ok(());
                     }
                     self.settle_unanswered()?;
+                    self.prepare_branch()?;
                     self.shrink_batch();
                 }
             }
@@ -332,6 +340,7 @@ impl Cycle<'_> {
             parent: base_commit.parent.clone(),
         });
         self.note_foreign(&base_commit);
+        self.note_parent(advertisement);
         self.record_foreign_changes(known.as_ref(), base_commit.root.as_ref());
         self.git.base_commit = Some(base_commit.clone());
         super::publish::check_parent(&self.git.identity, &base_commit)?;
@@ -346,7 +355,11 @@ impl Cycle<'_> {
         Ok(moved)
     }
 
-    fn fetch(&mut self, tip: &CommitId, known: Option<&CommitId>) -> Result<(), CycleError> {
+    pub(super) fn fetch(
+        &mut self,
+        tip: &CommitId,
+        known: Option<&CommitId>,
+    ) -> Result<(), CycleError> {
         let GitContext { remote, store, .. } = &mut *self.git;
         let store = store.as_mut().ok_or_else(store_is_closed)?;
         if store.has(tip).map_err(|error| from_store(&error))? {
@@ -379,7 +392,7 @@ impl Cycle<'_> {
     }
 }
 
-fn contended(message: String) -> CycleError {
+pub(super) fn contended(message: String) -> CycleError {
     CycleError {
         kind: PublicationErrorKind::Contended,
         message,

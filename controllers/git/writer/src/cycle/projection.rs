@@ -397,7 +397,7 @@ impl Cycle<'_> {
     }
 
     /// Returns the signing key. It is read once per cycle, so that all commits of a cycle use the same key.
-    fn signing(&mut self) -> Result<Option<Arc<SigningKey>>, CycleError> {
+    pub(super) fn signing(&mut self) -> Result<Option<Arc<SigningKey>>, CycleError> {
         if let Some(known) = &self.signing {
             return Ok(known.clone());
         }

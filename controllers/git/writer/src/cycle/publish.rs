@@ -153,17 +153,12 @@ impl Cycle<'_> {
         self.note(&new, base_commit.tip.as_ref())?;
         // After the journal, which may have been slow. A push that is delayed beyond this point names the tip that it
         // was planned on, so it cannot land on top of a successor's commit.
-        let fence = self.git.fence.as_ref();
-        if fence.is_some_and(|fence| !fence.allows_push()) {
-            return Err(CycleError {
-                kind: PublicationErrorKind::NotLeader,
-                message: "pushes are paused until the leader election Lease is renewed".to_owned(),
-                not_before: None,
-                unanswered: None,
-            });
-        }
+        self.check_fence()?;
         match self.git.remote.push(&request) {
-            PushOutcome::Landed { tip } => self.land(tip).map(|()| Pushed::Landed),
+            PushOutcome::Landed { tip } => {
+                self.note_pushed(&tip, base_commit.tip.is_none());
+                self.land(tip).map(|()| Pushed::Landed)
+            }
             PushOutcome::Moved { now, advertisement } => {
                 Ok(Pushed::Moved(now.map(|_| Box::new(advertisement))))
             }
@@ -181,6 +176,19 @@ impl Cycle<'_> {
                 })
             }
         }
+    }
+
+    pub(super) fn check_fence(&self) -> Result<(), CycleError> {
+        let fence = self.git.fence.as_ref();
+        if fence.is_some_and(|fence| !fence.allows_push()) {
+            return Err(CycleError {
+                kind: PublicationErrorKind::NotLeader,
+                message: "pushes are paused until the leader election Lease is renewed".to_owned(),
+                not_before: None,
+                unanswered: None,
+            });
+        }
+        Ok(())
     }
 
     /// Journals the push before it is sent. A push of only snapshots needs no record, as a new writer gets newer ones.
@@ -235,6 +243,7 @@ impl Cycle<'_> {
                 return Ok(());
             }
         }
+        self.note_objects(&written);
         self.unscanned
             .extend(written.iter().map(|write| write.target.key.clone()));
         Ok(())

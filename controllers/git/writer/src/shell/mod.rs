@@ -21,6 +21,8 @@ use crate::host_limiter::{HostLimiter, HostPermits, Permit};
 use crate::journal::Journal;
 use crate::message::{Accepted, BranchMessage, Event};
 use crate::metrics::BranchMetrics;
+use crate::pull_request::tracker::Tracker;
+use crate::pull_request::{Proposal, ReadRequest};
 use crate::record::{Line, Recorder, effects_without_content, without_content};
 use crate::state::{BranchIdentity, BranchState, Settings};
 use journal_writer::{Batch, JournalWriter};
@@ -90,6 +92,7 @@ pub struct BranchActor {
     job: Option<Job>,
     /// A cycle was requested but cannot be started.
     cannot_start: bool,
+    proposal: Option<Arc<Proposal>>,
     spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
 
@@ -162,6 +165,7 @@ impl BranchActor {
         };
         let actor = Self {
             state,
+            proposal: git_context.proposal.clone(),
             git_context: Some(git_context),
             next_remote: None,
             inbox,
@@ -188,7 +192,19 @@ impl BranchActor {
 
     /// Runs until the machine has stopped. Cancelling the token asks it to publish what it has and stop.
     /// Returns how many writes could not be published.
-    pub async fn run(mut self, shutdown: CancellationToken) -> usize {
+    pub async fn run(self, shutdown: CancellationToken) -> usize {
+        let Some(proposal) = self.proposal.clone() else {
+            return self.serve(shutdown).await;
+        };
+        let fence = self.git_context.as_ref().and_then(|it| it.fence.clone());
+        let tracker = Tracker::new(proposal, self.metrics.clone(), fence);
+        tokio::select! {
+            unpublished = self.serve(shutdown) => unpublished,
+            never = tracker.run() => match never {},
+        }
+    }
+
+    async fn serve(mut self, shutdown: CancellationToken) -> usize {
         let mut is_stopping = false;
         let Some(first) = self.recover(&shutdown).await else {
             return 0;
@@ -216,6 +232,9 @@ impl BranchActor {
                 envelope = self.inbox.recv(), if self.is_accepting && !self.journal_writer.is_busy() => {
                     self.receive(envelope);
                     Batch::default()
+                }
+                () = host_answer(self.proposal.as_deref()) => {
+                    Event::Received { arrived: self.clock.now(), message: BranchMessage::Refresh }.into()
                 }
                 () = sleep_until(self.state.next_deadline(), self.clock.as_ref()) => {
                     Event::Deadline.into()
@@ -351,6 +370,9 @@ impl BranchActor {
                 BranchMessage::CredentialChanged
             }
         };
+        if let (Some(proposal), BranchMessage::Refresh) = (&self.proposal, &message) {
+            proposal.request_read(ReadRequest::Now);
+        }
         let event = Event::Received { arrived, message };
         if matches!(
             event,
@@ -369,7 +391,14 @@ impl BranchActor {
     fn feed(&mut self, event: Event) -> Option<usize> {
         let now = self.clock.now();
         let recorded = self.recorder.as_ref().map(|_| without_content(&event));
+        let had_window = self.state.open_window().is_some();
         let effects = self.state.step(now, event);
+        if let Some(proposal) = &self.proposal
+            && !had_window
+            && self.state.open_window().is_some()
+        {
+            proposal.request_read(ReadRequest::BeforeEdit);
+        }
         if let (Some((recorder, branch)), Some(event)) = (&self.recorder, recorded) {
             let effects = effects_without_content(&effects);
             recorder.append(&Line::Step {
@@ -400,6 +429,7 @@ impl BranchActor {
 
     fn publish(&self) {
         let mut view = self.state.view();
+        view.pull_request = self.proposal.as_ref().map(|it| Arc::new(it.view()));
         view.journal = self.journal_writer.state().clone();
         // The process may exit on `Retrying` with a healthy journal, so that waits for the running flush to prove it.
         if view.drain == Some(DrainState::Retrying) && self.journal_writer.is_busy() {
@@ -533,6 +563,9 @@ impl BranchActor {
             Occurrence::Refused { target, refusal } => {
                 tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");
             }
+            Occurrence::UnmergedCommitsLost { commit, .. } => {
+                tracing::warn!(%branch, %commit, "the branch was deleted, and its last commits cannot be pushed again");
+            }
             // Reported by the code that removes the journal, when no writer exists.
             Occurrence::GivenUp { .. } => {}
             // Logged with the effect that counts them.
@@ -549,6 +582,13 @@ impl BranchActor {
 async fn join<T>(awaited: &mut Option<Pin<Box<dyn Future<Output = T> + Send>>>) -> T {
     match awaited {
         Some(awaited) => awaited.await,
+        None => std::future::pending().await,
+    }
+}
+
+async fn host_answer(proposal: Option<&Proposal>) {
+    match proposal {
+        Some(proposal) => proposal.answered.notified().await,
         None => std::future::pending().await,
     }
 }

@@ -73,3 +73,26 @@ fn a_target_is_not_ready_while_reads_of_an_applier_fail() {
     observed.findings.failure = Some("timeout".to_owned());
     assert_eq!(shown(&observed, "Ready"), "False ApplierReadFailed");
 }
+
+#[test]
+fn a_target_with_a_claim_and_failing_pull_requests_reports_both_and_is_mirrored() {
+    let observed = with_subject(new(), |it| {
+        let spec = json!({"applierClaimRef": {"kind": "FluxClaim", "name": "apps"}});
+        it.object = target("team-a/apps", "apps", json!({"spec": spec}));
+        let spec = json!({
+            "gitProviderRef": {"name": "p"}, "branch": "live", "pullRequest": {},
+            "allowedGitTargets": [{"consumerNamespaces": {"from": "All"}}],
+        });
+        let status = ready("False", "HostUnauthorized");
+        it.branch = Some(Arc::new(object("GitBranch", "team-a/live", spec, status)));
+    });
+    assert_eq!(
+        shown(&observed, "ApplierClaimReady"),
+        "False ClaimWithPullRequest"
+    );
+    assert_eq!(
+        shown(&observed, "GitBranchReady"),
+        "False GitBranchNotReady"
+    );
+    assert!(is_shared(&observed));
+}

@@ -441,6 +441,9 @@ impl BranchState {
 
     /// Notes where a cycle found or left the branch. Called before the rest of the outcome is taken.
     pub(super) fn note_tip(&mut self, outcome: &CycleOutcome) {
+        if let Some(parent) = &outcome.parent {
+            return self.note_proposed_tips(parent, outcome);
+        }
         let Some(tip) = outcome.base.as_ref().and_then(|base| base.commit.as_ref()) else {
             return;
         };
@@ -542,19 +545,20 @@ impl BranchState {
             self.advance_attempt(now, &claim);
         }
         self.advance_unclaimed(now);
-        let tip = self.tip().cloned();
+        let (tip, is_proposed) = (self.tip().cloned(), self.parent.is_some());
         let Applies {
             appliers,
             unclaimed,
             ..
         } = &mut self.applies;
         for applier in appliers.values_mut().chain(unclaimed.values_mut()) {
-            applier.advance_base(now, tip.as_ref(), &mut self.targets);
+            applier.advance_base(now, tip.as_ref(), is_proposed, &mut self.targets);
         }
     }
 
+    /// Returns the tip that appliers are expected to follow.
     fn tip(&self) -> Option<&CommitId> {
-        self.base.as_ref()?.commit.as_ref()
+        self.parent.as_ref().or(self.base.as_ref()?.commit.as_ref())
     }
 }
 

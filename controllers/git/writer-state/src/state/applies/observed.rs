@@ -15,6 +15,7 @@ use status_store::{Leftover, ReadRequest};
 use super::events::UNFENCED;
 use super::{Applier, Reasons, Tips};
 use crate::applier::{OperationFacts, RecordedState, SnapshotBase};
+use crate::cycle::CycleOutcome;
 use crate::observation::{ApplierState, Attempt, Observation, Reading};
 use crate::state::{BranchState, Targets};
 
@@ -455,6 +456,26 @@ impl BranchState {
         }
     }
 
+    /// Notes the tips of a pull request's branch and of its base. An applier may follow either, and none has a claim.
+    pub(super) fn note_proposed_tips(&mut self, parent: &CommitId, outcome: &CycleOutcome) {
+        let tips = &mut self.applies.tips;
+        let tip = outcome.base.as_ref().and_then(|base| base.commit.as_ref());
+        if let Some(tip) = tip.filter(|tip| tips.position(tip).is_none()) {
+            tips.push(tip);
+        }
+        let has_moved = self.parent.as_ref().is_some_and(|known| known != parent);
+        if has_moved || tips.position(parent).is_none() {
+            tips.push(parent);
+            tips.newest_foreign = tips.newest;
+        }
+        for applier in self.applies.unclaimed.values_mut() {
+            if has_moved {
+                applier.due.add(Reasons::FOREIGN);
+            }
+            applier.take_answers(&outcome.history, &mut self.targets);
+        }
+    }
+
     /// Follows the applies of the folders that have no claim.
     pub(super) fn advance_unclaimed(&mut self, now: Now) {
         let drafts = self.drafts.front().map(|draft| draft.id);
@@ -480,7 +501,9 @@ impl BranchState {
                 applier.backlog_base.clone_from(&applier.base);
             }
             applier.is_unverified &= tip.is_none() || applier.base != tip;
-            applier.follow_applied(now, &self.applies.tips, &self.targets);
+            if applier.is_git_ahead() || self.parent.is_some() {
+                applier.follow_applied(now, &self.applies.tips, &self.targets);
+            }
         }
     }
 }
@@ -488,9 +511,6 @@ impl BranchState {
 impl Applier {
     /// Makes the commit that all appliers have applied the base.
     fn follow_applied(&mut self, now: Now, tips: &Tips, targets: &Targets) {
-        if !self.is_git_ahead() {
-            return;
-        }
         let seen = self.observed.values().flat_map(Observed::applying);
         let applied = seen.map(|(_, seen)| {
             let commit = seen.applied.as_ref().filter(|_| seen.has_moved)?;

@@ -204,7 +204,13 @@ impl BranchState {
 
 impl Applier {
     /// Moves the base on where the cluster has caught up, and asks for the snapshots that waited for that.
-    pub(super) fn advance_base(&mut self, now: Now, tip: Option<&CommitId>, targets: &mut Targets) {
+    pub(super) fn advance_base(
+        &mut self,
+        now: Now,
+        tip: Option<&CommitId>,
+        is_proposed: bool,
+        targets: &mut Targets,
+    ) {
         let is_known = |next: &mut NextBase| {
             next.unlisted
                 .retain(|(target, collection)| targets.mirrors(target, collection));
@@ -221,7 +227,10 @@ impl Applier {
         };
         if is_followed && !self.is_git_ahead() && self.next_base.is_none() && self.parked.is_empty()
         {
-            self.base = tip.cloned();
+            // The cluster need not match what is only proposed, so only an apply moves the base then.
+            if !is_proposed {
+                self.base = tip.cloned();
+            }
             for (target, collection) in std::mem::take(&mut self.owed) {
                 if targets.mirrors(&target, &collection) {
                     targets.note_lost(&target, collection);

@@ -171,7 +171,7 @@ impl Cycle<'_> {
                 commits = self.commits_since(base)?;
             }
         }
-        if let Some(tip) = self.tip().filter(|_| folder.applied.is_empty()) {
+        if let Some(tip) = self.tip_after(None).filter(|_| folder.applied.is_empty()) {
             let history = self.search_history(&tip, None, |it| it.commits.len() >= RECENT_COMMITS);
             commits = history?.commits;
             commits.truncate(RECENT_COMMITS);

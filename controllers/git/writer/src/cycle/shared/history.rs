@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
-use model::{CommitId, FileTree, ResourceId};
+use model::{CommitId, FileTree, ReadError, ResourceId};
 use writer_state::applier::{HistoryAnswers, RangeQuery, RemovalAnswer, RemovalQuery};
 use writer_state::compare::{explains_removal, range_explains, reduced_objects};
 
@@ -101,21 +101,23 @@ impl Cycle<'_> {
         });
         let mut reduced = BTreeSet::new();
         for from in ours.chain([&query.from]) {
-            reduced.extend(self.reduced_objects(&query.target, from, &query.to)?);
+            reduced.extend(self.compare_at(&query.target, from, &query.to, reduced_objects)?);
         }
         Ok(reduced.into_iter().collect())
     }
 
-    fn reduced_objects(
+    /// Compares a folder in two commits. Returns the default if it cannot be read in both.
+    pub(in crate::cycle) fn compare_at<T: Default>(
         &mut self,
         target: &TargetConfig,
         from: &CommitId,
         to: &CommitId,
-    ) -> Result<Vec<ResourceId>, CycleError> {
+        compare: impl FnOnce(&mut RenderedFolder<'_>, &mut RenderedFolder<'_>) -> Result<T, ReadError>,
+    ) -> Result<T, CycleError> {
         let path = &target.folder;
         let policy = self.git.policy(target, target.prune, &[]);
         let (Some(old), Some(new)) = (self.files_at(from, path)?, self.files_at(to, path)?) else {
-            return Ok(Vec::new());
+            return Ok(T::default());
         };
         let GitContext {
             store,
@@ -125,14 +127,14 @@ impl Cycle<'_> {
         } = &mut *self.git;
         let contents = store.as_ref().ok_or_else(store_is_closed)?;
         let tree = |files| FileTree { files, contents };
-        let mut compare = || {
+        let read = || {
             let old = RenderedFolder::read(earlier_folders.known(path), tree(&old), &policy)?;
             let new = RenderedFolder::read(folders.known(path), tree(&new), &policy)?;
             match (old, new) {
-                (Some(mut old), Some(mut new)) => reduced_objects(&mut old, &mut new),
-                _ => Ok(Vec::new()),
+                (Some(mut old), Some(mut new)) => compare(&mut old, &mut new),
+                _ => Ok(T::default()),
             }
         };
-        compare().map_err(|error| from_read(&error))
+        read().map_err(|error| from_read(&error))
     }
 }

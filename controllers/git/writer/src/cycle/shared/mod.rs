@@ -27,6 +27,15 @@ impl Cycle<'_> {
         commit: &CommitId,
         folder: &FolderPath,
     ) -> Result<Option<Files>, CycleError> {
+        if !self.fetch_if_there(commit)? {
+            return Ok(None);
+        }
+        let snapshot = self.git.opened_store()?.snapshot(commit, folder);
+        Ok(snapshot.ok().map(|snapshot| snapshot.files))
+    }
+
+    /// Fetches a commit that may be gone from the remote. Returns whether the store has it now.
+    pub(super) fn fetch_if_there(&mut self, commit: &CommitId) -> Result<bool, CycleError> {
         let GitContext {
             remote,
             store,
@@ -39,14 +48,11 @@ impl Cycle<'_> {
             // An outage must not pass for a commit that is gone.
             remote.ls_remote().map_err(|error| from_remote(&error))?;
             if remote.fetch(store, commit, None).is_err() {
-                tracing::warn!(branch = %identity.key, %commit, %error, "cannot fetch an applied commit");
-                return Ok(None);
+                tracing::warn!(branch = %identity.key, %commit, %error, "cannot fetch an earlier commit");
+                return Ok(false);
             }
         }
-        Ok(store
-            .snapshot(commit, folder)
-            .ok()
-            .map(|snapshot| snapshot.files))
+        Ok(true)
     }
 
     /// Reads the folder at a commit. Returns `None` if the commit is gone or the folder is refused there.
@@ -73,13 +79,20 @@ impl Cycle<'_> {
         read.map_err(|error| from_read(&error))
     }
 
+    /// Returns the tip of the branch. That of a pull request's base stands in while the branch does not exist.
     fn tip(&self) -> Option<CommitId> {
-        self.git.base_commit.as_ref()?.tip.clone()
+        let tip = self.git.base_commit.as_ref()?.tip.clone();
+        tip.or_else(|| self.parent_tip_after(None))
+    }
+
+    /// Returns the tip that an applier of this commit follows.
+    fn tip_after(&self, applied: Option<&CommitId>) -> Option<CommitId> {
+        self.parent_tip_after(applied).or_else(|| self.tip())
     }
 
     /// Returns whether the tip contains a commit, fetching missing history as needed.
     fn is_on_branch(&mut self, commit: &CommitId) -> Result<bool, CycleError> {
-        let Some(tip) = self.tip() else {
+        let Some(tip) = self.tip_after(Some(commit)) else {
             return Ok(false);
         };
         let sought = Unanswered {
@@ -92,7 +105,7 @@ impl Cycle<'_> {
 
     /// Returns the commits after `base`, or none if a forced push has dropped it.
     fn commits_since(&mut self, base: &CommitId) -> Result<Vec<CommitId>, CycleError> {
-        self.tip()
+        self.tip_after(Some(base))
             .map_or(Ok(Vec::new()), |tip| self.commits_between(base, &tip))
     }
 

@@ -157,12 +157,16 @@ impl Cycle<'_> {
         base: &SnapshotBase,
         policy: &Policy,
     ) -> Result<(), CycleError> {
-        let (Some(since), Some(tip), true) =
-            (&base.commit, self.tip(), reduction.has_unseen_edits())
-        else {
+        let (Some(since), Some(tip), true) = (
+            &base.commit,
+            self.tip_after(base.commit.as_ref()),
+            reduction.has_unseen_edits(),
+        ) else {
             return Ok(());
         };
-        for (commit, parent) in self.foreign_commits(tip, Some(since))?.unwrap_or_default() {
+        let mut foreign = self.foreign_commits(tip, Some(since))?.unwrap_or_default();
+        foreign.extend(self.reviewers_commits());
+        for (commit, parent) in foreign {
             if let Some(parent) =
                 parent.filter(|parent| parent != since && reduction.has_unseen_edits())
                 && let Some(before) =

@@ -514,6 +514,7 @@ pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -
         known_tip: None,
         unanswered: Vec::new(),
         doubtful: Vec::new(),
+        started_at: 0,
         budget: 60_000,
         publish: true,
         ls_remote: false,

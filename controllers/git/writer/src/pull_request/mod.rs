@@ -1,0 +1,194 @@
+//! The state of a branch's pull request, shared by the Git job and the [`tracker`] that calls the host's API.
+//!
+//! Neither waits for the other. The job decides on the tracker's last reading and leaves a [`Decision`]; each new
+//! reading causes another cycle.
+
+pub(crate) mod tracker;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use model::{CommitId, PullRequest, PullRequestState};
+use pull_requests::{Branches, Host, HostError, HostErrorKind};
+use status_store::{
+    BranchRecord, PullRequestFailure, PullRequestLink, PullRequestProgress, PullRequestView,
+};
+use tokio::sync::Notify;
+use tokio::time::Instant;
+use writer_state::pull_request::description::Changes;
+use writer_state::pull_request::{HostCall, Reading, Refs};
+
+/// How a branch is proposed.
+#[derive(Clone)]
+pub struct PullRequestOrder {
+    /// `None` while the GitProvider does not allow the API, or its settings are unusable.
+    pub host: Option<Arc<dyn Host>>,
+    pub title: String,
+    pub is_draft: bool,
+    /// From the status; read only when the writer starts.
+    pub recorded_number: Option<u64>,
+    /// From the status; read only when the writer starts.
+    pub recorded_branch: BranchRecord,
+}
+
+/// The pull request state of one branch writer. It outlives a crashed Git job.
+pub struct Proposal {
+    state: Mutex<State>,
+    tracker: Notify,
+    /// Tells the writer that the host has answered or failed.
+    pub(crate) answered: Notify,
+}
+
+pub(crate) struct State {
+    order: PullRequestOrder,
+    pub(crate) record: BranchRecord,
+    /// Whether this process has pushed a user's edit to the branch.
+    pub(crate) was_edited: bool,
+    /// When the branch was last found deleted.
+    pub(crate) deleted_at: Option<Instant>,
+    pub(crate) reading: Arc<Reading>,
+    pub(crate) progress: PullRequestProgress,
+    decision: Option<Decision>,
+    failure: Option<HostError>,
+    /// The last tip that the pull request of `reading` is known to contain.
+    proposed: Option<CommitId>,
+    request: ReadRequest,
+}
+
+/// What the last cycle found, and wants from the host.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Decision {
+    pub(crate) branches: Branches,
+    pub(crate) refs: Refs,
+    pub(crate) call: Option<HostCall>,
+    /// The pull request that it saw. The call is made only if that is still so.
+    pub(crate) seen: Option<PullRequestLink>,
+    /// `None` until they are all known.
+    pub(crate) changes: Option<Arc<Changes>>,
+}
+
+/// A reason to read the pull request that no cycle has given.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ReadRequest {
+    None,
+    /// A commit window has opened, so the answer can be there before the commit is planned.
+    BeforeEdit,
+    /// A user asked, or the credential changed. It cancels the backoff.
+    Now,
+}
+
+impl Proposal {
+    pub fn new(order: PullRequestOrder) -> Self {
+        let state = State {
+            record: order.recorded_branch.clone(),
+            order,
+            was_edited: false,
+            deleted_at: None,
+            reading: Arc::default(),
+            progress: PullRequestProgress::Pending,
+            decision: None,
+            failure: None,
+            proposed: None,
+            request: ReadRequest::None,
+        };
+        Self {
+            state: Mutex::new(state),
+            tracker: Notify::new(),
+            answered: Notify::new(),
+        }
+    }
+
+    /// Takes new settings.
+    pub fn configure(&self, order: PullRequestOrder) {
+        let before = std::mem::replace(&mut self.state().order, order.clone());
+        match (before.host, order.host) {
+            (Some(before), Some(now)) if Arc::ptr_eq(&before, &now) => {}
+            (_, Some(_)) => self.request_read(ReadRequest::Now),
+            (_, None) => self.state().expire_reading(),
+        }
+    }
+
+    /// Returns the settings, with the current state as the recorded one, for a writer that replaces a crashed one.
+    pub fn order(&self) -> PullRequestOrder {
+        let state = self.state();
+        PullRequestOrder {
+            recorded_number: state.number(),
+            recorded_branch: state.record.clone(),
+            ..state.order.clone()
+        }
+    }
+
+    pub(crate) fn request_read(&self, request: ReadRequest) {
+        let mut state = self.state();
+        if request == ReadRequest::Now || state.record.tip.is_some() {
+            state.request = state.request.max(request);
+            self.tracker.notify_one();
+        }
+    }
+
+    pub(crate) fn decide(&self, progress: PullRequestProgress, decision: Option<Decision>) {
+        let mut state = self.state();
+        (state.progress, state.decision) = (progress, decision);
+        self.tracker.notify_one();
+    }
+
+    pub(crate) fn view(&self) -> PullRequestView {
+        let state = self.state();
+        let failing = state.failure.as_ref().map(|error| {
+            let failure = match error.kind {
+                HostErrorKind::Unauthorized => PullRequestFailure::Unauthorized,
+                HostErrorKind::RateLimited => PullRequestFailure::RateLimited,
+                HostErrorKind::Failed => PullRequestFailure::Api,
+            };
+            PullRequestProgress::Failing(failure, error.message.clone())
+        });
+        let progress = match &state.progress {
+            // The cycle that follows the reading has not ended yet.
+            PullRequestProgress::Proposed if !state.is_open() => PullRequestProgress::Pending,
+            progress => progress.clone(),
+        };
+        PullRequestView {
+            base: state.decision.as_ref().map(|it| it.branches.base.clone()),
+            latest: state.reading.pull_request.as_ref().map(link),
+            proposed: state.proposed.clone(),
+            progress: failing.unwrap_or(progress),
+            branch: state.record.clone(),
+        }
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn number(&self) -> Option<u64> {
+        let found = self.reading.pull_request.as_ref();
+        found.map(|it| it.number).or(self.order.recorded_number)
+    }
+
+    fn is_open(&self) -> bool {
+        let found = self.reading.pull_request.as_ref();
+        found.is_some_and(|it| it.state == PullRequestState::Open)
+    }
+
+    fn expire_reading(&mut self) {
+        Arc::make_mut(&mut self.reading).refs = None;
+    }
+
+    fn take_reading(&mut self, refs: &Refs, pull_request: Option<PullRequest>) {
+        self.proposed = pull_request.as_ref().and_then(|it| match &it.state {
+            PullRequestState::Open => refs.branch.tip.clone(),
+            PullRequestState::Merged(head) | PullRequestState::Closed(head) => Some(head.clone()),
+        });
+        let refs = Some(refs.clone());
+        self.reading = Arc::new(Reading { refs, pull_request });
+    }
+}
+
+pub(crate) fn link(pull_request: &PullRequest) -> PullRequestLink {
+    PullRequestLink {
+        number: pull_request.number,
+        url: pull_request.url.clone(),
+        state: pull_request.state.clone(),
+    }
+}

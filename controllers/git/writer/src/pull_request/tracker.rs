@@ -1,0 +1,230 @@
+//! Calls the host's API beside the branch writer, so that a slow or failing API holds back no commit.
+
+use std::convert::Infallible;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use model::{Fence, PullRequest, PullRequestState};
+use pull_requests::{Host, HostError, HostErrorKind, NewPullRequest};
+use status_store::PullRequestProgress;
+use tokio::time::{Instant, sleep, timeout_at};
+use writer_state::pull_request::{HostCall, description};
+
+use super::{Decision, Proposal, ReadRequest, link};
+use crate::metrics::BranchMetrics;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// Keeps the polls of the whole process at 1,500 an hour. Its GitProviders may all use one token.
+const POLL_SPACING: Duration = Duration::from_millis(2400);
+/// The least time between the reads that a burst of edits asks for.
+const EDIT_SPACING: Duration = Duration::from_secs(1);
+/// Hosts close the pull requests of a deleted branch in the background, which must not hit the next one.
+const AFTER_DELETION: Duration = Duration::from_secs(5);
+const FIRST_RETRY: Duration = Duration::from_secs(2);
+const LONGEST_RETRY: Duration = Duration::from_secs(300);
+
+/// Each tracker that polls holds a clone.
+static POLLERS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+
+pub(crate) struct Tracker {
+    proposal: Arc<Proposal>,
+    metrics: BranchMetrics,
+    fence: Option<Arc<dyn Fence>>,
+    /// The decision of the last round, and when that ended.
+    handled: Option<Decision>,
+    ended_at: Instant,
+    /// The number of rounds that failed in a row.
+    failures: u32,
+    poller: Option<Arc<()>>,
+    /// The share of the interval until the next poll. The first is random, to spread the branches.
+    phase: f64,
+    /// A pull request that we opened and have not labelled yet.
+    unlabelled: Option<u64>,
+}
+
+impl Tracker {
+    pub(crate) fn new(
+        proposal: Arc<Proposal>,
+        metrics: BranchMetrics,
+        fence: Option<Arc<dyn Fence>>,
+    ) -> Self {
+        Self {
+            proposal,
+            metrics,
+            fence,
+            handled: None,
+            ended_at: Instant::now(),
+            failures: 0,
+            poller: None,
+            phase: rand::random(),
+            unlabelled: None,
+        }
+    }
+
+    pub(crate) async fn run(mut self) -> Infallible {
+        loop {
+            match self.next_round() {
+                None => self.proposal.tracker.notified().await,
+                Some((at, ..)) if at > Instant::now() => {
+                    let _elapsed = timeout_at(at, self.proposal.tracker.notified()).await;
+                }
+                Some(_) if !self.may_write() => sleep(FIRST_RETRY).await,
+                Some((_, host, decision)) => self.run_round(host.as_ref(), decision).await,
+            }
+        }
+    }
+
+    fn may_write(&self) -> bool {
+        self.fence.as_ref().is_none_or(|fence| fence.allows_push())
+    }
+
+    fn poll_delay(&self) -> Duration {
+        let pollers = u32::try_from(Arc::strong_count(&POLLERS) - 1).unwrap_or(u32::MAX);
+        POLL_INTERVAL
+            .max(POLL_SPACING * pollers)
+            .mul_f64(self.phase)
+    }
+
+    fn next_round(&mut self) -> Option<(Instant, Arc<dyn Host>, Decision)> {
+        let state = self.proposal.state();
+        // A closed pull request may be reopened.
+        let polls = state.is_open() || state.progress == PullRequestProgress::Closed;
+        self.poller = polls.then(|| Arc::clone(&POLLERS));
+        let (host, decision) = state.order.host.clone().zip(state.decision.clone())?;
+        let is_new = self.handled.as_ref().is_none_or(|handled| {
+            (decision.call.is_some() && *handled != decision)
+                || (state.is_open() && handled.changes != decision.changes)
+        });
+        let delay = match (&state.failure, state.request) {
+            // The host's client itself sends nothing during a rate limit.
+            (_, ReadRequest::Now) => Duration::ZERO,
+            (Some(error), _) => model::time::backoff(FIRST_RETRY, LONGEST_RETRY, self.failures - 1)
+                .max(error.retry_after.unwrap_or_default()),
+            _ if is_new => Duration::ZERO,
+            (None, ReadRequest::BeforeEdit) => EDIT_SPACING,
+            _ if polls => self.poll_delay(),
+            _ if decision.call.is_some() => POLL_INTERVAL,
+            _ => return None,
+        };
+        let deleted_at = state
+            .deleted_at
+            .filter(|_| decision.call == Some(HostCall::Open));
+        let at = deleted_at.map_or(self.ended_at, |at| at + AFTER_DELETION);
+        Some((at.max(self.ended_at + delay), host, decision))
+    }
+
+    async fn run_round(&mut self, host: &dyn Host, decision: Decision) {
+        if self.poller.is_some() && self.ended_at.elapsed() >= self.poll_delay() {
+            self.phase = 1.0;
+        }
+        self.proposal.state().request = ReadRequest::None;
+        let failure = self.round(host, &decision).await.err();
+        self.failures = failure.as_ref().map_or(0, |error| {
+            tracing::warn!(branch = %decision.branches.head, "cannot update the pull request: {}", error.message);
+            self.failures.saturating_add(1)
+        });
+        (self.handled, self.ended_at) = (Some(decision), Instant::now());
+        self.proposal.state().failure = failure;
+        self.proposal.answered.notify_one();
+    }
+
+    /// Reads the pull request, and then opens, updates or closes it.
+    async fn round(&mut self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
+        let found = self.find(host, decision).await?;
+        if !self.may_write() {
+            return Ok(());
+        }
+        let call = decision
+            .call
+            .filter(|_| decision.seen == found.as_ref().map(link));
+        match (found.filter(|it| it.state == PullRequestState::Open), call) {
+            (None, Some(HostCall::Open)) => self.open(host, decision).await?,
+            (None, _) => self.unlabelled = None,
+            (Some(open), Some(HostCall::Close)) => return self.close(host, decision, &open).await,
+            (Some(open), _) => {
+                let updated = |changes| {
+                    description::updated(&open.description, changes, host.max_description())
+                };
+                if let Some(text) = decision.changes.as_deref().and_then(updated) {
+                    self.count("update", host.update(open.number, &text).await)?;
+                }
+            }
+        }
+        if let Some(number) = self.unlabelled {
+            self.count("label", host.label(number).await)?;
+            self.unlabelled = None;
+        }
+        Ok(())
+    }
+
+    async fn find(
+        &self,
+        host: &dyn Host,
+        decision: &Decision,
+    ) -> Result<Option<PullRequest>, HostError> {
+        let known = self.proposal.state().number();
+        let found = self.count("find", host.find(&decision.branches, known).await);
+        match &found {
+            Ok(found) => self
+                .proposal
+                .state()
+                .take_reading(&decision.refs, found.clone()),
+            Err(_) => self.proposal.state().expire_reading(),
+        }
+        found
+    }
+
+    async fn open(&mut self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
+        let order = self.proposal.order();
+        let changes = decision.changes.clone().unwrap_or_default();
+        let new = NewPullRequest {
+            title: order.title,
+            description: description::new(&changes, host.max_description()),
+            is_draft: order.is_draft,
+        };
+        let opened = self.count("open", host.open(&decision.branches, &new).await);
+        // The request may have succeeded without an answer.
+        let opened = match opened {
+            Ok(opened) => opened,
+            Err(error) => {
+                let found = self.find(host, decision).await.ok().flatten();
+                found
+                    .filter(|it| it.state == PullRequestState::Open)
+                    .ok_or(error)?
+            }
+        };
+        self.unlabelled = description::is_ours(&opened.description).then_some(opened.number);
+        self.proposal
+            .state()
+            .take_reading(&decision.refs, Some(opened));
+        Ok(())
+    }
+
+    /// Marks the pull request first: an edit that is pushed while it closes must not count as rejected.
+    async fn close(
+        &self,
+        host: &dyn Host,
+        decision: &Decision,
+        open: &PullRequest,
+    ) -> Result<(), HostError> {
+        if !description::is_ours(&open.description) {
+            return Ok(());
+        }
+        if let Some(text) = description::withdrawn(&open.description) {
+            self.count("update", host.update(open.number, &text).await)?;
+        }
+        self.count("close", host.close(open.number).await)?;
+        self.find(host, decision).await.map(drop)
+    }
+
+    fn count<T>(&self, call: &str, result: Result<T, HostError>) -> Result<T, HostError> {
+        let outcome = match result.as_ref().map_err(|error| &error.kind) {
+            Ok(_) => "ok",
+            Err(HostErrorKind::Unauthorized) => "unauthorized",
+            Err(HostErrorKind::RateLimited) => "rate_limited",
+            Err(HostErrorKind::Failed) => "failed",
+        };
+        self.metrics.note_host_call(call, outcome);
+        result
+    }
+}
