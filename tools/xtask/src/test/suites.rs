@@ -53,6 +53,9 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
         Call(build_gitea), Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
+    Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services; prints API requests", steps: &[
+        Call(build_gitea), Call(build_flux), Tests("e2e", "suite_pull_requests::", &[]),
+    ] },
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
         Call(build_flux), Tests("e2e", "suite_flux::", &[]),
     ] },
