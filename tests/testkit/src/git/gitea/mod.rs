@@ -201,6 +201,7 @@ fn configuration(
          HTTP_ADDR = 127.0.0.1\n\
          HTTP_PORT = {http_port}\n\
          ROOT_URL = http://127.0.0.1:{http_port}/\n\
+         PUBLIC_URL_DETECTION = never\n\
          OFFLINE_MODE = true\n\
          START_SSH_SERVER = true\n\
          BUILTIN_SSH_SERVER_USER = {SSH_USER}\n\
