@@ -33,7 +33,7 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
         namespace: None,
     };
     let disk = Disk::read(&arguments.folder)?;
-    let whole = read_whole(&disk, &joining).map_err(unread)?;
+    let whole = read_folder(&disk, &FolderPath::root(), &joining).map_err(unread)?;
     let mut folders = Vec::new();
     find_folders(disk.tree(), &whole, &mut folders)?;
     let plain = plain_folders(folders.iter().filter(|folder| folder.accepted));
@@ -74,15 +74,21 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     })
 }
 
-/// Reads everything as one folder. All processors scan; this thread also puts together what is scanned.
-fn read_whole(disk: &Disk, joining: &Joining) -> Result<Folder, ReadError> {
-    let root = FolderPath::root();
-    let files = disk.tree().files.changes_since(&Files::default());
+/// Reads a folder. All processors scan; this thread also puts together what is scanned.
+pub(super) fn read_folder(
+    disk: &Disk,
+    root: &FolderPath,
+    joining: &Joining,
+) -> Result<Folder, ReadError> {
+    let files = disk
+        .tree()
+        .files
+        .changes_since_below(&Files::default(), root);
     let pieces: Vec<_> = files.chunks(PIECE).collect();
     let next = AtomicUsize::new(0);
     let scan_next = || {
         let at = next.fetch_add(1, Ordering::Relaxed);
-        Some((at, Prepared::scan(&root, pieces.get(at)?, disk)))
+        Some((at, Prepared::scan(root, pieces.get(at)?, disk)))
     };
     let threads = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
@@ -104,7 +110,7 @@ fn read_whole(disk: &Disk, joining: &Joining) -> Result<Folder, ReadError> {
     })
 }
 
-fn classify(folder: &Folder) -> FolderReport {
+pub(super) fn classify(folder: &Folder) -> FolderReport {
     let issues = folder.accept().err().unwrap_or_default();
     FolderReport {
         path: folder.path().to_string(),
@@ -276,7 +282,7 @@ fn inventory(folder: &Folder) -> BTreeMap<String, usize> {
 }
 
 /// Returns a GitTarget for the folder. The references have to be filled in.
-fn suggestion(folder: &FolderReport) -> serde_json::Value {
+pub(super) fn suggestion(folder: &FolderReport) -> serde_json::Value {
     let path = &folder.path;
     let name: String = path
         .chars()
@@ -309,7 +315,7 @@ fn suggestion(folder: &FolderReport) -> serde_json::Value {
 }
 
 /// Names the charts, remote files and plugins, which are never fetched or run.
-fn unrendered_notes(folder: &Folder) -> Vec<String> {
+pub(super) fn unrendered_notes(folder: &Folder) -> Vec<String> {
     let inputs = folder
         .renders()
         .flat_map(|(_, render)| &render.unrendered.inputs);

@@ -1,8 +1,10 @@
-//! Command-line arguments of the offline commands.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+
+use super::cluster::ClusterFlags;
 
 /// The exit codes in `analyze --help`.
 const ANALYZE_CODES: &str = "Exit codes:
@@ -17,6 +19,85 @@ const PLAN_CODES: &str = "Exit codes:
   1  failed
   2  invalid input; nothing was planned
   3  something is refused; the rest is planned, and written with --write";
+
+/// The exit codes in `diff --help`.
+const DIFF_CODES: &str = "Exit codes:
+  0  no differences
+  1  differences
+  2  invalid input or kubeconfig
+  3  the folder is refused
+  4  failed
+  5  a type could not be listed; the rest is compared";
+
+/// The exit codes in `pull --help`.
+const PULL_CODES: &str = "Exit codes:
+  0  everything is written, also when nothing changes
+  2  invalid input or kubeconfig
+  3  something is refused, or a file has uncommitted changes
+  4  failed
+  5  a type could not be listed; the rest is written";
+
+/// Arguments of `diff`.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = DIFF_CODES)]
+pub struct Diff {
+    #[command(flatten)]
+    pub(crate) comparison: ComparisonFlags,
+}
+
+/// Arguments of `pull`.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = PULL_CODES)]
+pub struct Pull {
+    #[command(flatten)]
+    pub(crate) comparison: ComparisonFlags,
+    /// Also change files that have uncommitted changes.
+    #[arg(long)]
+    pub(crate) force: bool,
+}
+
+/// The arguments that `diff` and `pull` share.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ComparisonFlags {
+    /// The folder of manifests. An empty one gets the whole namespace.
+    #[arg(value_name = "PATH", default_value = ".", value_hint = clap::ValueHint::DirPath)]
+    pub(crate) path: PathBuf,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterFlags,
+    /// Add objects that have no document: those of the folder's kinds or, with --namespace, of every kind.
+    #[arg(long)]
+    pub(crate) new: bool,
+    /// Remove the documents of objects that the cluster lacks.
+    #[arg(long, conflicts_with = "selector")]
+    pub(crate) prune: bool,
+    /// Also take what Flux or Argo CD wrote, except where they are known to substitute values.
+    #[arg(long)]
+    pub(crate) ignore_appliers: bool,
+    /// A GitTarget manifest whose settings apply, except for its path and prune mode.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) target: Option<PathBuf>,
+    /// A type whose objects must be encrypted, in addition to Secrets, as RESOURCE or GROUP/RESOURCE.
+    #[arg(long, value_name = "TYPE")]
+    pub(crate) sensitive: Vec<String>,
+    /// An age recipient (age1…) for new encrypted files that no .sops.yaml covers.
+    #[arg(long, value_name = "KEY")]
+    pub(crate) age_recipient: Vec<String>,
+    /// Private keys for comparing encrypted files. Defaults to the age keys that sops uses.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) age_identity: Vec<PathBuf>,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = ComparisonOutput::Text)]
+    pub(crate) output: ComparisonOutput,
+}
+
+/// Output formats of `diff` and `pull`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ComparisonOutput {
+    /// The edits on standard output; everything else on standard error.
+    Text,
+    /// The complete report, machine-readable.
+    Json,
+}
 
 /// Arguments of `analyze`.
 #[derive(Debug, Clone, Args)]

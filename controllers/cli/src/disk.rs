@@ -49,6 +49,7 @@ pub(super) fn check_folder(folder: &Path) -> Result<(), String> {
 }
 
 /// Files on disk.
+#[derive(Default)]
 pub(super) struct Disk {
     files: Files,
     listing: Listing,

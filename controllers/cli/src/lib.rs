@@ -1,25 +1,31 @@
-//! Commands that run the operator's planner on a directory, without a cluster or network.
+//! Commands that run the operator's planner on a directory, so that their results match the operator's.
 //!
-//! `analyze` checks a folder and its subfolders. `plan` shows what mirroring the given objects would change, and
-//! applies it with `--write`. Both call the operator's planner, so their results match the operator's.
+//! `analyze` checks a folder and its subfolders, and `plan` shows what mirroring the given objects would change; neither
+//! needs a cluster. `diff`, `pull` and `init` use the user's kubeconfig (`cluster`) and working copy (`checkout`).
 //!
-//! Reading order: `arguments`, `disk` (files), `objects` (input objects), `question` (validated options), `plan`,
-//! `analyze`, `report` and `explained` (JSON).
+//! Reading order: `arguments`, `disk` and `write` (files), `objects` (input objects), `question` (validated options),
+//! `plan`, `analyze`, `report` and `explained` (JSON), then `pull` (also `diff`) and `init`.
 
 mod analyze;
 pub mod arguments;
+mod checkout;
+mod cluster;
 mod disk;
 mod explained;
+mod init;
 mod objects;
 mod plan;
+mod pull;
 mod question;
 mod recursion;
 mod report;
+mod write;
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-pub use arguments::{Analyze, Plan};
+pub use arguments::{Analyze, Diff, Plan, Pull};
+pub use init::Arguments as Init;
 
 /// Exit code for a runtime failure.
 pub const FAILED: u8 = 1;
@@ -30,11 +36,22 @@ pub const WRONG_INPUT: u8 = 2;
 /// Something is refused; the rest is done.
 const REFUSED: u8 = 3;
 
+/// `diff` found differences, as with `kubectl diff`.
+const DIFFERENT: u8 = 1;
+
+/// A runtime failure of `diff` or `pull`.
+const COMPARISON_FAILED: u8 = 4;
+
+/// A type could not be listed; the rest is done.
+const INCOMPLETE: u8 = 5;
+
 /// How a command ended, when it could do its work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     Fine,
+    Different,
     Refused,
+    Incomplete,
 }
 
 /// Why a command could not do its work.
@@ -68,8 +85,23 @@ pub fn plan(arguments: &Plan) -> ExitCode {
     exit(plan::run(arguments))
 }
 
+/// Runs `diff`.
+pub fn diff(arguments: &Diff) -> ExitCode {
+    exit_with(pull::diff(arguments), COMPARISON_FAILED)
+}
+
+/// Runs `pull`.
+pub fn pull(arguments: &Pull) -> ExitCode {
+    exit_with(pull::run(arguments), COMPARISON_FAILED)
+}
+
+/// Runs `init`.
+pub fn init(arguments: &Init) -> ExitCode {
+    exit(init::run(arguments))
+}
+
 /// Returns the JSON schema of each command's report.
-pub fn report_schemas() -> [(&'static str, serde_json::Value); 2] {
+pub fn report_schemas() -> [(&'static str, serde_json::Value); 4] {
     let mut generator = schemars::generate::SchemaSettings::default()
         .for_serialize()
         .with(|settings| settings.inline_subschemas = true)
@@ -83,13 +115,27 @@ pub fn report_schemas() -> [(&'static str, serde_json::Value); 2] {
             "plan",
             generator.root_schema_for::<report::PlanReport>().into(),
         ),
+        (
+            "diff",
+            generator.root_schema_for::<report::DiffReport>().into(),
+        ),
+        (
+            "pull",
+            generator.root_schema_for::<report::PullReport>().into(),
+        ),
     ]
 }
 
 fn exit(result: Result<Verdict, Problem>) -> ExitCode {
+    exit_with(result, FAILED)
+}
+
+fn exit_with(result: Result<Verdict, Problem>, failed: u8) -> ExitCode {
     let code = match result {
         Ok(Verdict::Fine) => return ExitCode::SUCCESS,
+        Ok(Verdict::Different) => DIFFERENT,
         Ok(Verdict::Refused) => REFUSED,
+        Ok(Verdict::Incomplete) => INCOMPLETE,
         Err(Problem::Input(problems)) => {
             for problem in problems {
                 complain(&problem);
@@ -98,7 +144,7 @@ fn exit(result: Result<Verdict, Problem>) -> ExitCode {
         }
         Err(Problem::Failure(error)) => {
             complain(&format!("failed: {error:#}"));
-            FAILED
+            failed
         }
     };
     ExitCode::from(code)

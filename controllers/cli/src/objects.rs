@@ -40,14 +40,7 @@ pub(super) enum Given {
 impl Types {
     /// Reads the kinds of Kubernetes, ours, and those of the files.
     pub(super) fn read(crds: &[impl AsRef<Path>], sensitive: &[String]) -> Result<Self, Problem> {
-        let words = sensitive.iter().flat_map(|words| words.split(','));
-        let sensitivity = Sensitivity::parse(words.filter(|word| !word.trim().is_empty()))
-            .map_err(|bad| {
-                let problem = |entry: String| {
-                    format!("--sensitive {entry:?} is not valid: write RESOURCE or GROUP/RESOURCE")
-                };
-                Problem::Input(bad.into_iter().map(problem).collect())
-            })?;
+        let sensitivity = parse_sensitivity(sensitive)?;
         let mut served = built_in_types(&sensitivity);
         served.extend(::crds::kinds().map(|kind| own_type(kind, &sensitivity)));
         let mut definitions = Vec::new();
@@ -79,6 +72,27 @@ impl Types {
         };
         types.check_sensitivity()?;
         Ok(types)
+    }
+
+    /// Takes the kinds that a cluster serves.
+    pub(super) fn discovered(
+        served: Vec<ServedType>,
+        sensitivity: Sensitivity,
+    ) -> Result<Self, Problem> {
+        if let Some(id) = sensitivity
+            .unserved(served.iter().map(|it| &it.type_id))
+            .first()
+        {
+            return Err(format!(
+                "--sensitive: the cluster has no type {id}; see kubectl api-resources"
+            )
+            .into());
+        }
+        Ok(Self {
+            served,
+            definitions: Vec::new(),
+            sensitivity,
+        })
     }
 
     /// Rejects an unknown sensitive type, since the intended type would be written in plain text. Types of an undefined
@@ -233,6 +247,17 @@ impl Types {
             selector: Selector::everything(),
         })
     }
+}
+
+/// Parses the values of `--sensitive`.
+pub(super) fn parse_sensitivity(sensitive: &[String]) -> Result<Sensitivity, Problem> {
+    let words = sensitive.iter().flat_map(|words| words.split(','));
+    Sensitivity::parse(words.filter(|word| !word.trim().is_empty())).map_err(|bad| {
+        let problem = |entry: String| {
+            format!("--sensitive {entry:?} is not valid: write RESOURCE or GROUP/RESOURCE")
+        };
+        Problem::Input(bad.into_iter().map(problem).collect())
+    })
 }
 
 fn own_type(kind: ::crds::Kind, sensitivity: &Sensitivity) -> ServedType {

@@ -1,14 +1,13 @@
 //! `gitops-reverser plan`: shows what mirroring the given objects would change in a directory.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io::Write as _;
-use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use manifests::folder::RecipientSource;
 use manifests::plan::{FileContent, FileEdit, Omission, Rename};
-use manifests::{Decision, EncryptionContext, Folder, Intent, Mode, Outcome, preview};
+use manifests::{
+    Decision, Encryption, EncryptionContext, Folder, Intent, Mode, Outcome, Policy, preview,
+};
 use model::{ApplierOwner, FileTree, Namespace, ObjectName, RepoPath, TargetKey};
 use rand::Rng as _;
 use writer_state::compare::without_applied_values;
@@ -21,6 +20,7 @@ use super::report::{
     self, DecisionReport, EditReport, FolderReport, LayoutReport, LeftOutReport, ObjectReport,
     PlanReport,
 };
+use super::write::write_all;
 use super::{Problem, Verdict, complain, print};
 
 pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
@@ -29,33 +29,29 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     let policy = &question.policy;
     let disk = Disk::read(&arguments.repository)?;
     let mut folder = Folder::new(policy.folder.clone());
-    let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
-    let encryption_context = question
-        .encryption
-        .as_ref()
-        .map(|encryption| EncryptionContext {
-            encryption,
-            random: &mut random,
-            now: now(),
-        });
     let intents = &intents(&question, &mut folder, disk.tree())?;
-    // What is shown is what is written: one plan serves both.
-    let mode = Mode::Explain;
-    let outcome = manifests::plan(
+    let outcome = explained_plan(
         &mut folder,
         disk.tree(),
         intents,
         policy,
-        mode,
-        encryption_context,
-    )
-    .map_err(unread)?;
+        question.encryption.as_ref(),
+    )?;
     let mut stale = BTreeMap::new();
     if let Some(encryption) = &question.encryption {
         let found = folder.stale_recipients(disk.tree(), &encryption.recipients);
         stale.clone_from(found.map_err(unread)?);
     }
-    let mut report = report(question, disk.tree(), &outcome)?;
+    let mut report = report(policy, &question.types, disk.tree(), &outcome)?;
+    report.refusals.extend(question.refused);
+    report.left_out.splice(..0, question.left_out);
+    if question.without_managers > 0 {
+        report.diagnostics.push(format!(
+            "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, \
+             autoscaled replicas as set by hand, and most finalizers as a controller's; use kubectl get --show-managed-fields",
+            question.without_managers
+        ));
+    }
     report_recipients(&mut report, stale, &outcome.edits);
     let verdict = if report.folder.accepted && report.refusals.is_empty() {
         Verdict::Fine
@@ -67,6 +63,23 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         write_all(&arguments.repository, &outcome.edits)?;
     }
     Ok(verdict)
+}
+
+/// Plans with explanations. One plan serves for showing and for writing.
+pub(super) fn explained_plan(
+    folder: &mut Folder,
+    tree: FileTree<'_>,
+    intents: &[Intent],
+    policy: &Policy,
+    encryption: Option<&Encryption>,
+) -> Result<Outcome> {
+    let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
+    let context = encryption.map(|encryption| EncryptionContext {
+        encryption,
+        random: &mut random,
+        now: now(),
+    });
+    manifests::plan(folder, tree, intents, policy, Mode::Explain, context).map_err(unread)
 }
 
 /// Returns the intents to plan. In a shared folder they lack the values that only the applier owns.
@@ -121,7 +134,12 @@ fn now() -> u64 {
     u64::try_from(now).unwrap_or_default()
 }
 
-fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<PlanReport> {
+pub(super) fn report(
+    policy: &Policy,
+    types: &Types,
+    tree: FileTree<'_>,
+    outcome: &Outcome,
+) -> Result<PlanReport> {
     let mut edits = Vec::new();
     for edit in &outcome.edits {
         let action = match (&edit.content, tree.files.get(&edit.path).is_some()) {
@@ -135,11 +153,11 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
             diff: preview::diff_file(tree, edit).map_err(unread)?,
         });
     }
-    let mut refusals = report::refusals(tree, outcome)?;
-    refusals.extend(question.refused);
-    let mut left_out = question.left_out;
+    let refusals = report::refusals(tree, outcome)?;
     let decisions = outcome.decisions.iter();
-    left_out.extend(decisions.filter_map(|one| left_out_by_plan(one, &question.types)));
+    let left_out = decisions
+        .filter_map(|one| left_out_by_plan(one, types))
+        .collect();
     let facts = match &outcome.folder {
         manifests::FolderVerdict::Accepted(facts) => facts.clone(),
         manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
@@ -157,16 +175,9 @@ fn report(question: Question, tree: FileTree<'_>, outcome: &Outcome) -> Result<P
         ));
     }
     diagnostics.extend(outcome.renames.iter().map(rename_note));
-    if question.without_managers > 0 {
-        diagnostics.push(format!(
-            "{} object(s) came without managedFields, so an explicit port or address is treated as allocated, \
-             autoscaled replicas as set by hand, and most finalizers as a controller's; use kubectl get --show-managed-fields",
-            question.without_managers
-        ));
-    }
     Ok(PlanReport {
         folder: FolderReport {
-            path: question.policy.folder.to_string(),
+            path: policy.folder.to_string(),
             accepted: outcome.folder.is_accepted(),
             issues: report::issues(tree, outcome)?,
             documents: facts.documents,
@@ -265,10 +276,19 @@ fn decision(one: &manifests::plan::ObjectDecision) -> DecisionReport {
 
 fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
     if output == PlanOutput::Json {
-        let mut text = serde_json::to_string_pretty(report).context("cannot print the report")?;
-        text.push('\n');
-        return print(&text);
+        return print_json(report);
     }
+    print_remarks(report);
+    let diff: String = report.edits.iter().map(|edit| edit.diff.as_str()).collect();
+    print(&diff)
+}
+
+pub(super) fn print_json(report: &impl serde::Serialize) -> Result<(), Problem> {
+    print(&(serde_json::to_string_pretty(report).context("cannot print the report")? + "\n"))
+}
+
+/// Prints everything but the edits, on standard error.
+pub(super) fn print_remarks(report: &PlanReport) {
     for issue in &report.folder.issues {
         issue.lines().iter().for_each(|line| complain(line));
     }
@@ -286,102 +306,5 @@ fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
     }
     for diagnostic in &report.diagnostics {
         complain(&format!("note: {diagnostic}"));
-    }
-    let diff: String = report.edits.iter().map(|edit| edit.diff.as_str()).collect();
-    print(&diff)
-}
-
-/// Writes the files one after the other. Where one fails, the error says which ones are written.
-fn write_all(root: &Path, edits: &[FileEdit]) -> Result<()> {
-    for (index, edit) in edits.iter().enumerate() {
-        write(root, edit).with_context(|| {
-            let [done, left] = [&edits[..index], &edits[index + 1..]].map(|edits| {
-                let paths = edits.iter().map(|edit| edit.path.as_str());
-                paths.collect::<Vec<_>>().join(", ")
-            });
-            match (done.is_empty(), left.is_empty()) {
-                (true, true) => "nothing is written".to_owned(),
-                (true, false) => format!("nothing is written; also left to write: {left}"),
-                (false, true) => format!("written already: {done}"),
-                (false, false) => format!("written already: {done}; also left to write: {left}"),
-            }
-        })?;
-    }
-    Ok(())
-}
-
-/// Writes one file so that a reader sees the old content or the new one, and never a part of it.
-fn write(root: &Path, edit: &FileEdit) -> Result<()> {
-    let path = root.join(edit.path.as_str());
-    let written = match &edit.content {
-        FileContent::Removed => {
-            fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
-            remove_empty_parents(root, &path);
-            return Ok(());
-        }
-        FileContent::Plain(bytes) => replace(&path, bytes),
-        FileContent::Encrypted(bytes) => replace(&path, bytes.as_bytes()),
-    };
-    written.with_context(|| format!("cannot write {}", path.display()))
-}
-
-fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
-    let parent = path.parent().context("the path has no folder")?;
-    fs::create_dir_all(parent)?;
-    // A name of its own, because the one of the file may be as long as a name can be.
-    let beside = parent.join(format!(".gitops-reverser.{}.part", std::process::id()));
-    let written = (|| -> Result<()> {
-        let mut file = fs::OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .open(&beside)?;
-        file.write_all(bytes)?;
-        if let Ok(metadata) = fs::symlink_metadata(path) {
-            file.set_permissions(metadata.permissions())?;
-        }
-        file.sync_all()?;
-        fs::rename(&beside, path)?;
-        Ok(())
-    })();
-    if written.is_err() {
-        drop(fs::remove_file(&beside));
-    }
-    written
-}
-
-/// Git has no folder without a file, so none is left behind.
-fn remove_empty_parents(root: &Path, path: &Path) {
-    let mut parent = path.parent();
-    while let Some(folder) = parent.filter(|folder| *folder != root) {
-        if fs::remove_dir(folder).is_err() {
-            return;
-        }
-        parent = folder.parent();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_failed_write_lists_the_written_and_the_remaining_files() {
-        let dir = tempfile::tempdir().unwrap();
-        fs::write(dir.path().join("file"), "").unwrap();
-        let edits = ["a.yaml", "b/c.yaml", "file/d.yaml", "e.yaml"].map(|path| FileEdit {
-            path: model::RepoPath::new(path).unwrap(),
-            content: FileContent::Plain(b"a: 1\n".to_vec()),
-            held_secret: false,
-        });
-        let error = write_all(dir.path(), &edits).unwrap_err();
-        let error_text = format!("{error:#}");
-        assert!(
-            error_text.starts_with(
-                "written already: a.yaml, b/c.yaml; also left to write: e.yaml: cannot write "
-            ),
-            "{error_text}"
-        );
-        assert!(dir.path().join("b/c.yaml").exists());
-        assert!(!dir.path().join("e.yaml").exists());
     }
 }

@@ -1,4 +1,4 @@
-//! Machine-readable reports of the offline commands.
+//! Machine-readable reports of the commands.
 
 use std::collections::BTreeMap;
 
@@ -213,6 +213,35 @@ pub(super) struct PlanReport {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) stale_recipient_files: Vec<String>,
     pub(super) diagnostics: Vec<String>,
+}
+
+/// The report of `diff`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct DiffReport {
+    #[serde(flatten)]
+    pub(super) plan: PlanReport,
+    /// The appliers that share the folder.
+    pub(super) appliers: Vec<String>,
+    pub(super) unlisted: Vec<UnlistedReport>,
+}
+
+/// A type that could not be listed. Its documents are neither compared nor removed.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct UnlistedReport {
+    pub(super) group: String,
+    /// Absent if the group's types could not be discovered.
+    pub(super) resource: Option<String>,
+    pub(super) namespace: Option<String>,
+    pub(super) message: String,
+}
+
+/// The report of `pull`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct PullReport {
+    #[serde(flatten)]
+    pub(super) diff: DiffReport,
+    /// The files whose uncommitted changes kept every edit from being written.
+    pub(super) uncommitted: Vec<String>,
 }
 
 /// The report of `analyze`.

@@ -5,6 +5,7 @@
 //! [`servers`] the probe and metrics servers.
 
 pub mod build_info;
+mod completion;
 pub mod docs;
 pub mod environment;
 pub mod flags;

@@ -1,4 +1,4 @@
-//! Starts the operator.
+//! Starts the operator, or runs a subcommand.
 
 mod panic_hook;
 
@@ -12,8 +12,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(panic_hook::report));
-    let words = std::env::args_os()
-        .skip(1)
-        .map(|word| word.to_string_lossy().into_owned());
-    process::run(words, &Environment::of_this_process())
+    let mut words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
+    let program = words.next().unwrap_or_default();
+    process::run(&program, words.collect(), &Environment::of_this_process())
 }

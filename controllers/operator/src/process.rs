@@ -1,17 +1,23 @@
 //! Process lifecycle, from arguments to exit code.
 
 use std::io::Write as _;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::Subcommand as _;
+use clap::error::ErrorKind;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::environment::Environment;
-use crate::flags::{Command, Page, Parsed, ValidationError, parse};
+use crate::flags::local::{self, ClusterCommand, LocalCommand, OfflineCommand};
+use crate::flags::{
+    Command, PROGRAM, Page, Parsed, Problem, ValidationError, parse, unknown_command,
+};
 use crate::settings::Settings;
-use crate::{build_info, docs, logging, wiring};
+use crate::{build_info, completion, docs, logging, wiring};
 use cli::{FAILED, WRONG_INPUT, complain};
 
 /// The maximum number of async worker threads; half of the cores are used. Long jobs run on blocking threads, so more
@@ -21,8 +27,50 @@ const WORKERS: usize = 4;
 /// How long blocking jobs may delay the exit.
 const BLOCKING_JOBS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Does what the command line asks for and returns how it ended.
-pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -> ExitCode {
+/// Does what the command line asks for and returns how it ended. `program` is the path that the binary was called by.
+pub fn run(program: &str, words: Vec<String>, environment: &Environment) -> ExitCode {
+    let name = Path::new(program)
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy();
+    if name.starts_with("kubectl_complete-") {
+        print(&completion::for_kubectl(&words))
+    } else if name.starts_with("kubectl-") {
+        run_local("kubectl reverser", &words)
+    } else if words
+        .first()
+        .is_some_and(|word| ClusterCommand::has_subcommand(word))
+    {
+        run_local(PROGRAM, &words)
+    } else {
+        run_with_operator_flags(words, environment)
+    }
+}
+
+fn run_local(program: &str, words: &[String]) -> ExitCode {
+    match local::parse(program, words) {
+        Ok(LocalCommand::Cluster(command)) => match command {
+            ClusterCommand::Diff(arguments) => cli::diff(&arguments),
+            ClusterCommand::Pull(arguments) => cli::pull(&arguments),
+            ClusterCommand::Init(arguments) => cli::init(&arguments),
+        },
+        Ok(LocalCommand::Offline(command)) => run_offline(&command),
+        Err(error) if error.kind() == ErrorKind::InvalidSubcommand => {
+            wrong_input(&unknown_command(&error, program))
+        }
+        Err(error) if error.use_stderr() => wrong_input(error.to_string().trim_end()),
+        Err(help) => print(&help.to_string()),
+    }
+}
+
+fn run_offline(command: &OfflineCommand) -> ExitCode {
+    match command {
+        OfflineCommand::Analyze(arguments) => cli::analyze(arguments),
+        OfflineCommand::Plan(arguments) => cli::plan(arguments),
+    }
+}
+
+fn run_with_operator_flags(words: Vec<String>, environment: &Environment) -> ExitCode {
     match parse(words, environment) {
         Parsed::Print(text) => print(&text),
         Parsed::Refuse(problems) => refuse(&problems),
@@ -34,8 +82,12 @@ pub fn run(words: impl IntoIterator<Item = String>, environment: &Environment) -
                 Ok(text) => print(&text),
                 Err(error) => fail(&error.into()),
             },
-            Some(Command::Analyze(arguments)) => cli::analyze(&arguments),
-            Some(Command::Plan(arguments)) => cli::plan(&arguments),
+            // Ignoring the operator's --kubeconfig would read another cluster.
+            Some(Command::Cluster(_)) => {
+                wrong_input("flags before the command are the operator's; put the command first")
+            }
+            Some(Command::Offline(command)) => run_offline(&command),
+            Some(Command::Completion { shell }) => print(&completion::script(shell)),
             Some(Command::UpgradeCrds) => {
                 let upgraded = crate::upgrade_crds::run(line.flags.source.kubeconfig.as_deref());
                 upgraded.map_or_else(|error| fail(&error), |report| print(&report))
@@ -129,10 +181,19 @@ fn print(text: &str) -> ExitCode {
 }
 
 fn refuse(problems: &[ValidationError]) -> ExitCode {
+    if let [only] = problems
+        && let Problem::UnknownCommand(message) = &only.problem
+    {
+        return wrong_input(message);
+    }
     for problem in problems {
         complain(&problem.to_string());
     }
-    complain("nothing was started; see gitops-reverser --help");
+    wrong_input("nothing was started; see gitops-reverser --help")
+}
+
+fn wrong_input(message: &str) -> ExitCode {
+    complain(message);
     ExitCode::from(WRONG_INPUT)
 }
 

@@ -16,7 +16,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result};
 use clap::{Parser, value_parser};
 
-use running::{admission, folder, load, operator, program_or_build, scale};
+use running::{admission, diff, folder, load, operator, program_or_build, scale};
 
 /// Measure what planning costs in folders of growing size.
 #[derive(Debug, Parser)]
@@ -37,6 +37,9 @@ struct Arguments {
     /// Measure what the admission webhook adds to a patch, and to the operator at 100 edits a second, instead.
     #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "documents", "part", "in_process"])]
     admission: bool,
+    /// Measure `diff` of 5,000 objects instead, beside `kubectl get -o yaml` and `kubectl diff`.
+    #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "admission", "part", "in_process"])]
+    diff: bool,
     /// The rate of edits in the large installation.
     #[arg(long, requires = "scale", default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
     edits_per_second: u32,
@@ -76,6 +79,8 @@ fn run(arguments: &Arguments) -> Result<()> {
         scale::run(documents, edits, program)
     } else if arguments.admission {
         admission::run(program)
+    } else if arguments.diff {
+        diff::run(documents, program)
     } else if arguments.load {
         load::run(documents, program)
     } else if !arguments.in_process {

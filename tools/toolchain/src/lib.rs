@@ -63,11 +63,13 @@ pub enum Tool {
     TemplateOracle,
     /// A client-go informer that prints its cache.
     Informer,
+    /// The linter for GitHub workflows.
+    Actionlint,
 }
 
 impl Tool {
     /// Every tool, in an order that brings a control plane up first.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Etcd,
         Self::KubeApiserver,
         Self::Kubectl,
@@ -84,6 +86,7 @@ impl Tool {
         Self::KustomizeOracle55,
         Self::TemplateOracle,
         Self::Informer,
+        Self::Actionlint,
     ];
 
     /// Returns whether only a named suite needs the tool, and builds it.
@@ -113,6 +116,7 @@ impl Tool {
             Self::KustomizeOracle55 => "kustomize-oracle-5.5",
             Self::TemplateOracle => "template-oracle",
             Self::Informer => "informer",
+            Self::Actionlint => "actionlint",
         }
     }
 }

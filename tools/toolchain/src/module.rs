@@ -69,6 +69,10 @@ fn source(tool: Tool) -> Source {
             "github.com/fluxcd/kustomize-controller",
         ),
         Tool::ArgoCd => pinned("controlplane/argocd", "github.com/argoproj/argo-cd/v3/cmd"),
+        Tool::Actionlint => pinned(
+            "controlplane/actionlint",
+            "github.com/rhysd/actionlint/cmd/actionlint",
+        ),
         Tool::YamlOracle => ours("oracle", "go.mod", &["main.go"]),
         Tool::KustomizeOracle => ours(KUSTOMIZE_ORACLE, "go.mod", KUSTOMIZE_ORACLE_CODE),
         Tool::KustomizeOracle55 => ours(KUSTOMIZE_ORACLE, "5.5.mod", KUSTOMIZE_ORACLE_CODE),

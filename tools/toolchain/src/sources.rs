@@ -16,6 +16,7 @@ pub fn module_folders() -> Result<BTreeSet<PathBuf>> {
         .into_iter()
         // These have hundreds of modules each, which the default tests need not download.
         .filter(|tool| !tool.is_for_suite())
+        .filter(|tool| *tool != Tool::Actionlint)
         .map(Recipe::of)
         .collect::<Result<_>>()?;
     let modules: BTreeSet<&Path> = recipes

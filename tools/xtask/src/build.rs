@@ -1,7 +1,8 @@
 //! Builds the Rust workspace and the Go tools at the same time.
 
+use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
+use std::{env, fs, thread};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use toolchain::repository::cargo;
@@ -28,6 +29,33 @@ pub(crate) fn with_tools<T>(tools: &[Tool], rust: impl FnOnce() -> Result<T>) ->
             .map_err(|_| anyhow!("the build of the Go tools panicked"))??;
         built
     })
+}
+
+/// Returns `binary`, or else makes a release build of the product.
+pub(crate) fn binary_or_release(binary: Option<&Path>) -> Result<PathBuf> {
+    if let Some(binary) = binary {
+        return Ok(binary.to_owned());
+    }
+    cargo_succeeds(&["build", "--locked", "--release", "-p", "gitops-reverser"])?;
+    Ok(target_directory()?.join("release/gitops-reverser"))
+}
+
+pub(crate) fn target_directory() -> Result<PathBuf> {
+    let xtask = env::current_exe()?;
+    let target = xtask.ancestors().nth(2).context("no target directory")?;
+    Ok(target.to_owned())
+}
+
+/// Calls `work` with the empty directory `target/NAME`, which is kept only after a failure.
+pub(crate) fn with_scratch(name: &str, work: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    let scratch = target_directory()?.join(name);
+    let failed = || format!("cannot remove {}", scratch.display());
+    if scratch.exists() {
+        fs::remove_dir_all(&scratch).with_context(failed)?;
+    }
+    fs::create_dir(&scratch).with_context(|| format!("cannot create {}", scratch.display()))?;
+    work(&scratch)?;
+    fs::remove_dir_all(&scratch).with_context(failed)
 }
 
 pub(crate) fn cargo_succeeds(arguments: &[&str]) -> Result<()> {

@@ -7,12 +7,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use toolchain::machine;
 use toolchain::repository::root;
 
-use crate::build::{cargo_succeeds, succeeds};
+use crate::build::{self, succeeds};
 
 const CHART_IMAGE: &str = concat!("localhost/gitops-reverser:", env!("CARGO_PKG_VERSION"));
 
@@ -31,31 +31,17 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
-    let profiles = std::env::current_exe()?;
-    let target = profiles.ancestors().nth(2).context("no target directory")?;
+    ensure!(
+        std::env::consts::OS == "linux",
+        "the image is made of this machine's libraries, so it needs Linux: use `docker build`"
+    );
     let buildah = machine::install("buildah", "buildah")?;
-    let binary = match &arguments.binary {
-        Some(binary) => binary.clone(),
-        None => {
-            cargo_succeeds(&[
-                "build",
-                "--locked",
-                "--release",
-                "--package",
-                "gitops-reverser",
-            ])?;
-            target.join("release/gitops-reverser")
-        }
-    };
-    let default = target.join("gitops-reverser.oci.tar");
+    let binary = build::binary_or_release(arguments.binary.as_deref())?;
+    let default = build::target_directory()?.join("gitops-reverser.oci.tar");
     let output = arguments.output.as_ref().unwrap_or(&default);
-    package(
-        &buildah,
-        &binary,
-        &arguments.tag,
-        output,
-        &target.join("image"),
-    )?;
+    build::with_scratch("image", |scratch| {
+        package(&buildah, &binary, &arguments.tag, output, scratch)
+    })?;
     println!("{} holds {}", output.display(), arguments.tag);
     Ok(ExitCode::SUCCESS)
 }
@@ -72,10 +58,6 @@ pub(crate) fn build_for_tests() -> Result<()> {
 }
 
 fn package(buildah: &Path, binary: &Path, tag: &str, output: &Path, scratch: &Path) -> Result<()> {
-    if scratch.exists() {
-        fs::remove_dir_all(scratch)
-            .with_context(|| format!("cannot remove {}", scratch.display()))?;
-    }
     let context = scratch.join("build");
     let assemble = root().join("image/rootfs.sh");
     succeeds(
@@ -90,15 +72,37 @@ fn package(buildah: &Path, binary: &Path, tag: &str, output: &Path, scratch: &Pa
         context.join("Dockerfile"),
         final_stage.replace("--from=build ", ""),
     )?;
-    let buildah = || {
-        let mut command = Command::new(buildah);
-        command.args(["--storage-driver", "vfs", "--root"]);
-        command.arg(scratch.join("storage"));
-        command
-    };
+    let buildah = || with_storage(buildah, scratch);
     let build = ["build", "--isolation", "chroot", "--tag", tag];
     succeeds(buildah().args(build).arg(&context))?;
     let archive = format!("oci-archive:{}:{tag}", output.display());
-    succeeds(buildah().args(["push", "--quiet", tag, &archive]))?;
-    fs::remove_dir_all(scratch).with_context(|| format!("cannot remove {}", scratch.display()))
+    succeeds(buildah().args(["push", "--quiet", tag, &archive]))
+}
+
+/// Pushes archives of different architectures to a registry as one image index.
+pub(crate) fn push(name: &str, archives: &[PathBuf]) -> Result<()> {
+    let buildah = machine::install("buildah", "buildah")?;
+    build::with_scratch("image", |scratch| {
+        let manifest = |arguments: &[&str]| {
+            succeeds(
+                with_storage(&buildah, scratch)
+                    .arg("manifest")
+                    .args(arguments),
+            )
+        };
+        manifest(&["create", "index"])?;
+        for archive in archives {
+            let archive = format!("oci-archive:{}", archive.display());
+            manifest(&["add", "index", &archive])?;
+        }
+        manifest(&["push", "--all", "index", &format!("docker://{name}")])
+    })
+}
+
+/// Returns a buildah command that keeps its images in `scratch`.
+fn with_storage(buildah: &Path, scratch: &Path) -> Command {
+    let mut command = Command::new(buildah);
+    command.args(["--storage-driver", "vfs", "--root"]);
+    command.arg(scratch.join("storage"));
+    command
 }

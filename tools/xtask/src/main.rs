@@ -15,6 +15,7 @@
 mod build;
 mod controlplane;
 mod image;
+mod release;
 mod test;
 
 use std::ffi::OsString;
@@ -39,6 +40,9 @@ enum Command {
     Demo(Forwarded),
     Test(test::Arguments),
     Image(image::Arguments),
+    /// Run one step of a release. Files go to target/dist.
+    #[command(subcommand)]
+    Release(release::Step),
     /// Print what planning, committing and the running operator cost.
     Bench(Forwarded),
     /// Record what the API server emits for each kind of mutation.
@@ -63,6 +67,7 @@ fn main() -> ExitCode {
         Command::Demo(demo) => demo.run("demo", &[], demo_tools(&demo.arguments)),
         Command::Test(arguments) => test::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
+        Command::Release(step) => release::run(&step),
         Command::Controlplane(arguments) => controlplane::run(&arguments),
         Command::Bench(bench) => bench.run("bench", &[], &[]),
         Command::Capture(capture) => capture.run("codegen", &["capture"], &[]),

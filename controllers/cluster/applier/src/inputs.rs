@@ -90,7 +90,7 @@ fn interval(object: &Value) -> Option<Duration> {
     (millis > 0).then(|| Duration::from_millis(millis).max(MIN_INTERVAL))
 }
 
-fn variable_sources(object: &Value) -> Vec<Reference> {
+pub(crate) fn variable_sources(object: &Value) -> Vec<Reference> {
     let reference = |source: &Value| {
         let mut resources = [CONFIG_MAP, SECRET].into_iter();
         Some(Reference {

@@ -1,4 +1,4 @@
-//! Builds Kubernetes clients from kubeconfigs. A cluster is never reached through a proxy.
+//! Builds Kubernetes clients from kubeconfigs. The operator never reaches a cluster through a proxy.
 //!
 //! The proxy environment variables are for Git hosts. The Kubernetes library would apply them to every kubeconfig
 //! without a proxy of its own, and it is built without proxy support.
@@ -42,7 +42,7 @@ pub enum OwnClusterError {
 }
 
 /// Describes an error. That of the parser is left out, because it quotes lines of the file.
-fn without_content(error: &KubeconfigError) -> String {
+pub(crate) fn without_content(error: &KubeconfigError) -> String {
     match error {
         KubeconfigError::Parse(_) => "it does not parse as a kubeconfig".to_owned(),
         other => other.to_string(),
@@ -116,7 +116,7 @@ pub fn server(kubeconfig: &Kubeconfig) -> &str {
         .unwrap_or_default()
 }
 
-fn in_use(kubeconfig: &Kubeconfig) -> Option<&Cluster> {
+pub(crate) fn in_use(kubeconfig: &Kubeconfig) -> Option<&Cluster> {
     let current = kubeconfig.current_context.as_deref()?;
     let mut contexts = kubeconfig.contexts.iter();
     let context = contexts.find(|context| context.name == current)?;
@@ -128,7 +128,7 @@ fn in_use(kubeconfig: &Kubeconfig) -> Option<&Cluster> {
         .as_ref()
 }
 
-async fn config(kubeconfig: Kubeconfig) -> Result<Config, KubeconfigError> {
+pub(crate) async fn config(kubeconfig: Kubeconfig) -> Result<Config, KubeconfigError> {
     let options = KubeConfigOptions::default();
     let mut config = Config::from_custom_kubeconfig(normalized(kubeconfig), &options).await?;
     take_proxy_out(&mut config);

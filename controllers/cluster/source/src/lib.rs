@@ -32,7 +32,7 @@ mod watch;
 
 pub use actor::{Clock, Publishers, Source};
 pub use appliers::{ApplierLookup, ApplierSettings, Appliers, Detection};
-pub use catalog::{KindSchema, TypeCatalogView};
+pub use catalog::{Discovery, KindSchema, TypeCatalogView};
 pub use checkpoint::{Checkpoints, TargetCheckpoints};
 pub use connection::Connection;
 pub use declaration::{ClusterGrant, ItemDeclaration, RuleDeclaration, TargetDeclaration};

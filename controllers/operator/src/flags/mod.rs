@@ -9,6 +9,7 @@ mod check;
 pub mod git;
 pub mod ingress;
 pub mod leader_election;
+pub mod local;
 pub mod logging;
 mod parse;
 pub mod redis;
@@ -21,7 +22,11 @@ use std::fmt;
 
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 
+pub(crate) use parse::unknown_command;
 pub use parse::{Parsed, parse};
+
+/// The name of the binary.
+pub(crate) const PROGRAM: &str = "gitops-reverser";
 
 /// The exit codes, as listed by `--help`.
 const EXIT_CODES: &str = "Exit codes:
@@ -37,7 +42,7 @@ const BOOL: &str = "BOOL";
 /// Without a subcommand, runs the operator until it receives a signal.
 #[derive(Debug, Clone, Parser)]
 #[command(
-    name = "gitops-reverser",
+    name = PROGRAM,
     version = crate::build_info::VERSION,
     after_help = EXIT_CODES,
     args_override_self = true
@@ -54,10 +59,15 @@ pub struct CommandLine {
 /// The subcommands.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
-    /// Check whether a local directory can be mirrored into, and report what would have to change.
-    Analyze(cli::Analyze),
-    /// Show what mirroring the given objects would change in a local directory.
-    Plan(Box<cli::Plan>),
+    #[command(flatten)]
+    Cluster(local::ClusterCommand),
+    #[command(flatten)]
+    Offline(local::OfflineCommand),
+    /// Print the completion script for a shell.
+    Completion {
+        /// The shell that will load the script.
+        shell: clap_complete::Shell,
+    },
     /// Create or update the CRDs in the cluster, unless objects would lose fields.
     UpgradeCrds,
     /// Print a page of the reference.
@@ -144,8 +154,10 @@ pub struct ValidationError {
 /// The kinds of [`ValidationError`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
-    /// There is no such flag or subcommand; holds clap's message.
+    /// There is no such flag; holds clap's message.
     Unknown(String),
+    /// There is no such subcommand; holds the whole message.
+    UnknownCommand(String),
     /// The value is invalid; holds a description of the valid ones.
     Expected(String),
 }
@@ -154,7 +166,9 @@ impl fmt::Display for ValidationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let field = &self.field;
         match (&self.problem, &self.value) {
-            (Problem::Unknown(message), _) => f.write_str(message),
+            (Problem::Unknown(message) | Problem::UnknownCommand(message), _) => {
+                f.write_str(message)
+            }
             (Problem::Expected(allowed), Some(value)) => {
                 write!(f, "{field}: {value:?} is not allowed; allowed: {allowed}")
             }

@@ -9,7 +9,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 
 use super::value::byte_size;
-use super::{CommandLine, Problem, ValidationError, attribution, check, command};
+use super::{CommandLine, PROGRAM, Problem, ValidationError, attribution, check, command};
 use crate::environment::Environment;
 
 /// The result of parsing the command line.
@@ -28,7 +28,7 @@ pub fn parse(words: impl IntoIterator<Item = String>, environment: &Environment)
     let mut words: Vec<String> = words.into_iter().map(with_two_dashes).collect();
     let mut problems: Vec<ValidationError> = Vec::new();
     let matches = loop {
-        let line = std::iter::once("gitops-reverser").chain(words.iter().map(String::as_str));
+        let line = std::iter::once(PROGRAM).chain(words.iter().map(String::as_str));
         match command().try_get_matches_from(line) {
             Ok(matches) => break matches,
             Err(error)
@@ -41,9 +41,11 @@ pub fn parse(words: impl IntoIterator<Item = String>, environment: &Environment)
             }
             Err(error) => {
                 let problem = problem_of(&error);
-                let removed = remove(&mut words, &problem);
+                // The words after a mistyped subcommand are not meant for the operator.
+                let is_last = matches!(problem.problem, Problem::UnknownCommand(_))
+                    || !remove(&mut words, &problem);
                 problems.push(problem);
-                if !removed {
+                if is_last {
                     return Parsed::Refuse(problems);
                 }
             }
@@ -123,7 +125,11 @@ fn problem_of(error: &clap::Error) -> ValidationError {
         .map_or("command line", flag_name)
         .to_owned();
     let (value, problem) = match error.kind() {
-        ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => {
+        ErrorKind::InvalidSubcommand => (
+            None,
+            Problem::UnknownCommand(unknown_command(error, PROGRAM)),
+        ),
+        ErrorKind::UnknownArgument => {
             // What follows an `=` may be a secret.
             let message = error.render().to_string();
             let message = message.replace(argument.as_deref().unwrap_or(&field), &field);
@@ -147,6 +153,22 @@ fn problem_of(error: &clap::Error) -> ValidationError {
         field,
         value,
         problem,
+    }
+}
+
+/// Describes a mistyped subcommand in one line.
+pub(crate) fn unknown_command(error: &clap::Error, program: &str) -> String {
+    let word = error.get(ContextKind::InvalidSubcommand);
+    let word = word.map(ToString::to_string).unwrap_or_default();
+    // What follows an `=` may be a secret.
+    let name = flag_name(&word);
+    let closest = match error.get(ContextKind::SuggestedSubcommand) {
+        Some(ContextValue::Strings(by_similarity)) => by_similarity.last(),
+        _ => None,
+    };
+    match closest {
+        Some(closest) => format!("unknown command {name:?}; did you mean {closest:?}?"),
+        None => format!("unknown command {name:?}; see {program} --help"),
     }
 }
 

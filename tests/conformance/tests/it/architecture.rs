@@ -11,6 +11,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package, Package
 /// not exist.
 const SPEAK_KUBERNETES: &[&str] = &[
     "applier",
+    "cli",
     "client",
     "source",
     "reconcilers",

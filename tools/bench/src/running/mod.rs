@@ -1,7 +1,8 @@
 //! Benchmarks of the running operator: `operator` measures one edit at a time, `load` many at once, `scale` a large
-//! installation, and `admission` the webhook. `folder` generates what it mirrors.
+//! installation, and `admission` the webhook. `folder` generates what it mirrors. `diff` measures that command.
 
 pub(crate) mod admission;
+pub(crate) mod diff;
 pub(crate) mod folder;
 pub(crate) mod load;
 pub(crate) mod operator;

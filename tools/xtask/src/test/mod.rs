@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 use toolchain::repository::{cargo, root};
-use toolchain::{Tool, machine};
+use toolchain::{Tool, Tools, machine};
 
 use self::runner::{Run, TestBinary};
 use self::suites::Suite;
@@ -116,6 +116,7 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
         go_checks()
     });
     report.stage("shellcheck", |_| shellcheck());
+    report.stage("actionlint", |_| actionlint());
     report.stage("clippy", |_| {
         let all = ["clippy", "--workspace", "--all-targets"];
         succeeds(cargo().args(all).args(["--", "-D", "warnings"]))
@@ -145,6 +146,17 @@ fn shellcheck() -> Result<()> {
     let scripts = [".ci/run", "image/rootfs.sh", "tests/node/node.sh"];
     let program = machine::install("shellcheck", "shellcheck")?;
     succeeds(Command::new(program).args(scripts).current_dir(root()))
+}
+
+/// Checks the workflows, and their scripts with the shellcheck on `PATH`.
+fn actionlint() -> Result<()> {
+    let tools = Tools::ensure(&[Tool::Actionlint])?;
+    let mut command = Command::new(tools.path(Tool::Actionlint)?);
+    // Without arguments it fails in a copy of the sources that has no `.git`.
+    for workflow in root().join(".github/workflows").read_dir()? {
+        command.arg(workflow?.path());
+    }
+    succeeds(command.current_dir(root()))
 }
 
 /// Runs gofmt and `go vet` on the Go programs that are our own.

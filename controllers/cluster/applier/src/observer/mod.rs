@@ -6,6 +6,7 @@
 mod describe;
 mod findings;
 mod handle;
+mod once;
 mod read;
 mod report;
 
@@ -22,6 +23,7 @@ use writer::observation::{ApplierState, Reading};
 pub use self::findings::{Findings, Found};
 use self::handle::State;
 pub use self::handle::{Clients, Handle, Subject};
+pub use self::once::{Described, describe_marked};
 use self::read::Unread;
 use self::report::Link;
 use crate::Host;

@@ -33,28 +33,9 @@ impl Observer {
         known: Option<Applier>,
     ) -> Result<Read, Unread> {
         let api = Api(self.state.borrow().clients.source.clone());
-        let named = |kind, namespace: &str, name: &str| Applier {
-            kind,
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        };
-        let candidates = match (owner, known) {
-            (_, Some(known)) => Ok(vec![known]),
-            (ApplierOwner::Flux { namespace, name }, _) => {
-                Ok(vec![named(ApplierKind::Flux, namespace, name)])
-            }
-            (ApplierOwner::ArgoCd { instance }, _) => match instance.split_once('_') {
-                Some((namespace, name)) => Ok(vec![named(ApplierKind::ArgoCd, namespace, name)]),
-                None => {
-                    let namespaces = namespaces_of_application(&api, instance).await;
-                    namespaces.map(|all| {
-                        all.iter()
-                            .map(|at| named(ApplierKind::ArgoCd, at, instance))
-                            .collect()
-                    })
-                }
-            },
-            (ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. }, _) => Ok(Vec::new()),
+        let candidates = match known {
+            Some(known) => Ok(vec![known]),
+            None => candidates(&api, owner).await,
         };
         let mut best = unreadable(owner.clone(), None, ApiError::NotFound(owner.to_string()))?;
         for applier in candidates
@@ -223,6 +204,32 @@ impl Observer {
     }
 }
 
+/// Returns the appliers that a mark may name.
+pub(super) async fn candidates(api: &Api, owner: &ApplierOwner) -> Result<Vec<Applier>, ApiError> {
+    let named = |kind, namespace: &str, name: &str| Applier {
+        kind,
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    };
+    match owner {
+        ApplierOwner::Flux { namespace, name } => {
+            Ok(vec![named(ApplierKind::Flux, namespace, name)])
+        }
+        ApplierOwner::ArgoCd { instance } => match instance.split_once('_') {
+            Some((namespace, name)) => Ok(vec![named(ApplierKind::ArgoCd, namespace, name)]),
+            None => {
+                let namespaces = namespaces_of_application(api, instance).await;
+                namespaces.map(|all| {
+                    all.iter()
+                        .map(|at| named(ApplierKind::ArgoCd, at, instance))
+                        .collect()
+                })
+            }
+        },
+        ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. } => Ok(Vec::new()),
+    }
+}
+
 /// A tracking annotation does not name the namespace of an Application in Argo CD's own.
 async fn namespaces_of_application(api: &Api, name: &str) -> Result<Vec<String>, ApiError> {
     match api.find(APPLICATION, name).await {
@@ -236,7 +243,7 @@ async fn namespaces_of_application(api: &Api, name: &str) -> Result<Vec<String>,
 }
 
 /// Returns the branch and the GitRepository of a Kustomization, if it has them.
-async fn source_of_kustomization(
+pub(super) async fn source_of_kustomization(
     api: &Api,
     kustomization: &Value,
 ) -> Result<(Option<Source>, Value), ApiError> {

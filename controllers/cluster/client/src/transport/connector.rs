@@ -9,6 +9,7 @@ use http::Uri;
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
+use hyper_util::rt::TokioIo;
 use kube::Config;
 use kube::client::ConfigExt;
 use kube::config::AuthInfo;
@@ -16,6 +17,7 @@ use rustls::ClientConfig;
 use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio::net::TcpStream;
 use tower::ServiceExt;
 use tower::util::BoxCloneSyncService;
 
@@ -23,6 +25,9 @@ use super::ClientError;
 
 /// Resolves a host name.
 pub(super) type Resolver = BoxCloneSyncService<Name, std::vec::IntoIter<SocketAddr>, io::Error>;
+
+/// Opens a TCP connection, directly or through a proxy.
+pub(super) type Dialer = BoxCloneSyncService<Uri, TokioIo<TcpStream>, io::Error>;
 
 /// Returns the system's resolver.
 pub(super) fn system_resolver() -> Resolver {
@@ -36,7 +41,7 @@ pub(super) struct Connector {
     /// Limits the lookup, the connection and its handshake together.
     pub(super) timeout: Option<Duration>,
     /// Tries the other address family after 300 ms, and divides the timeout among the addresses of one family.
-    tcp: HttpConnector<Resolver>,
+    pub(super) tcp: Dialer,
     tls: ClientConfig,
     server_name: ServerName<'static>,
 }
@@ -63,7 +68,7 @@ impl Connector {
         Ok(Self {
             server: config.cluster_url.clone(),
             timeout: config.connect_timeout,
-            tcp,
+            tcp: Dialer::new(tcp.map_err(io::Error::other)),
             tls,
             server_name,
         })
@@ -90,4 +95,4 @@ impl Connector {
 }
 
 /// The service that opens a connection.
-pub(super) type Https = HttpsConnector<HttpConnector<Resolver>>;
+pub(super) type Https = HttpsConnector<Dialer>;

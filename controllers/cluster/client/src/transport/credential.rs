@@ -14,7 +14,8 @@ use rustls::sign::CertifiedKey;
 use secrecy::ExposeSecret;
 use zeroize::Zeroizing;
 
-use super::{ClientError, plugin};
+use super::ClientError;
+use super::plugin::{self, Attendance};
 
 /// How often a credential in files is read again. The kubelet rotates the token of a Pod in place.
 const FILE_RELOAD_INTERVAL: Duration = Duration::from_secs(50);
@@ -30,7 +31,10 @@ pub(super) struct Credential {
 }
 
 /// Reads the user's files, and runs its credential plugin unless it has a token, a password or a certificate.
-pub(super) async fn load(user: &AuthInfo) -> Result<Credential, ClientError> {
+pub(super) async fn load(
+    user: &AuthInfo,
+    attendance: Attendance,
+) -> Result<Credential, ClientError> {
     let files = [&user.token_file, &user.client_certificate, &user.client_key];
     let has_files = files.into_iter().any(|path| given(path).is_some());
     let mut credential = Credential {
@@ -43,7 +47,10 @@ pub(super) async fn load(user: &AuthInfo) -> Result<Credential, ClientError> {
         &credential.authorization,
         &credential.certificate,
     ) {
-        let output = plugin::run(exec).await?;
+        let output = match attendance {
+            Attendance::Unattended => plugin::run(exec).await?,
+            Attendance::Attended => plugin::run_attended(exec).await?,
+        };
         if !output.token.is_empty() {
             credential.authorization = Some(bearer(&output.token)?);
         }
@@ -150,7 +157,11 @@ mod tests {
     use super::*;
 
     async fn loaded(user: Value) -> Result<Credential, ClientError> {
-        load(&serde_json::from_value(user).unwrap()).await
+        load(
+            &serde_json::from_value(user).unwrap(),
+            Attendance::Unattended,
+        )
+        .await
     }
 
     #[tokio::test]

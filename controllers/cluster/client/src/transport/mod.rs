@@ -10,6 +10,7 @@ mod deadline;
 mod error;
 mod fence;
 mod plugin;
+mod proxy;
 mod request_pool;
 mod session;
 #[cfg(test)]
@@ -31,6 +32,7 @@ use connector::Connector;
 use deadline::{Deadline, TimedBody};
 pub use error::ClientError;
 pub use fence::WriteFence;
+use plugin::Attendance;
 use session::Sessions;
 
 type ResponseBody = UnsyncBoxBody<Bytes, hyper::Error>;
@@ -41,11 +43,40 @@ pub(crate) async fn builder(
     config: &Config,
     fence: WriteFence,
 ) -> Result<ClientBuilder<Stack>, ClientError> {
+    let connector = Connector::new(config, connector::system_resolver())?;
+    assemble(config, fence, connector, Attendance::Unattended).await
+}
+
+/// Returns the builder of a client for the command line, which uses `proxy_url` or the proxy of the environment.
+pub(crate) async fn attended_builder(
+    config: &Config,
+    proxy_url: Option<&str>,
+) -> Result<ClientBuilder<Stack>, ClientError> {
+    let mut connector = Connector::new(config, connector::system_resolver())?;
+    if let Some(proxy) = proxy::choose(&config.cluster_url, proxy_url, |name| {
+        std::env::var(name).ok()
+    })? {
+        connector.tcp = proxy::through(&proxy, connector.tcp)?;
+    }
+    assemble(
+        config,
+        WriteFence::default(),
+        connector,
+        Attendance::Attended,
+    )
+    .await
+}
+
+async fn assemble(
+    config: &Config,
+    fence: WriteFence,
+    connector: Connector,
+    attendance: Attendance,
+) -> Result<ClientBuilder<Stack>, ClientError> {
     let impersonation = config.extra_headers_layer().map_err(|_| {
         ClientError::Config("the user that it impersonates contains a control character")
     })?;
-    let connector = Connector::new(config, connector::system_resolver())?;
-    let sessions = Arc::new(Sessions::new(&config.auth_info, connector).await?);
+    let sessions = Arc::new(Sessions::new(&config.auth_info, connector, attendance).await?);
     let auth_provider = plugin::auth_provider(config).await?;
     // The fence is below the retries and the renewal of the credential, both of which can take long.
     let send = move |request: Request<Body>| {

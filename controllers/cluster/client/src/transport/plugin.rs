@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use kube::Config;
 use kube::client::ConfigExt;
 use kube::client::middleware::AuthLayer;
-use kube::config::ExecConfig;
+use kube::config::{ExecConfig, ExecInteractiveMode};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde_json::json;
@@ -24,6 +24,13 @@ use super::ClientError;
 /// Leaves half of a request's deadline for the request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_OUTPUT_BYTES: u64 = 1 << 20;
+
+/// Whether somebody can answer a plugin's prompts.
+#[derive(Clone, Copy)]
+pub(super) enum Attendance {
+    Unattended,
+    Attended,
+}
 
 /// The credential that a plugin printed. Absent parts are empty.
 pub(super) struct Output {
@@ -55,9 +62,33 @@ pub(super) async fn run(exec: &ExecConfig) -> Result<Output, ClientError> {
     parse(&printed).ok_or(ClientError::PluginOutput)
 }
 
+/// Runs an `exec` plugin as kubectl does: in the foreground of the terminal, for as long as a login takes.
+pub(super) async fn run_attended(exec: &ExecConfig) -> Result<Output, ClientError> {
+    let cannot_run = |error: io::Error| ClientError::PluginStart(error.kind());
+    let is_interactive =
+        io::stdin().is_terminal() && exec.interactive_mode != Some(ExecInteractiveMode::Never);
+    let mut command = command(exec, is_interactive)?;
+    if is_interactive {
+        command.stdin(Stdio::inherit());
+    }
+    let child = command
+        .stderr(Stdio::inherit())
+        .spawn()
+        .map_err(cannot_run)?;
+    let output = child.wait_with_output().await.map_err(cannot_run)?;
+    let printed = Zeroizing::new(output.stdout);
+    if !output.status.success() {
+        return Err(ClientError::PluginFailed(output.status));
+    }
+    parse(&printed).ok_or(ClientError::PluginOutput)
+}
+
 async fn standard_output(exec: &ExecConfig) -> Result<Zeroizing<Vec<u8>>, ClientError> {
     let cannot_run = |error: io::Error| ClientError::PluginStart(error.kind());
-    let mut child = command(exec)?.spawn().map_err(cannot_run)?;
+    let mut child = command(exec, false)?
+        .process_group(0)
+        .spawn()
+        .map_err(cannot_run)?;
     let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
     let mut printed = Zeroizing::new(Vec::new());
     let stdout = child.stdout.take().ok_or(ClientError::PluginOutput)?;
@@ -75,12 +106,12 @@ async fn standard_output(exec: &ExecConfig) -> Result<Zeroizing<Vec<u8>>, Client
     }
 }
 
-fn command(exec: &ExecConfig) -> Result<Command, ClientError> {
+fn command(exec: &ExecConfig, is_interactive: bool) -> Result<Command, ClientError> {
     let program = exec.command.as_deref();
     let mut command = Command::new(program.ok_or(ClientError::Config("exec has no command"))?);
     let variables = exec.env.iter().flatten();
     let mut info = json!({
-        "apiVersion": exec.api_version, "kind": "ExecCredential", "spec": {"interactive": false},
+        "apiVersion": exec.api_version, "kind": "ExecCredential", "spec": {"interactive": is_interactive},
     });
     if let Some(cluster) = &exec.cluster {
         info["spec"]["cluster"] = json!(cluster);
@@ -96,8 +127,7 @@ fn command(exec: &ExecConfig) -> Result<Command, ClientError> {
         .env("KUBERNETES_EXEC_INFO", info.to_string())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        .stderr(stderr)
-        .process_group(0);
+        .stderr(stderr);
     Ok(command)
 }
 

@@ -15,6 +15,7 @@ use tower::BoxError;
 
 use super::connector::Connector;
 use super::credential::{self, Credential};
+use super::plugin::Attendance;
 use super::request_pool::RequestPool;
 use super::watch_pool::{Sent, WatchPool};
 use super::{ClientError, ResponseBody, WriteFence, is_watch};
@@ -87,6 +88,7 @@ impl Session {
 /// The source of a client's current session.
 pub(super) struct Sessions {
     user: Arc<AuthInfo>,
+    attendance: Attendance,
     connector: Connector,
     /// Stays locked during a renewal, so that concurrent requests share it.
     state: Mutex<State>,
@@ -102,10 +104,15 @@ struct State {
 
 impl Sessions {
     /// Loads the first credential. No connection is opened.
-    pub(super) async fn new(user: &AuthInfo, connector: Connector) -> Result<Self, ClientError> {
-        let session = Session::new(credential::load(user).await?, &connector, None);
+    pub(super) async fn new(
+        user: &AuthInfo,
+        connector: Connector,
+        attendance: Attendance,
+    ) -> Result<Self, ClientError> {
+        let session = Session::new(credential::load(user, attendance).await?, &connector, None);
         Ok(Self {
             user: Arc::new(user.clone()),
+            attendance,
             connector,
             state: Mutex::new(State {
                 session: Arc::new(session),
@@ -120,8 +127,8 @@ impl Sessions {
         let mut state = self.state.lock().await;
         let may_renew = state.last_renewal.0.elapsed() >= MIN_RENEWAL_INTERVAL;
         if state.renewal.is_empty() && may_renew && state.session.needs_renewal() {
-            let user = Arc::clone(&self.user);
-            (state.renewal).spawn(async move { credential::load(&user).await });
+            let (user, attendance) = (Arc::clone(&self.user), self.attendance);
+            (state.renewal).spawn(async move { credential::load(&user, attendance).await });
         }
         if let Some(ended) = state.renewal.join_next().await {
             let interrupted = ClientError::Config("the renewal of the credential was interrupted");

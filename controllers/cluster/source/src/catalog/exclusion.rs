@@ -33,7 +33,7 @@ const OWN_GROUP: &str = "configbutler.ai";
 
 /// Returns whether `resources: ["*"]` leaves the type out. `api_groups` are those of the rule's item: naming the
 /// operator's group selects its kinds.
-pub(crate) fn is_excluded_from_wildcard(type_id: &TypeId, api_groups: &[String]) -> bool {
+pub fn is_excluded_from_wildcard(type_id: &TypeId, api_groups: &[String]) -> bool {
     ONLY_BY_NAME.contains(&(&*type_id.group, &*type_id.resource))
         || (&*type_id.group == OWN_GROUP && !api_groups.iter().any(|group| group == OWN_GROUP))
 }

@@ -15,6 +15,7 @@ pub(crate) mod discovery;
 #[cfg(test)]
 pub(crate) mod fixture;
 pub(crate) mod informers;
+mod once;
 pub(crate) mod schemas;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ use std::collections::BTreeMap;
 use model::{ServedType, TypeId};
 
 pub use followability::{Followability, Obstacle, Policy};
+pub use once::Discovery;
 pub use registry::Registry;
 pub use scan::{GroupVersionScan, ResourceScope, Scan, ServedResource};
 pub use schemas::KindSchema;

@@ -12,4 +12,5 @@ pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
 pub use snapshot::Reduction;
 
-pub use preview::without_applied_values;
+pub use preview::{users_changes, without_applied_values};
+pub use snapshot::distrust_lists;

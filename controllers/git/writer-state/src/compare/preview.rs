@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
 use manifests::{Folder, Intent, Policy};
-use model::{Collection, DesiredObject, FileTree, ReadError, Scope, Selector, Snapshot, TargetKey};
+use model::{
+    ApplierOwner, Collection, DesiredObject, FileTree, ReadError, Scope, Selector, Snapshot,
+    TargetKey,
+};
 
 use super::Reduction;
 use crate::applier::SnapshotBase;
@@ -21,6 +24,22 @@ pub fn without_applied_values(
     folder: &mut Folder,
     tree: FileTree<'_>,
     policy: &Policy,
+) -> Result<Vec<Intent>, ReadError> {
+    users_changes(intents, target, folder, tree, policy, |_| true)
+}
+
+/// Like [`without_applied_values`], but a missing field counts as a user's removal only if the object's applier is
+/// verified to have applied every field of this tree.
+///
+/// # Errors
+/// Fails if file content cannot be read.
+pub fn users_changes(
+    intents: &[Intent],
+    target: &TargetKey,
+    folder: &mut Folder,
+    tree: FileTree<'_>,
+    policy: &Policy,
+    is_verified: impl Fn(&ApplierOwner) -> bool,
 ) -> Result<Vec<Intent>, ReadError> {
     let mut intents = intents.to_vec();
     let mut applied: Vec<&mut Arc<DesiredObject>> =
@@ -54,7 +73,11 @@ pub fn without_applied_values(
         .filter_map(|object| object.applier())
         .collect();
     let base = SnapshotBase {
-        verified: owners.into_iter().cloned().collect(),
+        verified: owners
+            .into_iter()
+            .filter(|owner| is_verified(owner))
+            .cloned()
+            .collect(),
         ..SnapshotBase::default()
     };
     let Some(tip) = RenderedFolder::read(folder, tree, &policy)? else {

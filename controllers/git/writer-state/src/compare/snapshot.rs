@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use manifests::Intent;
 use manifests::plan::RenderedFolder;
-use model::fields::{Ownership, diff};
+use model::fields::{Ownership, Replaced, diff};
 use model::{ApplierOwner, DesiredObject, FieldPath, ReadError, ResourceId, Snapshot};
 use serde_json::{Map, Value};
 use status_store::Leftover;
@@ -462,5 +462,22 @@ fn leftover(id: &ResourceId, field: &FieldPath, owners: &Ownership) -> Leftover 
         object: id.to_string(),
         field: field.to_string(),
         manager: owners.other_owner(field).unwrap_or_default().to_owned(),
+    }
+}
+
+/// Has changed lists without merge keys refused. Their last editor owns all of them, also an item in which a patch has
+/// put a substituted secret.
+pub fn distrust_lists(object: &mut Arc<DesiredObject>) {
+    let live = Value::Object(object.value());
+    let changed = object.changed_fields().unwrap_or_default().iter();
+    let lists = changed.filter(|field| field.get(&live).is_some_and(Value::is_array));
+    let replaced: Vec<_> = lists
+        .map(|field| Replaced {
+            field: field.clone(),
+            value: None,
+        })
+        .collect();
+    if !replaced.is_empty() {
+        *object = Arc::new(DesiredObject::clone(object).with_replaced(replaced));
     }
 }

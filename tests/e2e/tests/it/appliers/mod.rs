@@ -13,6 +13,7 @@ mod folder;
 mod lifecycle;
 mod measured;
 mod overwrites;
+mod pull;
 mod removals;
 mod report;
 mod restarts;

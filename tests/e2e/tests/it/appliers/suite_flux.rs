@@ -14,7 +14,7 @@ use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
 use super::suite::Suite;
 use super::tree::PATH;
-use super::{Applier, Kinds, Override, flux_builds, secrets, transformations};
+use super::{Applier, Kinds, Override, flux_builds, pull, secrets, transformations};
 
 const NAMESPACE: &str = Flux::NAMESPACE;
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
@@ -47,6 +47,9 @@ super::tests! { ignore = "suite flux";
     secrets::edits_of_a_secret_on_both_sides_survive_and_leak_nowhere,
     flux_builds::previews_and_reviews_account_for_the_appliers_patches,
     flux_builds::a_folder_builds_without_its_last_document,
+    pull::pull_writes_the_same_bytes_into_an_overlay_as_the_operator,
+    pull::pull_takes_a_removal_but_does_not_revert_an_unapplied_commit,
+    pull::pull_neither_writes_nor_prints_substituted_values,
     triggers::a_changed_spec_or_variable_is_applied,
     triggers::a_dependency_is_awaited_and_the_interval_applies_again,
     transformations::substituted_values_and_chart_output_stay_out_of_git,

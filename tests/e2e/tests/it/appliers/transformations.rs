@@ -274,7 +274,7 @@ fn wait_explained(folder: &Folder, reason: &str, object: &str) {
     });
 }
 
-fn deployment(folder: &Folder, name: &str, image: &str, more_args: &[&str]) -> Value {
+pub(super) fn deployment(folder: &Folder, name: &str, image: &str, more_args: &[&str]) -> Value {
     let args = [&["--verbose"], more_args].concat();
     let pod = json!({
         "metadata": {"labels": {"app": name}},
@@ -284,7 +284,7 @@ fn deployment(folder: &Folder, name: &str, image: &str, more_args: &[&str]) -> V
     DEPLOYMENT.object(&folder.name, name, json!({"spec": spec}))
 }
 
-fn kustomization(resources: &[&str]) -> Value {
+pub(super) fn kustomization(resources: &[&str]) -> Value {
     json!({"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": resources})
 }
 

@@ -5,11 +5,9 @@ use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Policy, PruneMode};
-use model::fields::Replaced;
 use model::{DesiredObject, FileTree, Files, Namespace, Snapshot};
-use serde_json::Value;
 use writer_state::applier::{Findings, SnapshotBase};
-use writer_state::compare::Reduction;
+use writer_state::compare::{Reduction, distrust_lists};
 
 use super::MAX_COMMITS;
 use crate::cycle::CycleError;
@@ -178,22 +176,5 @@ impl Cycle<'_> {
             }
         }
         Ok(())
-    }
-}
-
-/// Has changed lists without merge keys refused. Their last editor owns all of them, also an item in which a patch has
-/// put a substituted secret.
-fn distrust_lists(object: &mut Arc<DesiredObject>) {
-    let live = Value::Object(object.value());
-    let changed = object.changed_fields().unwrap_or_default().iter();
-    let lists = changed.filter(|field| field.get(&live).is_some_and(Value::is_array));
-    let replaced: Vec<_> = lists
-        .map(|field| Replaced {
-            field: field.clone(),
-            value: None,
-        })
-        .collect();
-    if !replaced.is_empty() {
-        *object = Arc::new(DesiredObject::clone(object).with_replaced(replaced));
     }
 }

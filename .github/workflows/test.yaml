@@ -1,0 +1,54 @@
+name: Test
+
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+env:
+  CARGO_INCREMENTAL: "0"
+
+jobs:
+  test:
+    # A branch of this repository is tested by its push.
+    if: github.event.pull_request.head.repo.full_name != github.repository
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # As root on Debian, xtask installs the packages that the tests need.
+    container:
+      image: docker.io/library/rust:1.95.0-bookworm
+      options: --init --shm-size=1g
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - name: Let root use the runner's checkout
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        id: go
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/cache@668228422ae6a00e4ad889ee87cd7109ec5666a7 # v5.0.4
+        with:
+          path: ~/.cache/gitops-reverser/controlplane
+          key: tools-${{ steps.go.outputs.go-version }}-${{ hashFiles('tests/controlplane/**', 'tests/oracle/**', 'tools/toolchain/**') }}
+      - run: cargo xtask test
+
+  macos:
+    if: github.event.pull_request.head.repo.full_name != github.repository
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - run: cargo check --locked --package gitops-reverser --package xtask

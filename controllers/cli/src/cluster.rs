@@ -1,0 +1,99 @@
+//! Connects to the cluster of the user's kubeconfig, and discovers its types.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
+use clap::Args;
+use client::user::UserClient;
+use manifests::TypeCatalog;
+use model::selector::LabelSelector;
+use model::{Namespace, Selector, Sensitivity};
+use source::{Connection, Discovery, Settings};
+use tokio::runtime::Runtime;
+
+use super::Problem;
+
+/// Shorter than the operator's, because somebody is waiting.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The flags that kubectl has too.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ClusterFlags {
+    /// The kubeconfig to use instead of $KUBECONFIG or ~/.kube/config.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) kubeconfig: Option<PathBuf>,
+    /// The kubeconfig context to use instead of the current one.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) context: Option<String>,
+    /// The namespace. Defaults to those of the folder's documents, or else to that of the context.
+    #[arg(short, long, value_name = "NAME", value_parser = |name: &str| Namespace::new(name))]
+    pub(crate) namespace: Option<Namespace>,
+    /// Only objects with these labels, such as app=web,tier!=cache.
+    #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
+    pub(crate) selector: Option<Selector>,
+}
+
+fn selector(text: &str) -> Result<Selector, String> {
+    LabelSelector::parse(text)?;
+    serde_json::from_value(text.into()).map_err(|error| error.to_string())
+}
+
+/// A cluster that has answered discovery.
+pub(crate) struct Cluster {
+    pub(crate) client: kube::Client,
+    pub(crate) connection: Connection,
+    pub(crate) settings: Settings,
+    pub(crate) discovery: Discovery,
+    /// The namespace of the kubeconfig's context.
+    pub(crate) default_namespace: Namespace,
+    runtime: Runtime,
+}
+
+impl ClusterFlags {
+    /// Reads the kubeconfig, runs its credential plugin and discovers the cluster's types.
+    pub(crate) fn connect(&self, sensitivity: Sensitivity) -> Result<Cluster, Problem> {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .context("cannot start the async runtime")?;
+        let connecting = UserClient::new(self.kubeconfig.as_deref(), self.context.as_deref());
+        let UserClient { client, server } = runtime
+            .block_on(connecting)
+            .map_err(|problem| format!("cannot use the kubeconfig: {problem}"))?;
+        let default_namespace = Namespace::new(client.default_namespace())
+            .map_err(|error| format!("cannot use the kubeconfig: {error}"))?;
+        let settings = Settings {
+            answer_limit: DISCOVERY_TIMEOUT,
+            ..Settings::documented(sensitivity, vec![views::GROUP.to_owned()])
+        };
+        let connection = Connection::new(client.clone());
+        let discovery = runtime.block_on(connection.discover(&settings));
+        let discovery = discovery.map_err(|problem| {
+            anyhow!(
+                "cannot read the cluster at {server}: {problem}; check --kubeconfig and --context"
+            )
+        })?;
+        Ok(Cluster {
+            client,
+            connection,
+            settings,
+            discovery,
+            default_namespace,
+            runtime,
+        })
+    }
+}
+
+impl Cluster {
+    /// Waits for a request.
+    pub(crate) fn block_on<T>(&self, request: impl Future<Output = T>) -> T {
+        self.runtime.block_on(request)
+    }
+
+    /// Returns the served kinds, for matching documents with objects.
+    pub(crate) fn catalog(&self) -> TypeCatalog {
+        self.discovery.catalog.view().types.iter().collect()
+    }
+}

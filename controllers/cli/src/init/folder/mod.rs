@@ -1,0 +1,246 @@
+//! Derives a target's settings and watched types from its folder.
+
+use std::collections::BTreeSet;
+
+use manifests::folder::{Document, Folder, Join, Joining, TypeCatalog};
+use manifests::kustomize::fidelity::divergences;
+use model::{Content, FileEntry, FileTree, FolderPath, Layout, Namespace, RepoPath, TypeId};
+use serde_json::{Value, json};
+use sops::sops_config::{bootstrapped_for, config_paths};
+use sops::{Recipient, SopsConfig};
+
+use super::rules::{Watched, secrets};
+use super::script::Script;
+use crate::disk::unread;
+use crate::objects::is_never_mirrored;
+use crate::report::Issue;
+use crate::{Problem, analyze, recursion};
+
+/// The types for a folder without documents. `*` would include Secrets, which need encryption.
+const DEFAULT_TYPES: [(&str, &str); 7] = [
+    ("", "configmaps"),
+    ("", "services"),
+    ("apps", "daemonsets"),
+    ("apps", "deployments"),
+    ("apps", "statefulsets"),
+    ("batch", "cronjobs"),
+    ("networking.k8s.io", "ingresses"),
+];
+
+pub(super) struct Options {
+    pub(super) path: FolderPath,
+    pub(super) catalog: TypeCatalog,
+    /// The value of `-n`.
+    pub(super) namespace: Option<Namespace>,
+    pub(super) context_namespace: Namespace,
+    pub(super) provider_namespace: Namespace,
+    pub(super) recipients: BTreeSet<Recipient>,
+}
+
+#[derive(Debug)]
+pub(super) struct Target {
+    /// The namespace of the printed objects.
+    pub(super) namespace: Namespace,
+    /// The GitTarget's spec, whose references are placeholders.
+    pub(super) spec: Value,
+    pub(super) watched: Watched,
+}
+
+pub(super) fn target(
+    tree: FileTree<'_>,
+    options: Options,
+    script: &mut Script,
+) -> Result<Target, Problem> {
+    let mut joining = Joining {
+        catalog: options.catalog.into(),
+        namespace: None,
+    };
+    let mut folder = Folder::read(tree, options.path, &joining).map_err(unread)?;
+    let named: BTreeSet<Namespace> = collections(&folder)?
+        .into_iter()
+        .filter_map(|it| it.0)
+        .collect();
+    let namespace = match (&options.namespace, named.first()) {
+        (Some(given), _) => given.clone(),
+        (None, None) => options.context_namespace,
+        (None, Some(only)) if named.len() == 1 => only.clone(),
+        // A grant to one of them would let its tenant read the others.
+        (None, Some(_)) => options.provider_namespace,
+    };
+    let mut spec = analyze::suggestion(&analyze::classify(&folder))["spec"].take();
+    if folder.omits_namespace() {
+        script.note(&format!(
+            "Documents without a namespace are taken to be in {namespace}; -n names another."
+        ));
+        joining.namespace = Some(namespace.clone());
+        folder = Folder::read(tree, folder.path().clone(), &joining).map_err(unread)?;
+    }
+    let mut watched = watched(
+        &folder,
+        &joining.catalog,
+        &namespace,
+        options.namespace.is_some(),
+        script,
+    )?;
+
+    let mut recipients = options.recipients;
+    let has_secrets = watched.iter().any(|it| it.1 == secrets());
+    if has_secrets && recipients.is_empty() {
+        recipients = common_recipients(tree, &folder)?;
+    }
+    if !recipients.is_empty() {
+        if !has_secrets {
+            let namespaces: Vec<Namespace> = watched.iter().map(|it| it.0.clone()).collect();
+            watched.extend(namespaces.into_iter().map(|it| (it, secrets())));
+        }
+        let keys: Vec<String> = recipients.iter().map(ToString::to_string).collect();
+        spec["encryption"] = json!({"provider": "sops", "age": {"enabled": true, "recipients": {"publicKeys": keys}}});
+        script.note("Secrets are mirrored, encrypted. Without a private key in spec.encryption.secretRef, files that sops wrote may be rewritten once.");
+    } else if has_secrets {
+        watched.retain(|it| it.1 != secrets());
+        script.note("Secrets are not mirrored: no .sops.yaml names an age recipient for all of them. Pass --age-recipient.");
+    }
+    if watched.is_empty() {
+        let problem = format!(
+            "{} has nothing to mirror from namespace {namespace}",
+            folder.path()
+        );
+        return Err(Problem::Input(vec![script.text(), problem]));
+    }
+    if has_tokens(tree, &folder)? {
+        spec["substitutions"] = "Keep".into();
+        script.note("The folder has ${…} tokens or references to secrets. If nothing replaces them, remove `substitutions: Keep`.");
+    }
+    let mut notes = analyze::unrendered_notes(&folder);
+    if folder.layout() == Layout::Plain {
+        notes.extend(
+            recursion::notes(tree, &folder, std::slice::from_ref(folder.path())).map_err(unread)?,
+        );
+    }
+    for note in notes {
+        script.note(&format!("Note: {note}"));
+    }
+    Ok(Target {
+        namespace,
+        spec,
+        watched,
+    })
+}
+
+/// Returns the namespaces and types of a folder's objects, or why it cannot have a target.
+fn collections(folder: &Folder) -> Result<BTreeSet<(Option<Namespace>, TypeId)>, Problem> {
+    let path = folder.path();
+    if let Layout::Ambiguous { roots } = folder.layout() {
+        let roots: Vec<&str> = roots.iter().map(FolderPath::as_str).collect();
+        return Err(format!(
+            "{path} has several builds; name one of {}",
+            roots.join(", ")
+        )
+        .into());
+    }
+    let accepted = folder.accept().map_err(|issues| {
+        let mut lines: Vec<String> = issues.iter().map(|it| Issue::of(it).line()).collect();
+        lines.push(format!(
+            "{path} is refused; `analyze` lists the folders that can have a target"
+        ));
+        Problem::Input(lines)
+    })?;
+    Ok(accepted
+        .objects()
+        .map(|id| (id.namespace.clone(), id.type_id.clone()))
+        .collect())
+}
+
+fn watched(
+    folder: &Folder,
+    catalog: &TypeCatalog,
+    own: &Namespace,
+    only_own: bool,
+    script: &mut Script,
+) -> Result<Watched, Problem> {
+    let collections = collections(folder)?;
+    if collections.is_empty() && folder.facts().documents == 0 {
+        script.note(
+            "The folder has no documents, so the WatchRule has the usual types of an application.",
+        );
+        let types = DEFAULT_TYPES.into_iter();
+        return Ok(types
+            .map(|(group, resource)| (own.clone(), TypeId::new(group, resource)))
+            .collect());
+    }
+    let (mut watched, mut left_out) = (Watched::new(), BTreeSet::new());
+    for (namespace, type_id) in collections {
+        match namespace {
+            _ if is_never_mirrored(&type_id) => {
+                left_out.insert(format!("{type_id}: never mirrored"))
+            }
+            None => left_out.insert(format!(
+                "{type_id}: cluster-scoped, so it needs a ClusterWatchRule"
+            )),
+            Some(other) if only_own && other != *own => {
+                left_out.insert(format!("namespace {other}: not selected by -n"))
+            }
+            Some(namespace) => watched.insert((namespace, type_id)),
+        };
+    }
+    let unknown = folder.documents().filter(|it| it.join == Join::UnknownKind);
+    let built = folder.renders().flat_map(|(_, render)| &render.objects);
+    let built = built.filter(|it| catalog.find(&it.id.group, &it.id.kind).is_none());
+    let kinds = unknown
+        .map(Document::kind)
+        .chain(built.map(|it| it.id.kind.as_str()));
+    left_out.extend(kinds.map(|kind| format!("{kind}: not served by the cluster")));
+    if folder.facts().without_namespace > 0 {
+        left_out
+            .insert("documents without a namespace, beside those of several namespaces".to_owned());
+    }
+    if !left_out.is_empty() {
+        script.note("Left out of the WatchRule:");
+    }
+    for reason in left_out {
+        script.comment(&format!("  {reason}"));
+    }
+    Ok(watched)
+}
+
+/// Returns the recipients that the creation rule of every Secret names. A rule that lacks one of a target's refuses the write.
+fn common_recipients(tree: FileTree<'_>, folder: &Folder) -> Result<BTreeSet<Recipient>, Problem> {
+    let is_secret = |it: &&Document| (&*it.api_version, it.kind()) == ("v1", "Secret");
+    let mut named = Vec::new();
+    for Document { path, .. } in folder.documents().filter(is_secret) {
+        let mut configs = config_paths(path).into_iter();
+        let Some(config) = configs.find(|it| tree.files.get(it).is_some()) else {
+            return Ok(BTreeSet::new());
+        };
+        let text = read(tree, &config)?;
+        let ours = bootstrapped_for(&text).unwrap_or_default();
+        let rule = SopsConfig::read(&config, &text).and_then(|it| it.rule_recipients(path, &ours));
+        named.push(rule.ok().flatten().unwrap_or_default());
+    }
+    Ok(named.into_iter().reduce(|a, b| &a & &b).unwrap_or_default())
+}
+
+fn has_tokens(tree: FileTree<'_>, folder: &Folder) -> Result<bool, Problem> {
+    let has_token = |value: &Value| !divergences(value, &Value::Null).is_empty();
+    let files: BTreeSet<&RepoPath> = folder.documents().map(|it| &it.path).collect();
+    for file in files {
+        let values = manifests::yaml::values(&read(tree, file)?).unwrap_or_default();
+        if values.iter().any(has_token) {
+            return Ok(true);
+        }
+    }
+    let mut built = folder.renders().flat_map(|(_, render)| &render.objects);
+    Ok(built.any(|object| has_token(&object.node.to_value())))
+}
+
+fn read(tree: FileTree<'_>, path: &RepoPath) -> Result<String, Problem> {
+    if let Some(FileEntry::Regular { content, .. }) = tree.files.get(path)
+        && let Content::Bytes(bytes) = tree.contents.read(content).map_err(unread)?
+    {
+        return Ok(String::from_utf8_lossy(&bytes).into_owned());
+    }
+    Ok(String::new())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,202 @@
+//! The printed objects and their names.
+
+use model::{RepositoryUrl, Scheme};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::folder::Target;
+use super::rules;
+
+const MAX_NAME_LENGTH: usize = 63;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(super) struct Reference {
+    pub(super) namespace: String,
+    pub(super) name: String,
+}
+
+/// The configuration for mirroring into one folder.
+pub(super) struct Mirror {
+    /// The name of the GitTarget.
+    pub(super) name: String,
+    pub(super) url: RepositoryUrl,
+    /// The branch that is applied.
+    pub(super) branch: String,
+    /// The GitProvider's `spec.pullRequests`.
+    pub(super) pull_requests: Option<Value>,
+    pub(super) kube_provider: Reference,
+    pub(super) target: Target,
+    /// The label requirements of every rule.
+    pub(super) expressions: Vec<Value>,
+}
+
+impl Mirror {
+    pub(super) fn namespace(&self) -> &str {
+        self.target.namespace.as_str()
+    }
+
+    pub(super) fn written_branch(&self) -> String {
+        if self.pull_requests.is_some() {
+            format!("reverser/{}", self.name)
+        } else {
+            self.branch.clone()
+        }
+    }
+
+    /// Names the GitBranch and its GitProvider. A shared provider would lose its grant when the next is applied.
+    pub(super) fn git_branch(&self) -> Reference {
+        Reference {
+            namespace: self.namespace().to_owned(),
+            name: slug(&format!(
+                "{}-{}",
+                repository_name(&self.url),
+                self.written_branch()
+            )),
+        }
+    }
+
+    pub(super) fn git_secret(&self) -> String {
+        if self.url.scheme() == Scheme::Ssh {
+            format!("{}-git-ssh", repository_name(&self.url))
+        } else {
+            self.token_secret()
+        }
+    }
+
+    pub(super) fn token_secret(&self) -> String {
+        format!("{}-git-token", repository_name(&self.url))
+    }
+
+    /// Returns the objects to apply. `owner` is another GitBranch that writes the branch already.
+    pub(super) fn objects(&self, owner: Option<&Reference>) -> Vec<Value> {
+        let mut objects = Vec::new();
+        let mut spec = self.target.spec.clone();
+        spec["suspend"] = true.into();
+        spec["kubeProviderRef"] = json!(self.kube_provider);
+        if let Some(owner) = owner {
+            spec["gitBranchRef"] = json!(owner);
+        } else {
+            spec["gitBranchRef"] = json!({"name": self.git_branch().name});
+            objects.extend(self.provider_and_branch());
+        }
+        objects.push(self.object("GitTarget", &self.name, &spec));
+        let entries = rules::entries(
+            &self.target.watched,
+            &self.target.namespace,
+            &self.expressions,
+        );
+        for (index, entries) in entries.chunks(rules::MAX_ITEMS).enumerate() {
+            let name = match index {
+                0 => self.name.clone(),
+                _ => format!("{}.{}", self.name, index + 1),
+            };
+            let spec = json!({"gitTargetRef": {"name": self.name}, "rules": entries});
+            objects.push(self.object("WatchRule", &name, &spec));
+        }
+        objects
+    }
+
+    fn provider_and_branch(&self) -> [Value; 2] {
+        let (name, written) = (self.git_branch().name, self.written_branch());
+        let mut provider = json!({
+            "url": self.url.as_str(),
+            "secretRef": {"name": self.git_secret()},
+            "allowedGitBranches": [{"consumerNamespaces": {"from": "Same"}, "branchPatterns": [written]}],
+        });
+        let mut branch = json!({"gitProviderRef": {"name": name}, "branch": written});
+        if let Some(settings) = &self.pull_requests {
+            provider["pullRequests"] = settings.clone();
+            if self.url.scheme() == Scheme::Ssh {
+                provider["pullRequests"]["secretRef"] = json!({"name": self.token_secret()});
+            }
+            branch["parentBranch"] = json!(self.branch);
+            branch["pullRequest"] = json!({});
+        }
+        [
+            self.object("GitProvider", &name, &provider),
+            self.object("GitBranch", &name, &branch),
+        ]
+    }
+
+    fn object(&self, kind: &str, name: &str, spec: &Value) -> Value {
+        json!({
+            "apiVersion": format!("{}/{}", crds::GROUP, crds::VERSION),
+            "kind": kind,
+            "metadata": {"name": name, "namespace": self.namespace()},
+            "spec": spec,
+        })
+    }
+}
+
+pub(super) fn repository_name(url: &RepositoryUrl) -> String {
+    slug(url.id().as_str().rsplit('/').next().unwrap_or_default())
+}
+
+/// Converts text to a DNS label. Of a long text it keeps the end, where paths differ.
+pub(super) fn slug(text: &str) -> String {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+    let whole = words
+        .filter(|word| !word.is_empty())
+        .collect::<Vec<_>>()
+        .join("-");
+    match whole[whole.len().saturating_sub(MAX_NAME_LENGTH)..].trim_start_matches('-') {
+        "" => "mirror".to_owned(),
+        name => name.to_ascii_lowercase(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Namespace;
+
+    use super::*;
+
+    fn mirror_of_namespaces(count: usize) -> Mirror {
+        let namespace = |number: usize| Namespace::new(format!("team-{number}")).unwrap();
+        Mirror {
+            name: "apps".to_owned(),
+            url: RepositoryUrl::new("git@git.example.com:acme/Shop.git").unwrap(),
+            branch: "main".to_owned(),
+            pull_requests: Some(json!({})),
+            kube_provider: Reference {
+                namespace: "operator".to_owned(),
+                name: "local".to_owned(),
+            },
+            target: Target {
+                namespace: namespace(0),
+                spec: json!({}),
+                watched: (0..count)
+                    .map(|it| (namespace(it), rules::secrets()))
+                    .collect(),
+            },
+            expressions: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn pull_requests_over_ssh_get_a_token_beside_the_key() {
+        let [provider, _] = mirror_of_namespaces(1).provider_and_branch();
+        assert_eq!(provider["spec"]["secretRef"]["name"], "shop-git-ssh");
+        assert_eq!(
+            provider["spec"]["pullRequests"]["secretRef"]["name"],
+            "shop-git-token"
+        );
+    }
+
+    #[test]
+    fn entries_beyond_the_limit_go_to_another_watch_rule() {
+        let last = mirror_of_namespaces(rules::MAX_ITEMS + 1)
+            .objects(None)
+            .pop()
+            .unwrap();
+        assert_eq!(last["metadata"]["name"], "apps.2");
+        assert_eq!(last["spec"]["rules"].as_array().unwrap().len(), 1);
+    }
+
+    #[test]
+    fn any_text_gives_a_valid_name() {
+        assert_eq!(slug("_Apps/my  shop/"), "apps-my-shop");
+        assert_eq!(slug("店"), "mirror");
+        assert_eq!(slug(&format!("apps/{}", "x".repeat(62))), "x".repeat(62));
+    }
+}

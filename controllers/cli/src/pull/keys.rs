@@ -1,0 +1,81 @@
+//! Finds the age recipients and private keys.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::{env, fs};
+
+use crds::GitTarget;
+use manifests::Encryption;
+use sops::sops_config::{bootstrapped_for, config_paths};
+use sops::{Identities, Recipient};
+
+use crate::Problem;
+use crate::arguments::ComparisonFlags;
+use crate::checkout::Checkout;
+use crate::question::encryption;
+
+/// Reads the keys. A private key never becomes a recipient, because the cluster may not have it.
+pub(super) fn read(
+    flags: &ComparisonFlags,
+    target: Option<&GitTarget>,
+    checkout: &Checkout,
+    notes: &mut Vec<String>,
+) -> Result<Encryption, Problem> {
+    let recipients = match encryption(&flags.age_recipient, &[], target)? {
+        Some(given) => given.recipients,
+        None => operators_recipients(checkout).unwrap_or_default(),
+    };
+    let identities = match encryption(&[], &flags.age_identity, None)? {
+        Some(given) => given.identities,
+        None => Arc::new(identities_of_sops(notes)),
+    };
+    Ok(Encryption {
+        recipients,
+        identities,
+        fingerprint_key: None,
+    })
+}
+
+/// Reads a `.sops.yaml` that the operator wrote. The planner follows every other one by itself.
+fn operators_recipients(checkout: &Checkout) -> Option<BTreeSet<Recipient>> {
+    let paths = config_paths(&checkout.folder.join("file").ok()?);
+    let nearest = paths
+        .iter()
+        .find_map(|path| fs::read_to_string(checkout.root.join(path.as_str())).ok())?;
+    bootstrapped_for(&nearest)
+}
+
+fn identities_of_sops(notes: &mut Vec<String>) -> Identities {
+    let path = |name: &str| {
+        env::var_os(name)
+            .filter(|it| !it.is_empty())
+            .map(PathBuf::from)
+    };
+    let below_home = if cfg!(target_os = "macos") {
+        "Library/Application Support"
+    } else {
+        ".config"
+    };
+    let configuration = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(below_home)));
+    let read = |file: PathBuf| fs::read_to_string(file).ok();
+    let mut identities = Identities::default();
+    for (source, text) in [
+        ("SOPS_AGE_KEY", env::var("SOPS_AGE_KEY").ok()),
+        (
+            "SOPS_AGE_KEY_FILE",
+            path("SOPS_AGE_KEY_FILE").and_then(read),
+        ),
+        (
+            "sops/age/keys.txt",
+            configuration.and_then(|it| read(it.join("sops/age/keys.txt"))),
+        ),
+    ] {
+        match text.as_deref().map(Identities::parse) {
+            Some(Ok(more)) => identities.extend(more),
+            Some(Err(error)) => notes.push(format!("the keys in {source} are not used: {error}")),
+            None => {}
+        }
+    }
+    identities
+}

@@ -1,0 +1,234 @@
+//! Lists and sanitizes the selected objects.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use anyhow::Result;
+use futures::{StreamExt as _, stream};
+use manifests::Intent;
+use manifests::plan::RenderedFolder;
+use model::fields::Ownership;
+use model::sanitize::{identity, left_out_by_wildcard, sanitize};
+use model::{Collection, DesiredObject, LiveObject, ResourceId, Scope};
+
+use super::planning::Planning;
+use super::progress::Progress;
+use super::scope::Selection;
+use crate::disk::unread;
+use crate::question::reason;
+use crate::report::{LeftOutReport, ObjectReport, UnlistedReport};
+
+const MAX_CONCURRENT_LISTS: usize = 8;
+/// How many new objects a note names.
+const MAX_NAMED: usize = 5;
+
+/// The state of the cluster, as far as it is selected.
+#[derive(Default)]
+pub(super) struct Live {
+    /// The objects to plan.
+    pub(super) objects: Vec<Arc<DesiredObject>>,
+    /// The objects that exist and have a document. No sweep removes it, even if they are not planned.
+    pub(super) documented: BTreeSet<ResourceId>,
+    /// The collections that were listed completely and without a selector.
+    complete: Vec<Collection>,
+    pub(super) unlisted: Vec<UnlistedReport>,
+    pub(super) left_out: Vec<LeftOutReport>,
+    /// Generated and new objects without a document, which the text output only counts.
+    pub(super) undocumented: Vec<LeftOutReport>,
+    /// The names of the new ones.
+    new: Vec<String>,
+}
+
+impl Live {
+    /// Lists the selection, and adds the defaults of its custom kinds to the policy.
+    pub(super) fn read(
+        selection: Selection,
+        planning: &mut Planning<'_>,
+        progress: &Progress,
+    ) -> Result<Self> {
+        let Selection {
+            collections,
+            adds_new,
+            undiscovered,
+        } = selection;
+        let (cluster, mut live) = (
+            planning.cluster,
+            Self {
+                unlisted: undiscovered,
+                ..Self::default()
+            },
+        );
+        let folder = RenderedFolder::read(&mut planning.folder, planning.tree, &planning.policy);
+        let Some(folder) = folder.map_err(unread)? else {
+            return Ok(live);
+        };
+        let (documents, count) = (&folder, &Cell::new(0_usize));
+        let lists = collections.iter().map(|(collection, served)| async move {
+            progress.set(format!("listing {}", collection.type_id));
+            let mut part = Self::default();
+            let take = |object: LiveObject| {
+                part.add(&object, collection, documents, adds_new);
+                count.set(count.get() + 1);
+                if count.get().is_multiple_of(100) {
+                    progress.set(format!("read {} objects", count.get()));
+                }
+                Ok(())
+            };
+            let listed = cluster
+                .connection
+                .list(collection, served, None, &cluster.settings, take)
+                .await;
+            (collection, listed.map(|()| part))
+        });
+        let lists = stream::iter(lists).buffered(MAX_CONCURRENT_LISTS);
+        for (collection, listed) in cluster.block_on(lists.collect::<Vec<_>>()) {
+            live.merge(collection, listed);
+        }
+        drop(folder);
+
+        let mut groups: Vec<&str> = live
+            .objects
+            .iter()
+            .map(|it| &*it.id().type_id.group)
+            .collect();
+        groups.dedup();
+        for kind in cluster.block_on(cluster.connection.schemas(
+            &cluster.discovery,
+            &groups,
+            &cluster.settings,
+        )) {
+            planning
+                .policy
+                .defaults
+                .add_schema(&kind.type_id, &kind.version, &kind.schema);
+        }
+        Ok(live)
+    }
+
+    fn add(
+        &mut self,
+        live: &LiveObject,
+        collection: &Collection,
+        folder: &RenderedFolder<'_>,
+        adds_new: bool,
+    ) {
+        let Ok(id) = identity(live) else {
+            return;
+        };
+        let (kind, has_document) = (&live.served.kind, folder.contains(&id));
+        // One ClusterRole in a folder does not ask for all the others.
+        if !has_document && id.namespace.is_none() && collection.selector.selects_all() {
+            return;
+        }
+        let generated = left_out_by_wildcard(live).filter(|_| !has_document);
+        match generated.map_or_else(|| sanitize(live), Err) {
+            Ok(mut object) if has_document || adds_new => {
+                let ownership = Ownership::of(&live.value);
+                if ownership.has_applier() {
+                    object = object.with_ownership(&ownership);
+                }
+                self.objects.push(Arc::new(object));
+                self.documented.extend(has_document.then_some(id));
+            }
+            Ok(object) => {
+                let reason = match object.applier() {
+                    Some(owner) => format!("it has no document, and {owner} applies it"),
+                    None => {
+                        self.new.push(format!("{kind} {}", id.name));
+                        "it has no document; --new adds one".to_owned()
+                    }
+                };
+                self.undocumented.push(left_out(&id, kind, reason));
+            }
+            Err(why) if has_document => {
+                self.left_out.push(left_out(&id, kind, reason(&why)));
+                self.documented
+                    .extend(why.protects_document().then_some(id));
+            }
+            Err(why) => self.undocumented.push(left_out(&id, kind, reason(&why))),
+        }
+    }
+
+    fn merge(&mut self, collection: &Collection, listed: Result<Self, String>) {
+        match listed {
+            Ok(part) => {
+                self.objects.extend(part.objects);
+                self.documented.extend(part.documented);
+                self.left_out.extend(part.left_out);
+                self.undocumented.extend(part.undocumented);
+                self.new.extend(part.new);
+                self.complete.extend(
+                    collection
+                        .selector
+                        .selects_all()
+                        .then(|| collection.clone()),
+                );
+            }
+            Err(message) => self.unlisted.push(UnlistedReport {
+                group: collection.type_id.group.to_string(),
+                resource: Some(collection.type_id.resource.to_string()),
+                namespace: match &collection.scope {
+                    Scope::Namespace(namespace) => Some(namespace.to_string()),
+                    Scope::Cluster | Scope::AllNamespaces => None,
+                },
+                message,
+            }),
+        }
+    }
+
+    /// Takes the objects for which there is a reason out of the plan.
+    pub(super) fn leave_out(&mut self, mut reason: impl FnMut(&DesiredObject) -> Option<String>) {
+        self.objects.retain(|object| {
+            let Some(reason) = reason(object) else {
+                return true;
+            };
+            self.left_out
+                .push(left_out(object.id(), &object.served().kind, reason));
+            false
+        });
+    }
+
+    pub(super) fn upserts(&self) -> Vec<Intent> {
+        self.objects.iter().cloned().map(Intent::Upsert).collect()
+    }
+
+    /// Returns the intents that find the documents without an object.
+    pub(super) fn sweeps(&self) -> Vec<Intent> {
+        let planned: BTreeSet<_> = self.objects.iter().map(|object| object.id()).collect();
+        let unplanned: Vec<_> = self
+            .documented
+            .iter()
+            .filter(|id| !planned.contains(id))
+            .cloned()
+            .collect();
+        let sweep = |collection: &Collection| Intent::Sweep {
+            collection: collection.clone(),
+            objects: Vec::new(),
+            protected: unplanned
+                .iter()
+                .filter(|id| collection.holds(id))
+                .cloned()
+                .collect(),
+        };
+        self.complete.iter().map(sweep).collect()
+    }
+
+    /// Names the objects that `--new` would add.
+    pub(super) fn note(&self) -> Option<String> {
+        let count = self.new.len();
+        let named = self.new[..count.min(MAX_NAMED)].join(", ");
+        let more = if count > MAX_NAMED { " and others" } else { "" };
+        (count > 0)
+            .then(|| format!("{count} object(s) have no document: {named}{more}; --new adds them"))
+    }
+}
+
+pub(super) fn left_out(id: &ResourceId, kind: &str, reason: String) -> LeftOutReport {
+    LeftOutReport {
+        object: Some(ObjectReport::of(id)),
+        kind: kind.to_owned(),
+        name: id.name.to_string(),
+        reason,
+    }
+}

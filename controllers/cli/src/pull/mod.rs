@@ -1,0 +1,194 @@
+//! `gitops-reverser diff` and `pull`: plan the live objects into a folder, then show or write the edits.
+//!
+//! `scope` chooses the collections, `live` lists them, `sharing` finds the appliers, `keys` reads the age keys, and
+//! `planning` runs the planner. `output`, `progress` and `interrupt` deal with the terminal.
+
+mod interrupt;
+mod keys;
+mod live;
+mod output;
+mod planning;
+mod progress;
+mod scope;
+mod sharing;
+
+use manifests::folder::Joining;
+use manifests::kustomize::PatchMode;
+use manifests::plan::Counts;
+use manifests::{FileEdit, FolderVerdict, Policy, PruneMode};
+
+use self::live::Live;
+use self::planning::Planning;
+use self::progress::Progress;
+use self::scope::Selection;
+use self::sharing::Appliers;
+use crate::analyze::read_folder;
+use crate::arguments::{ComparisonFlags, ComparisonOutput, Diff, Pull};
+use crate::checkout::Checkout;
+use crate::disk::{Disk, check_folder, unread};
+use crate::objects::{Types, parse_sensitivity, read_standard_input_once};
+use crate::plan::{print_json, report};
+use crate::report::{DiffReport, PullReport};
+use crate::write::write_all;
+use crate::{Problem, Verdict, question};
+
+/// The result of comparing a folder with the cluster.
+struct Comparison {
+    checkout: Checkout,
+    edits: Vec<FileEdit>,
+    counts: Counts,
+    report: DiffReport,
+}
+
+pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
+    let Comparison { report, counts, .. } = compare(&arguments.comparison)?;
+    match arguments.comparison.output {
+        ComparisonOutput::Json => print_json(&report)?,
+        ComparisonOutput::Text => output::diff(&report, counts)?,
+    }
+    Ok(if !report.plan.folder.accepted {
+        Verdict::Refused
+    } else if !report.unlisted.is_empty() {
+        Verdict::Incomplete
+    } else if report.plan.edits.is_empty() && report.plan.refusals.is_empty() {
+        Verdict::Fine
+    } else {
+        Verdict::Different
+    })
+}
+
+pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
+    let Comparison {
+        checkout,
+        edits,
+        counts,
+        report,
+    } = compare(&arguments.comparison)?;
+    let uncommitted = match arguments.force {
+        true => Vec::new(),
+        false => checkout.uncommitted(edits.iter().map(|edit| &edit.path).collect())?,
+    };
+    // All files or none: a new file and its entry in a kustomization belong together.
+    if uncommitted.is_empty() {
+        let _progress = Progress::start(format!("writing {} files", edits.len()));
+        interrupt::after_writing(|| write_all(&checkout.root, &edits))?;
+    }
+    let report = PullReport {
+        diff: report,
+        uncommitted: uncommitted.iter().map(ToString::to_string).collect(),
+    };
+    match arguments.comparison.output {
+        ComparisonOutput::Json => print_json(&report)?,
+        ComparisonOutput::Text => output::pull(&report, counts)?,
+    }
+    let plan = &report.diff.plan;
+    Ok(
+        if !plan.folder.accepted || !plan.refusals.is_empty() || !uncommitted.is_empty() {
+            Verdict::Refused
+        } else if report.diff.unlisted.is_empty() {
+            Verdict::Fine
+        } else {
+            Verdict::Incomplete
+        },
+    )
+}
+
+fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
+    interrupt::install()?;
+    read_standard_input_once([
+        ("--target", flags.target.as_slice()),
+        ("--age-identity", &flags.age_identity[..]),
+    ])?;
+    if flags.cluster.namespace.is_none() {
+        check_folder(&flags.path).map_err(|problem| {
+            format!("{problem}; pass -n to export a namespace into a new one")
+        })?;
+    }
+    let checkout = Checkout::find(&flags.path)?;
+    let target = flags
+        .target
+        .as_deref()
+        .map(|file| question::target(file, Some(checkout.folder.as_str())))
+        .transpose()?;
+    let mut notes = Vec::new();
+    let encryption = keys::read(flags, target.as_ref(), &checkout, &mut notes)?;
+    let sensitivity = parse_sensitivity(&flags.sensitive)?;
+    let cluster = flags.cluster.connect(sensitivity.clone())?;
+    let types = Types::discovered(cluster.discovery.catalog.view().types, sensitivity)?;
+
+    let mut policy = Policy::new(checkout.folder.clone(), cluster.catalog());
+    policy.kustomize.patches = PatchMode::Author;
+    if let Some(target) = &target {
+        question::apply_target(&mut policy, target, &types)?;
+    }
+    policy.prune = if flags.prune {
+        PruneMode::Always
+    } else {
+        PruneMode::Never
+    };
+
+    let progress = Progress::start("reading the folder".to_owned());
+    let disk = match checkout.root.exists() {
+        true => Disk::read(&checkout.root)?,
+        false => Disk::default(),
+    };
+    let tree = disk.tree();
+    let joining = Joining {
+        catalog: policy.catalog.clone(),
+        namespace: None,
+    };
+    let mut folder = read_folder(&disk, &checkout.folder, &joining).map_err(unread)?;
+    notes.extend(scope::assume_namespace(
+        &mut folder,
+        tree,
+        &mut policy,
+        flags,
+        &cluster,
+    )?);
+    let selection = Selection::of(&folder, &policy, flags, &cluster, &mut notes)?;
+    let mut planning = Planning {
+        cluster: &cluster,
+        tree,
+        folder,
+        policy,
+        encryption,
+    };
+    let mut live = Live::read(selection, &mut planning, &progress)?;
+
+    progress.set("reading the appliers".to_owned());
+    let applied_by = match flags.ignore_appliers {
+        true => Some(crds::git_target::AppliedBy::None),
+        false => target.and_then(|target| target.spec.applied_by),
+    };
+    let appliers = Appliers::find(&live, &planning, &checkout, applied_by)?;
+    progress.set(format!("comparing {} objects", live.objects.len()));
+    let mut outcome = planning.run(&mut live, &appliers)?;
+
+    if let FolderVerdict::Accepted(facts) = &mut outcome.folder {
+        // The selection's notes name these kinds.
+        facts.unknown_kinds = 0;
+    }
+    let mut plan = report(&planning.policy, &types, tree, &outcome)?;
+    plan.diagnostics
+        .extend([notes, appliers.notes(), Vec::from_iter(live.note())].concat());
+    plan.left_out.extend(live.left_out);
+    let counts = Counts {
+        left_out: plan.left_out.len() + live.undocumented.len(),
+        ..outcome.counts()
+    };
+    plan.counts = counts.into();
+    if flags.output == ComparisonOutput::Json {
+        plan.left_out.extend(live.undocumented);
+    }
+    let report = DiffReport {
+        plan,
+        appliers: appliers.names(),
+        unlisted: live.unlisted,
+    };
+    Ok(Comparison {
+        checkout,
+        edits: outcome.edits,
+        counts,
+        report,
+    })
+}

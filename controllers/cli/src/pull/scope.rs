@@ -1,0 +1,187 @@
+//! Chooses the types and namespaces to read.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use manifests::folder::Joining;
+use manifests::{Folder, Policy};
+use model::{Collection, FileTree, Namespace, Scope, Selector, ServedType};
+use source::catalog::exclusion::is_excluded_from_wildcard;
+
+use crate::Problem;
+use crate::arguments::ComparisonFlags;
+use crate::cluster::Cluster;
+use crate::disk::unread;
+use crate::report::UnlistedReport;
+
+/// The collections to list.
+#[derive(Default)]
+pub(super) struct Selection {
+    pub(super) collections: Vec<(Collection, Arc<ServedType>)>,
+    /// Whether objects without a document get one.
+    pub(super) adds_new: bool,
+    /// The wanted groups whose types are unknown.
+    pub(super) undiscovered: Vec<UnlistedReport>,
+}
+
+/// Gives documents without a namespace one, as kubectl does. Returns a note unless `-n` named it.
+pub(super) fn assume_namespace(
+    folder: &mut Folder,
+    tree: FileTree<'_>,
+    policy: &mut Policy,
+    flags: &ComparisonFlags,
+    cluster: &Cluster,
+) -> Result<Option<String>, Problem> {
+    if policy
+        .serialize_namespace
+        .unwrap_or_else(|| !folder.omits_namespace())
+    {
+        return Ok(None);
+    }
+    let given = &flags.cluster.namespace;
+    let namespace = given.clone().or_else(|| namespaces(folder).pop_first());
+    let namespace = namespace.unwrap_or_else(|| cluster.default_namespace.clone());
+    let note =
+        format!("documents without a namespace are compared with {namespace}; -n chooses another");
+    policy.serialize_namespace = Some(false);
+    policy.source_namespaces.insert(Some(namespace.clone()));
+    let joining = Joining {
+        catalog: Arc::clone(&policy.catalog),
+        namespace: Some(namespace),
+    };
+    folder.update(tree, &joining).map_err(unread)?;
+    Ok(given.is_none().then_some(note))
+}
+
+fn namespaces(folder: &Folder) -> BTreeSet<Namespace> {
+    let Ok(folder) = folder.accept() else {
+        return BTreeSet::new();
+    };
+    folder
+        .objects()
+        .filter_map(|id| id.namespace.clone())
+        .collect()
+}
+
+/// Returns the group, kind and version of every document and rendered object.
+fn kinds(folder: &Folder) -> BTreeSet<(&str, &str, &str)> {
+    let written = folder.documents().map(|document| {
+        let api_version = &*document.api_version;
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        (group, document.kind(), version)
+    });
+    let rendered = folder.renders().flat_map(|(_, render)| &render.objects);
+    let rendered = rendered.map(|it| (&*it.id.group, &*it.id.kind, &*it.id.version));
+    written.chain(rendered).collect()
+}
+
+impl Selection {
+    /// Selects nothing for a refused folder.
+    pub(super) fn of(
+        folder: &Folder,
+        policy: &Policy,
+        flags: &ComparisonFlags,
+        cluster: &Cluster,
+        notes: &mut Vec<String>,
+    ) -> Result<Self, Problem> {
+        let Ok(accepted) = folder.accept() else {
+            return Ok(Self::default());
+        };
+        let (kinds, only) = (kinds(folder), flags.cluster.namespace.as_ref());
+        let held: BTreeSet<_> = accepted
+            .objects()
+            .map(|id| (&id.type_id, id.namespace.as_ref()))
+            .collect();
+        let reads_all_types = kinds.is_empty() || (flags.new && only.is_some());
+        let namespaces = match only {
+            Some(only) => BTreeSet::from([only.clone()]),
+            None if kinds.is_empty() => BTreeSet::from([cluster.default_namespace.clone()]),
+            None => namespaces(folder),
+        };
+        let selector = flags
+            .cluster
+            .selector
+            .clone()
+            .unwrap_or_else(Selector::everything);
+
+        let mut collections = Vec::new();
+        for (type_id, versions) in cluster.discovery.catalog.types() {
+            let is_held = held.iter().any(|(held, _)| *held == type_id);
+            let usable = versions.iter().filter(|it| it.followability.is_watched());
+            // The documents' own version comes first, so that nothing has to be converted.
+            let is_unused =
+                |it: &&ServedType| !kinds.contains(&(&*type_id.group, &*it.kind, &*it.version));
+            let Some(served) = usable.map(|it| &it.served).min_by_key(is_unused) else {
+                notes.extend(
+                    is_held.then(|| format!("{type_id} are never mirrored, and are not compared")),
+                );
+                continue;
+            };
+            let is_everywhere = (flags.new && is_held)
+                || (reads_all_types && !is_excluded_from_wildcard(type_id, &[]));
+            let scopes = if served.namespaced {
+                let wanted = namespaces
+                    .iter()
+                    .filter(|it| is_everywhere || held.contains(&(type_id, Some(*it))));
+                wanted.cloned().map(Scope::Namespace).collect()
+            } else {
+                Vec::from_iter((is_held && only.is_none()).then_some(Scope::Cluster))
+            };
+            for scope in scopes {
+                let collection = Collection {
+                    type_id: type_id.clone(),
+                    scope,
+                    selector: selector.clone(),
+                };
+                collections.push((collection, Arc::new(served.clone())));
+            }
+        }
+
+        let mut unknown = kinds.clone();
+        unknown.retain(|(group, kind, _)| policy.catalog.find(group, kind).is_none());
+        notes.extend(unknown.iter().map(|(_, kind, _)| {
+            format!("the cluster does not serve the kind {kind}, which is not compared")
+        }));
+        let mut stale: BTreeSet<_> = cluster.discovery.stale_groups().collect();
+        stale.retain(|group| {
+            *group != views::GROUP && (reads_all_types || unknown.iter().any(|it| it.0 == *group))
+        });
+        if collections.is_empty() && stale.is_empty() {
+            let problem = match only {
+                Some(only) => {
+                    format!("the folder has no object in namespace {only}; pass --new to add them")
+                }
+                None => {
+                    "the folder has no object that can be compared; see gitops-reverser analyze"
+                        .to_owned()
+                }
+            };
+            return Err(Problem::Input(
+                [std::mem::take(notes), vec![problem]].concat(),
+            ));
+        }
+        let undiscovered = stale.into_iter().map(|group| UnlistedReport {
+            group: group.to_owned(),
+            resource: None,
+            namespace: None,
+            message: format!(
+                "cannot discover the types of {group}: its API server does not answer"
+            ),
+        });
+        if reads_all_types {
+            for namespace in &namespaces {
+                if cluster.block_on(cluster.connection.is_terminating(namespace)) == Ok(true) {
+                    return Err(format!(
+                        "namespace {namespace} does not exist, or is being deleted"
+                    )
+                    .into());
+                }
+            }
+        }
+        Ok(Self {
+            collections,
+            adds_new: flags.new || kinds.is_empty(),
+            undiscovered: undiscovered.collect(),
+        })
+    }
+}

@@ -1,0 +1,96 @@
+//! Reads an applier once, for a command that has a working copy instead of a target.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use manifests::kustomize::AppliedPath;
+use model::{ApplierKind, ApplierOwner};
+use serde_json::{Map, Value};
+use writer::observation::Reading;
+
+use super::describe;
+use super::read::{candidates, source_of_kustomization};
+use crate::client::{Api, ApiError, Reference, SECRET, items};
+use crate::inputs::variable_sources;
+
+/// One build of an applier. Not `Debug`, because it has values of Secrets.
+pub struct Described {
+    /// The repository, if the applier is known to follow a branch of one.
+    pub url: Option<String>,
+    pub path: AppliedPath,
+    pub reading: Reading,
+    /// Whether it substitutes `${…}` tokens.
+    pub substitutes: bool,
+    /// Whether an Argo CD plugin renders it, which may fill in secrets.
+    pub has_plugin: bool,
+    /// The values of the Secrets that it substitutes from, as far as they may be read.
+    pub secret_values: Vec<String>,
+}
+
+/// Returns the builds of the applier that a mark names; none if it is missing or may not be read.
+///
+/// # Errors
+/// Returns why a request failed for another reason.
+pub async fn describe_marked(
+    client: &kube::Client,
+    owner: &ApplierOwner,
+) -> Result<Vec<Described>, String> {
+    let api = Api(Some(client.clone()));
+    let mut described = Vec::new();
+    for applier in readable(candidates(&api, owner).await)?.unwrap_or_default() {
+        let object = readable(api.get(&Reference::of_applier(&applier)).await)?;
+        let is_named = |object: &Value| {
+            describe::mark(&applier, object) == *owner || owner.to_string() == applier.to_string()
+        };
+        let Some(object) = object.filter(is_named) else {
+            continue;
+        };
+        let builds = match applier.kind {
+            ApplierKind::Flux => {
+                let read = readable(source_of_kustomization(&api, &object).await)?;
+                let (source, repository) = read.unwrap_or_default();
+                vec![describe::flux_build(&object, source, &repository)]
+            }
+            ApplierKind::ArgoCd => describe::argocd_builds(&object),
+        };
+        let status = &object["status"];
+        for build in builds {
+            described.push(Described {
+                url: build.source.map(|source| source.url),
+                path: build.path,
+                reading: match applier.kind {
+                    ApplierKind::Flux => describe::flux_reading(&object),
+                    ApplierKind::ArgoCd => describe::argocd_reading(&object, build.index),
+                },
+                substitutes: describe::substitutes(&object),
+                has_plugin: status["sourceType"] == "Plugin"
+                    || items(&status["sourceTypes"]).any(|it| it == "Plugin"),
+                secret_values: secret_values(&api, &object).await?,
+            });
+        }
+    }
+    Ok(described)
+}
+
+async fn secret_values(api: &Api, applier: &Value) -> Result<Vec<String>, String> {
+    let decode =
+        |value: &Value| String::from_utf8(BASE64_STANDARD.decode(value.as_str()?).ok()?).ok();
+    let mut values = Vec::new();
+    for source in variable_sources(applier)
+        .iter()
+        .filter(|it| it.resource == SECRET)
+    {
+        let secret = readable(api.get(source).await)?.unwrap_or_default();
+        let data = secret["data"].as_object().into_iter().flat_map(Map::values);
+        // Flux removes the line breaks of a variable.
+        values.extend(data.filter_map(decode).map(|value| value.replace('\n', "")));
+    }
+    Ok(values)
+}
+
+fn readable<T>(read: Result<T, ApiError>) -> Result<Option<T>, String> {
+    match read {
+        Ok(value) => Ok(Some(value)),
+        Err(ApiError::NotFound(_) | ApiError::Forbidden(..) | ApiError::Rejected(..)) => Ok(None),
+        Err(error) => Err(error.to_string()),
+    }
+}

@@ -1,0 +1,187 @@
+//! `cargo xtask release`: the steps of the release workflow.
+
+use std::env::consts::{ARCH, OS};
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+use anyhow::{Context, Result, ensure};
+use clap::Subcommand;
+use toolchain::repository::root;
+use toolchain::{Tool, Tools};
+
+use crate::build::{self, succeeds};
+use crate::image;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const CHART: &str = "charts/gitops-reverser";
+const CHECKSUMS: &str = "SHA256SUMS";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Step {
+    /// Check that a Git tag, the workspace and the chart have the same version.
+    Check { tag: String },
+    /// Build and archive the binary for this machine's platform.
+    Binary {
+        /// Package this binary instead of making a release build.
+        #[arg(long, value_name = "FILE")]
+        binary: Option<PathBuf>,
+    },
+    /// Package the chart.
+    Chart {
+        /// The default of `image.repository`.
+        repository: String,
+    },
+    /// Write SHA256SUMS for the files in target/dist.
+    Checksums,
+    /// Push one image for several architectures, tagged with the version.
+    PushImage {
+        /// Such as registry.example.com/gitops-reverser.
+        repository: String,
+        /// The output of `cargo xtask image`, one for each architecture.
+        #[arg(required = true)]
+        archives: Vec<PathBuf>,
+    },
+}
+
+pub(crate) fn run(step: &Step) -> Result<ExitCode> {
+    let dist = build::target_directory()?.join("dist");
+    fs::create_dir_all(&dist).with_context(|| format!("cannot create {}", dist.display()))?;
+    match step {
+        Step::Check { tag } => check_versions(tag, &chart_file("Chart.yaml")?),
+        Step::Binary { binary } => archive(&build::binary_or_release(binary.as_deref())?, &dist),
+        Step::Chart { repository } => package_chart(repository, &dist),
+        Step::Checksums => write_checksums(&dist),
+        Step::PushImage {
+            repository,
+            archives,
+        } => image::push(&format!("{repository}:{VERSION}"), archives),
+    }?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn chart_file(name: &str) -> Result<String> {
+    fs::read_to_string(root().join(CHART).join(name))
+        .with_context(|| format!("cannot read {CHART}/{name}"))
+}
+
+fn check_versions(tag: &str, chart: &str) -> Result<()> {
+    ensure!(
+        tag.strip_prefix('v') == Some(VERSION),
+        "the tag {tag} does not match the version in Cargo.toml: expected v{VERSION}"
+    );
+    for key in ["version", "appVersion"] {
+        let expected = format!("{key}: {VERSION}");
+        ensure!(
+            chart.lines().any(|line| line == expected),
+            "{CHART}/Chart.yaml does not match Cargo.toml: set `{expected}`"
+        );
+    }
+    Ok(())
+}
+
+fn archive(binary: &Path, dist: &Path) -> Result<()> {
+    let architecture = match ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        other => other,
+    };
+    let output = dist.join(format!(
+        "gitops-reverser-{VERSION}-{OS}-{architecture}.tar.gz"
+    ));
+    build::with_scratch("archive", |scratch| {
+        let [program, plugin, license] = ["gitops-reverser", "kubectl-reverser", "LICENSE"];
+        fs::copy(binary, scratch.join(program))
+            .with_context(|| format!("cannot copy {}", binary.display()))?;
+        symlink(program, scratch.join(plugin))?;
+        fs::copy(root().join(license), scratch.join(license))?;
+        // The tests run on one platform only; this shows that the binary at least starts on the others.
+        succeeds(Command::new(scratch.join(program)).arg("--version"))?;
+        succeeds(
+            Command::new("tar")
+                .arg("-czf")
+                .arg(&output)
+                .args([program, plugin, license])
+                // Keeps the tar of macOS from adding `._` files.
+                .env("COPYFILE_DISABLE", "1")
+                .current_dir(scratch),
+        )
+    })?;
+    println!("wrote {}", output.display());
+    Ok(())
+}
+
+fn package_chart(repository: &str, dist: &Path) -> Result<()> {
+    let values = with_repository(&chart_file("values.yaml")?, repository)?;
+    let tools = Tools::ensure(&[Tool::Helm])?;
+    build::with_scratch("chart", |scratch| {
+        let copy = scratch.join("gitops-reverser");
+        succeeds(
+            Command::new("cp")
+                .arg("-R")
+                .arg(root().join(CHART))
+                .arg(&copy),
+        )?;
+        fs::write(copy.join("values.yaml"), values)?;
+        let mut helm = Command::new(tools.path(Tool::Helm)?);
+        succeeds(helm.args(["package", "--destination"]).arg(dist).arg(copy))
+    })
+}
+
+/// Replaces the local image in the chart's values.
+fn with_repository(values: &str, repository: &str) -> Result<String> {
+    const LOCAL: &str = "repository: localhost/gitops-reverser";
+    ensure!(
+        values.contains(LOCAL),
+        "{CHART}/values.yaml has no line `{LOCAL}` to replace"
+    );
+    Ok(values.replace(LOCAL, &format!("repository: {repository}")))
+}
+
+fn write_checksums(dist: &Path) -> Result<()> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(dist)? {
+        names.push(entry?.file_name());
+    }
+    names.retain(|name| name != CHECKSUMS);
+    names.sort();
+    ensure!(
+        !names.is_empty(),
+        "{} is empty: run `cargo xtask release binary` first",
+        dist.display()
+    );
+    // Linux and macOS both have shasum.
+    succeeds(
+        Command::new("shasum")
+            .args(["--algorithm", "256"])
+            .args(names)
+            .stdout(fs::File::create(dist.join(CHECKSUMS))?)
+            .current_dir(dist),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tag_and_the_chart_must_have_the_version_of_the_workspace() {
+        let (tag, chart) = (format!("v{VERSION}"), chart_file("Chart.yaml").unwrap());
+        check_versions(&tag, &chart).unwrap();
+        assert!(check_versions("v0.0.0", &chart).is_err());
+        for key in ["version: ", "appVersion: "] {
+            let other = chart.replace(key, &format!("{key}9"));
+            let error = check_versions(&tag, &other).unwrap_err().to_string();
+            assert!(error.contains(key), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_packaged_chart_names_the_pushed_image() {
+        let values = chart_file("values.yaml").unwrap();
+        let values = with_repository(&values, "example.com/reverser").unwrap();
+        assert!(values.contains("\n  repository: example.com/reverser\n"));
+        assert!(with_repository("image: {}", "example.com/reverser").is_err());
+    }
+}
