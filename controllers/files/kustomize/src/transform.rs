@@ -190,6 +190,13 @@ impl Builder<'_, '_> {
         }
         let by_name = replicas::by_name(&all.objects, fields);
         for entry in entries {
+            // An entry names no kind and no namespace.
+            if !all.hidden.is_empty() {
+                self.unrendered.expose(
+                    "an entry of replicas",
+                    json!([entry.name.value, entry.count.value]),
+                );
+            }
             let Some(named) = by_name.get(&entry.name.value) else {
                 if !self.lacks_objects(all) {
                     let at = location(&reader.path, entry.name.line, Some("replicas".to_owned()));

@@ -162,3 +162,12 @@ fn a_patch_target_without_a_namespace_may_reach_a_remote_object() {
     vague.apply(&[vague.upsert(&live)]);
     assert!(vague.text("apps/p.yaml").ends_with("value: 2\n"));
 }
+
+#[test]
+fn an_entry_of_replicas_may_reach_a_remote_workload_of_another_kind() {
+    let mut repo = folder(&format!(
+        "{OVER_REMOTE_BASE}replicas:\n- {{name: web, count: 2}}\n"
+    ));
+    let refusal = repo.refused(&web(3, "nginx:1.0"));
+    assert!(refusal.message.contains("entry of replicas"), "{refusal}");
+}
