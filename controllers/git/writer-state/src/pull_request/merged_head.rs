@@ -18,9 +18,10 @@ pub(super) fn verify<C: Commits>(
 ) -> Result<CommitId, C::Error> {
     let mut head = reported.clone();
     let (fork, ahead) = commits.divergence(reported, parent)?;
+    let mut behind = Vec::new();
     if !commits.changed(&fork, reported)?.is_empty() {
         let files = touched(&ahead, commits)?;
-        let (_, behind) = commits.divergence(parent, reported)?;
+        (_, behind) = commits.divergence(parent, reported)?;
         for commit in behind.iter().take(MAX_SEARCHED) {
             if !overlaps(&files, &commits.changed(reported, commit)?)
                 && commits.divergence(commit, &fork)?.0 == fork
@@ -43,5 +44,34 @@ pub(super) fn verify<C: Commits>(
         }
         at = earlier;
     }
+    // The parent may have received them beside other changes to the same files, and reverted them since.
+    for commit in behind
+        .iter()
+        .take(MAX_SEARCHED)
+        .filter(|_| head != *reported)
+    {
+        // Only a base on the branch shows a late commit that undoes an earlier one.
+        let bases = [&fork].into_iter().chain(ahead.iter().take(MAX_LATE));
+        if has_changes(commit, bases, reported, commits)?
+            && commits.divergence(commit, &fork)?.0 == fork
+        {
+            return Ok(reported.clone());
+        }
+    }
     Ok(head)
+}
+
+/// Returns whether a commit has the changes from each of the bases to `head`.
+fn has_changes<'a, C: Commits>(
+    commit: &CommitId,
+    bases: impl Iterator<Item = &'a CommitId>,
+    head: &CommitId,
+    commits: &mut C,
+) -> Result<bool, C::Error> {
+    for base in bases {
+        if commits.try_merge(&MergeBase::Commit(base.clone()), commit, head)? != Trial::Unchanged {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }

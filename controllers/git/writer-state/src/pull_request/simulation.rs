@@ -9,9 +9,10 @@ use status_store::{BranchRecord, PullRequestProgress};
 
 use super::*;
 
-/// Each file holds one value. Few values make edits undo each other.
+/// Edits set one value per file. Few values make edits undo each other.
 const FILES: usize = 3;
-type Tree = [u8; FILES];
+/// The last value is a second line of the first file.
+type Tree = [u8; FILES + 1];
 
 #[derive(Debug, Default)]
 struct Commit {
@@ -32,8 +33,8 @@ fn index(id: &CommitId) -> usize {
 }
 
 fn paths(filter: impl Fn(&usize) -> bool) -> Vec<RepoPath> {
-    let path = |file| RepoPath::new(format!("{file}.yaml")).unwrap();
-    (0..FILES).filter(filter).map(path).collect()
+    let path = |at| RepoPath::new(format!("{}.yaml", at % FILES)).unwrap();
+    Vec::from_iter(BTreeSet::from_iter((0..=FILES).filter(filter).map(path)))
 }
 
 impl Repository {
@@ -441,9 +442,9 @@ proptest! {
 #[test]
 fn a_branch_stays_ours_under_a_reviewers_commit_but_not_when_it_is_created_again() {
     let mut git = Repository(vec![Commit::default()]);
-    let ours = git.add([1, 0, 0], &[&id(0)], None);
-    let reviewed = git.add([1, 1, 0], &[&ours], None);
-    let merged = git.add([1, 1, 0], &[&id(0), &reviewed], None);
+    let ours = git.add([1, 0, 0, 0], &[&id(0)], None);
+    let reviewed = git.add([1, 1, 0, 0], &[&ours], None);
+    let merged = git.add([1, 1, 0, 0], &[&id(0), &reviewed], None);
     let record = BranchRecord {
         is_created: true,
         tip: Some(ours),
@@ -468,5 +469,17 @@ fn a_resync_does_not_propose_again_what_was_closed_and_deleted() {
     world.edit(1, 1);
     world.settle();
     assert!(world.is_open());
-    assert_eq!(world.git.tree(&world.tip.unwrap()), [0, 1, 0]);
+    assert_eq!(world.git.tree(&world.tip.unwrap()), [0, 1, 0, 0]);
+}
+
+#[test]
+fn a_reverted_squash_beside_another_line_counts_as_merged_but_a_late_undo_does_not() {
+    let mut git = Repository(vec![Commit::default()]);
+    let head = git.add([1, 1, 0, 0], &[&id(0)], None);
+    let undo = git.add([1, 0, 0, 0], &[&head], None);
+    let other = git.add([0, 0, 0, 1], &[&id(0)], None);
+    let squash = git.add([1, 1, 0, 1], &[&other], None);
+    let revert = git.add([0, 0, 0, 1], &[&squash], None);
+    assert_eq!(merged_head::verify(&head, &revert, &mut git).unwrap(), head);
+    assert_eq!(merged_head::verify(&undo, &squash, &mut git).unwrap(), head);
 }
