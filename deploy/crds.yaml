@@ -277,6 +277,10 @@ spec:
                     - name
                     type: object
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .apiURL
+                  message: 'must not contain a user or password: use spec.pullRequests.secretRef'
+                  rule: '!has(self.apiURL) || !self.apiURL.matches(''^[^/]*//[^/]*@'')'
               secretRef:
                 description: Secret in this namespace with a credential that can push to the repository. If omitted, access is anonymous.
                 properties:

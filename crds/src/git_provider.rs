@@ -67,6 +67,7 @@ pub struct GitProviderSpec {
 /// Access to the pull request API of a Git host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-validations" = [api_url_without_user()]))]
 pub struct PullRequests {
     /// The kind of Git host; Gitea also stands for Forgejo. It is detected for their public services.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -83,6 +84,13 @@ pub struct PullRequests {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 255)), extend("x-kubernetes-list-type" = "atomic"))]
     pub labels: Option<Vec<String>>,
+}
+
+/// The rule belongs to the parent: on the field itself, the error would quote the password.
+fn api_url_without_user() -> Rule {
+    Rule::new("!has(self.apiURL) || !self.apiURL.matches('^[^/]*//[^/]*@')")
+        .message("must not contain a user or password: use spec.pullRequests.secretRef")
+        .field_path(".apiURL")
 }
 
 words! {

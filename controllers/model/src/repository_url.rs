@@ -154,7 +154,7 @@ fn canonical<'a>(host: &'a str, path: &'a str) -> (&'a str, Vec<&'a str>) {
         ) => return (AZURE, vec![organization, project, repository]),
         ("ssh.github.com", _) => return ("github.com", segments),
         ("altssh.gitlab.com", _) => return ("gitlab.com", segments),
-        ("altssh.bitbucket.org", _) => return ("bitbucket.org", segments),
+        ("ssh.bitbucket.org" | "altssh.bitbucket.org", _) => return ("bitbucket.org", segments),
         (AZURE, [organization, rest @ ..]) => (*organization, rest),
         (_, rest) => match host.strip_suffix(".visualstudio.com") {
             Some(name) => (
@@ -345,7 +345,11 @@ mod tests {
 
     #[test]
     fn a_url_reaches_its_repository_through_any_transport_and_no_other() {
-        let repositories: [&[&str]; 8] = [
+        let repositories: [&[&str]; 9] = [
+            &[
+                "https://bitbucket.org/acme/shop",
+                "git@ssh.bitbucket.org:acme/shop.git",
+            ],
             &[
                 "https://github.com/acme/shop.git",
                 "git@github.com:Acme/shop",

@@ -1729,3 +1729,9 @@ cases:
     refused: Now
     says:
       - "PLACE: Unsupported value: \"Now\": supported values: \"AsDefinedOnClaim\", \"AfterPush\""
+  - at:
+      - GitProvider spec.pullRequests
+    accepted: {apiURL: "https://git.example.org/a@b"}
+    refused: {apiURL: "https://me:token@git.example.org"}
+    says:
+      - "PLACE.apiURL: Invalid value: must not contain a user or password: use spec.pullRequests.secretRef"

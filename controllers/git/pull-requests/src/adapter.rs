@@ -90,19 +90,28 @@ impl<A: HostApi> Adapter<A> {
         }
     }
 
-    async fn resolve(&self, candidate: Candidate) -> Result<PullRequest> {
+    async fn resolve(&self, candidate: Candidate) -> Result<Option<PullRequest>> {
         let Candidate { summary, pull } = candidate;
         let state = match summary.state {
-            State::Open => PullRequestState::Open,
-            State::Merged => PullRequestState::Merged(self.api.final_head(&pull).await?),
-            State::Closed => PullRequestState::Closed(self.api.final_head(&pull).await?),
+            State::Open => Some(PullRequestState::Open),
+            State::Merged => self
+                .api
+                .final_head(&pull)
+                .await?
+                .map(PullRequestState::Merged),
+            State::Closed => self
+                .api
+                .final_head(&pull)
+                .await?
+                .map(PullRequestState::Closed),
         };
-        Ok(PullRequest {
+        let description = json::text_or_empty(&pull, A::DESCRIPTION)?.to_owned();
+        Ok(state.map(|state| PullRequest {
             number: summary.number,
             url: summary.url.into(),
             state,
-            description: json::text_or_empty(&pull, A::DESCRIPTION)?.to_owned(),
-        })
+            description,
+        }))
     }
 
     async fn create(&self, branches: &Branches, new: &NewPullRequest) -> Result<Candidate> {
@@ -148,7 +157,7 @@ impl<A: HostApi> Host for Adapter<A> {
                 }
             }
             match found {
-                Some(found) => self.resolve(found).await.map(Some),
+                Some(found) => self.resolve(found).await,
                 None => Ok(None),
             }
         })
@@ -159,7 +168,14 @@ impl<A: HostApi> Host for Adapter<A> {
         branches: &'a Branches,
         new: &'a NewPullRequest,
     ) -> Call<'a, PullRequest> {
-        Box::pin(async move { self.resolve(self.create(branches, new).await?).await })
+        Box::pin(async move {
+            let opened = self.resolve(self.create(branches, new).await?).await?;
+            opened.ok_or_else(|| HostError::unexpected("the new pull request is not open"))
+        })
+    }
+
+    fn has_labels(&self) -> bool {
+        !self.labels.is_empty()
     }
 
     fn label(&self, number: u64) -> Call<'_, ()> {

@@ -90,6 +90,33 @@ impl Client {
         self.body(&request, &response)
     }
 
+    /// Returns `None` for what does not exist.
+    pub(crate) async fn get_optional(&self, url: Url) -> Result<Option<Value>> {
+        let request = self.request(Method::GET, url, None);
+        let response = self.send(&request).await?;
+        match response.status {
+            404 | 410 => Ok(None),
+            _ => self.body(&request, &response).map(Some),
+        }
+    }
+
+    /// Returns `None` for HTTP 400 with an error at the JSON pointer `rejection`.
+    pub(crate) async fn try_put(
+        &self,
+        path: &str,
+        body: Value,
+        rejection: &str,
+    ) -> Result<Option<Value>> {
+        let request = self.request(Method::PUT, self.url(path, &[]), Some(body));
+        let response = self.send(&request).await?;
+        if response.status == 400
+            && parse(&response.body).is_ok_and(|it| it.pointer(rejection).is_some())
+        {
+            return Ok(None);
+        }
+        self.body(&request, &response).map(Some)
+    }
+
     /// Reads a list that is paged by the `Link` header.
     pub(crate) async fn page(&self, url: Url) -> Result<Page> {
         let request = self.request(Method::GET, url, None);
@@ -209,7 +236,10 @@ impl Client {
             _ => "",
         };
         let (method, path) = (&request.method, request.url.path());
-        let words = self.http.redact(&response.body);
+        let words = match is_html(response) {
+            true => String::new(),
+            false => self.http.redact(&response.body),
+        };
         let colon = if words.is_empty() { "" } else { ": " };
         Err(HostError {
             kind,
@@ -217,6 +247,13 @@ impl Client {
             retry_after: response.retry_after().map(|wait| wait.min(MAX_PAUSE)),
         })
     }
+}
+
+/// An error page is unreadable in a condition, and its request id would change that with each attempt.
+fn is_html(response: &ApiResponse) -> bool {
+    let content_type = response.headers.get("content-type");
+    content_type.is_some_and(|it| it.as_bytes().starts_with(b"text/html"))
+        || response.body.trim_ascii_start().starts_with(b"<")
 }
 
 fn error_kind(status: u16) -> HostErrorKind {

@@ -45,6 +45,13 @@ pub(crate) fn commit(value: &Value, pointer: &str) -> Result<CommitId> {
     CommitId::new(text(value, pointer)?).map_err(|_| invalid(pointer))
 }
 
+pub(crate) fn optional_commit(value: &Value, pointer: &str) -> Result<Option<CommitId>> {
+    match field(value, pointer) {
+        Value::Null => Ok(None),
+        _ => commit(value, pointer).map(Some),
+    }
+}
+
 /// Reads a URL that is safe to show as a link.
 pub(crate) fn web_url(value: &Value, pointer: &str) -> Result<Url> {
     Url::parse(text(value, pointer)?)

@@ -21,6 +21,7 @@ use crate::adapter::Adapter;
 pub use crate::error::{HostError, HostErrorKind};
 use crate::hosts::{AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
 use crate::location::Location;
+pub use crate::location::detect;
 
 /// The API that a host speaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -66,7 +67,8 @@ pub type Call<'a, T> = BoxFuture<'a, Result<T, HostError>>;
 /// The pull requests of one repository.
 pub trait Host: Send + Sync {
     /// Returns the open pull request, or else the one that ended last. `known` is a hint that may be wrong; while
-    /// that pull request is open, the call takes one conditional request.
+    /// that pull request is open, the call takes one conditional request. An ended one whose head the host no longer
+    /// knows counts as none, so that no commit is taken for merged or closed.
     fn find<'a>(
         &'a self,
         branches: &'a Branches,
@@ -76,6 +78,9 @@ pub trait Host: Send + Sync {
     /// Opens a pull request. If one is open already, returns it unchanged.
     fn open<'a>(&'a self, branches: &'a Branches, new: &'a NewPullRequest)
     -> Call<'a, PullRequest>;
+
+    /// Returns whether the provider has labels.
+    fn has_labels(&self) -> bool;
 
     /// Adds the provider's labels, if it has any. Idempotent.
     fn label(&self, number: u64) -> Call<'_, ()>;

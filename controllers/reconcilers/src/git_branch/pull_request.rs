@@ -9,8 +9,8 @@ use kube::Resource;
 use model::{CommitId, RepoPath, RepositoryId};
 use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
 use status_store::{
-    BranchRecord, BranchView, PublicationErrorKind, PullRequestFailure, PullRequestProgress,
-    PullRequestView,
+    BranchRecord, BranchView, Publication, PublicationErrorKind, PullRequestFailure,
+    PullRequestProgress, PullRequestView,
 };
 use writer::PullRequestOrder;
 
@@ -116,6 +116,16 @@ fn evaluate(observed: &Observed) -> (Verdict, Reason, String) {
         };
         return failing(Verdict::Stalled, reason, &cause);
     }
+    if let Some(view) = &observed.view
+        && let Publication::Failing { fault, message, .. } = &view.publication
+        && *fault == PublicationErrorKind::ParentMissing
+    {
+        return (
+            Verdict::Stalled,
+            Reason::ParentBranchNotFound,
+            message.clone(),
+        );
+    }
     let view = observed
         .view
         .as_ref()
@@ -173,7 +183,9 @@ fn failing(verdict: Verdict, reason: Reason, cause: &str) -> (Verdict, Reason, S
     (
         verdict,
         reason,
-        format!("{cause}; this holds back no commit"),
+        format!(
+            "{cause}; commits go on until an object with an unmerged change on the parent is edited"
+        ),
     )
 }
 

@@ -116,8 +116,8 @@ impl HostApi for AzureDevOps {
         })
     }
 
-    async fn final_head(&self, pull: &Value) -> Result<CommitId> {
-        json::commit(pull, "/lastMergeSourceCommit/commitId")
+    async fn final_head(&self, pull: &Value) -> Result<Option<CommitId>> {
+        json::optional_commit(pull, "/lastMergeSourceCommit/commitId")
     }
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {

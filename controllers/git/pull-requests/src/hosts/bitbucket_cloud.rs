@@ -11,6 +11,8 @@ use crate::error::Result;
 use crate::location::{Location, join};
 use crate::{Branches, NewPullRequest, json};
 
+const REVIEWERS_ERROR: &str = "/error/fields/reviewers";
+
 pub(crate) struct BitbucketCloud {
     client: Client,
 }
@@ -30,6 +32,37 @@ impl BitbucketCloud {
         let url = join(&location.api, ["repositories", workspace, name]);
         let client = Client::new(endpoint, scheme, url, &[ACCEPT_JSON])?;
         Ok(Self { client })
+    }
+
+    /// Drops deactivated reviewers. The error does not name them, so they are found by trial.
+    async fn put_with_valid_reviewers(&self, path: &str, body: &Value) -> Result<Value> {
+        let reviewers = json::list(body["reviewers"].clone())?;
+        let with = |reviewers: &[Value]| {
+            let mut body = body.clone();
+            body["reviewers"] = json!(reviewers);
+            body
+        };
+        // If there is only one, the others are never removed.
+        for index in 0..reviewers.len() {
+            let mut others = reviewers.clone();
+            others.remove(index);
+            let attempt = self.client.try_put(path, with(&others), REVIEWERS_ERROR);
+            if let Some(pull) = attempt.await? {
+                return Ok(pull);
+            }
+        }
+        let mut valid: Vec<Value> = Vec::new();
+        let mut pull = self.client.write(Method::PUT, path, with(&valid)).await?;
+        for reviewer in reviewers {
+            valid.push(reviewer);
+            let attempt = self.client.try_put(path, with(&valid), REVIEWERS_ERROR);
+            if let Some(updated) = attempt.await? {
+                pull = updated;
+            } else {
+                valid.pop();
+            }
+        }
+        Ok(pull)
     }
 }
 
@@ -94,19 +127,25 @@ impl HostApi for BitbucketCloud {
     }
 
     /// Expands the abbreviated hash.
-    async fn final_head(&self, pull: &Value) -> Result<CommitId> {
+    async fn final_head(&self, pull: &Value) -> Result<Option<CommitId>> {
         const HASH: &str = "/source/commit/hash";
+        if pull["source"]["commit"].is_null() {
+            return Ok(None);
+        }
         let short = json::text(pull, HASH)?;
         if !(7..=64).contains(&short.len()) || !short.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Err(json::invalid(HASH));
         }
         let url = self.client.url(&format!("commit/{short}"), &[]);
-        let commit = json::commit(&self.client.get(url).await?, "/hash")?;
+        let Some(found) = self.client.get_optional(url).await? else {
+            return Ok(None);
+        };
+        let commit = json::commit(&found, "/hash")?;
         // A branch that is named like the hash would resolve to another commit.
         if !commit.as_str().starts_with(short) {
             return Err(json::invalid("/hash"));
         }
-        Ok(commit)
+        Ok(Some(commit))
     }
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {
@@ -135,7 +174,14 @@ impl HostApi for BitbucketCloud {
                 body[key] = value.clone();
             }
         }
-        self.client.write(Method::PUT, &path, body).await
+        match self
+            .client
+            .try_put(&path, body.clone(), REVIEWERS_ERROR)
+            .await?
+        {
+            Some(pull) => Ok(pull),
+            None => self.put_with_valid_reviewers(&path, &body).await,
+        }
     }
 
     async fn close(&self, number: u64) -> Result<Value> {

@@ -79,16 +79,17 @@ impl HostApi for Gitea {
 
     /// `head.sha` follows the branch even after a merge. The ref stops once the merge is recorded, so it still
     /// includes a push that lands while the merge runs.
-    async fn final_head(&self, pull: &Value) -> Result<CommitId> {
+    async fn final_head(&self, pull: &Value) -> Result<Option<CommitId>> {
         let name = format!("refs/pull/{}/head", json::id(pull, "/number")?);
         let url = self.client.url(&format!("git/{name}"), &[]);
         // The name is matched as a prefix.
-        let refs = match self.client.get(url).await? {
-            Value::Array(refs) => refs,
-            single => vec![single],
+        let refs = match self.client.get_optional(url).await? {
+            Some(Value::Array(refs)) => refs,
+            Some(single) => vec![single],
+            None => return Ok(None),
         };
         let exact = refs.iter().find(|one| one["ref"] == name);
-        json::commit(exact.ok_or_else(|| json::invalid("/ref"))?, "/object/sha")
+        json::commit(exact.ok_or_else(|| json::invalid("/ref"))?, "/object/sha").map(Some)
     }
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {

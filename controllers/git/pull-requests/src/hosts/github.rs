@@ -83,10 +83,11 @@ impl HostApi for GitHub {
         })
     }
 
-    async fn final_head(&self, pull: &Value) -> Result<CommitId> {
+    async fn final_head(&self, pull: &Value) -> Result<Option<CommitId>> {
         let path = format!("git/ref/pull/{}/head", json::id(pull, "/number")?);
         let url = self.client.url(&path, &[]);
-        json::commit(&self.client.get(url).await?, "/object/sha")
+        let found = self.client.get_optional(url).await?;
+        found.map(|it| json::commit(&it, "/object/sha")).transpose()
     }
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {

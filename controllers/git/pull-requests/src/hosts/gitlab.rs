@@ -76,8 +76,8 @@ impl HostApi for GitLab {
     }
 
     /// `sha` is the head of the stored diff, which a push refreshes only while the merge request is open.
-    async fn final_head(&self, pull: &Value) -> Result<CommitId> {
-        json::commit(pull, "/sha")
+    async fn final_head(&self, pull: &Value) -> Result<Option<CommitId>> {
+        json::optional_commit(pull, "/sha")
     }
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {

@@ -74,8 +74,8 @@ pub(crate) trait HostApi: Send + Sync + 'static {
 
     fn summary(&self, pull: &Value) -> Result<Summary>;
 
-    /// Returns the head at the time of the merge or close, wherever the branch is now.
-    fn final_head(&self, pull: &Value) -> impl Future<Output = Result<CommitId>> + Send;
+    /// Returns the head at the time of the merge or close, wherever the branch is now; `None` if the host has lost it.
+    fn final_head(&self, pull: &Value) -> impl Future<Output = Result<Option<CommitId>>> + Send;
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value;
 

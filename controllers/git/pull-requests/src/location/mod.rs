@@ -23,7 +23,7 @@ impl Location {
     pub(crate) fn new(url: &RepositoryUrl, settings: &HostSettings) -> Result<Self, String> {
         let host = url.host().to_lowercase();
         let host = web_host(&host);
-        let kind = settings.kind.or_else(|| detect(host)).ok_or_else(|| {
+        let kind = settings.kind.or_else(|| detect(url)).ok_or_else(|| {
             format!("cannot detect the API of {host}: set spec.pullRequests.host to GitHub, GitLab, Gitea, AzureDevOps or BitbucketCloud")
         })?;
         let api = settings.api_url.as_deref().map(parse_api_url).transpose()?;
@@ -85,13 +85,16 @@ fn web_host(host: &str) -> &str {
     match host {
         "ssh.github.com" | "www.github.com" => "github.com",
         "altssh.gitlab.com" => "gitlab.com",
-        "altssh.bitbucket.org" => "bitbucket.org",
+        "ssh.bitbucket.org" | "altssh.bitbucket.org" => "bitbucket.org",
         "ssh.dev.azure.com" | "vs-ssh.visualstudio.com" => "dev.azure.com",
         _ => host,
     }
 }
 
-fn detect(host: &str) -> Option<HostKind> {
+/// Returns the API of a public host.
+pub fn detect(url: &RepositoryUrl) -> Option<HostKind> {
+    let host = url.host().to_lowercase();
+    let host = web_host(&host);
     match host {
         "github.com" => Some(HostKind::GitHub),
         "gitlab.com" => Some(HostKind::GitLab),
@@ -160,7 +163,7 @@ fn default_api(
     host: &str,
     prefix: &[&str],
 ) -> Result<Url, String> {
-    let is_public = detect(host) == Some(kind);
+    let is_public = detect(url) == Some(kind);
     let (subdomain, path) = match kind {
         HostKind::GitHub if is_public => ("api.", ""),
         HostKind::GitHub => ("", "api/v3"),

@@ -28,6 +28,7 @@ fn the_api_owner_and_name_derive_from_the_url() {
         (Some(Gitea), "https://git.test/x/o/r.git", "https://git.test/x/api/v1 o r"),
         (Some(Gitea), "ssh://git@[2001:db8::1]:2222/o/r", "https://[2001:db8::1]/api/v1 o r"),
         (None, "https://me@bitbucket.org/o/r.git", "https://api.bitbucket.org/2.0 o r"),
+        (None, "git@ssh.bitbucket.org:o/r.git", "https://api.bitbucket.org/2.0 o r"),
         (None, "https://o@dev.azure.com/o/My%20Shop/_git/r", "https://dev.azure.com/o My Shop r"),
         (None, "https://dev.azure.com/o/_git/r", "https://dev.azure.com/o r r"),
         (None, "git@ssh.dev.azure.com:v3/o/p/r", "https://dev.azure.com/o p r"),

@@ -116,3 +116,12 @@ async fn a_close_that_the_host_ignores_is_an_error() {
     let error = script.host.close(7).await.unwrap_err();
     assert!(error.message.contains("did not close"), "{error}");
 }
+
+#[tokio::test]
+async fn an_html_page_is_not_quoted() {
+    for (headers, body) in [("", "\n<html>"), ("content-type: text/html\r\n", "a<br>")] {
+        let script = Script::start(GitHub, &[reply(502, headers, body)]).await;
+        let error = script.find(Some(7)).await.unwrap_err();
+        assert!(error.message.ends_with("returned HTTP 502"), "{error}");
+    }
+}

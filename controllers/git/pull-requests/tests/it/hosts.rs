@@ -4,7 +4,7 @@ use model::PullRequestState::{Closed, Merged, Open};
 use pull_requests::HostKind::{AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
 use serde_json::json;
 
-use crate::support::{HEAD, Script, commit, ok, page, pull};
+use crate::support::{HEAD, Script, commit, ok, page, pull, reply};
 
 #[tokio::test]
 async fn a_branch_name_stays_text_in_a_query() {
@@ -126,4 +126,57 @@ async fn bitbucket_keeps_the_title_and_reviewers_of_an_open_pull_request() {
     assert_eq!(writes.len(), 1);
     let expected = json!({"title": "Theirs", "description": "d", "reviewers": [{"uuid": "1"}]});
     assert_eq!(writes[0].body, expected);
+}
+
+#[tokio::test]
+async fn an_ended_pull_request_without_a_head_counts_as_none() {
+    let closed = || ("state", json!("closed"));
+    let hash = ("source/commit/hash", json!("aaaaaaaaaaaa"));
+    for (kind, changes, status, expected) in [
+        (Gitea, vec![closed()], 404, Some(None)),
+        (GitHub, vec![closed()], 404, Some(None)),
+        (GitHub, vec![closed()], 500, None),
+        (
+            GitLab,
+            vec![closed(), ("sha", json!(null))],
+            404,
+            Some(None),
+        ),
+        (
+            BitbucketCloud,
+            vec![("state", json!("MERGED")), hash],
+            404,
+            Some(None),
+        ),
+    ] {
+        let replies = [
+            ok(pull(kind, &changes)),
+            page(kind, &[]),
+            page(kind, &[]),
+            reply(status, "", ""),
+        ];
+        let script = Script::start(kind, &replies).await;
+        assert_eq!(script.find(Some(7)).await.ok(), expected, "{kind:?}");
+    }
+}
+
+#[tokio::test]
+async fn bitbucket_drops_only_the_reviewers_that_it_rejects() {
+    let open = pull(BitbucketCloud, &[("reviewers", json!(["a", "b", "c"]))]);
+    let error = json!({"error": {"fields": {"reviewers": ["Malformed reviewers list"]}}});
+    for (statuses, kept) in [
+        (vec![200, 400, 400, 200], json!(["a", "c"])),
+        (
+            vec![200, 400, 400, 400, 400, 200, 400, 400, 200],
+            json!(["c"]),
+        ),
+    ] {
+        let replies = Vec::from_iter(statuses.into_iter().map(|status| match status {
+            200 => ok(open.clone()),
+            _ => reply(status, "", &error.to_string()),
+        }));
+        let script = Script::start(BitbucketCloud, &replies).await;
+        script.host.update(7, "d").await.unwrap();
+        assert_eq!(script.requests().last().unwrap().body["reviewers"], kept);
+    }
 }

@@ -8,6 +8,8 @@ const BEGIN: &str = "<!-- gitops-reverser:begin -->";
 const END: &str = "<!-- gitops-reverser:end -->";
 /// Tells a pull request that we closed from one that a person rejected.
 const WITHDRAWN: &str = "<!-- gitops-reverser:withdrawn -->";
+/// Follows our section until the labels are set.
+const UNLABELLED: &str = "<!-- gitops-reverser:unlabelled -->";
 const HEADING: &str = "Changes made in the cluster:\n\n";
 /// Room for the line that counts the objects that are left out.
 const SUMMARY_BYTES: usize = 32;
@@ -29,6 +31,21 @@ pub(super) fn is_withdrawn(description: &str) -> bool {
 pub fn new(changes: &Changes, limit: usize) -> String {
     let empty = format!("{BEGIN}{END}");
     updated(&empty, changes, limit).unwrap_or(empty)
+}
+
+/// Like [`new`], for a pull request that is yet to get labels.
+pub fn new_unlabelled(changes: &Changes, limit: usize) -> String {
+    new(changes, limit.saturating_sub(UNLABELLED.len())) + UNLABELLED
+}
+
+/// Returns whether we have yet to set the labels.
+pub fn is_unlabelled(description: &str) -> bool {
+    split(description).is_some_and(|(_, _, after)| after.contains(UNLABELLED))
+}
+
+/// Returns the description once the labels are set.
+pub fn labelled(description: &str) -> String {
+    description.replace(UNLABELLED, "")
 }
 
 /// Returns a description that lists these changes; `None` if it does already, or has no section of ours.

@@ -14,7 +14,7 @@ use status_store::{
 };
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use writer_state::pull_request::description::Changes;
+use writer_state::pull_request::description::{self, Changes};
 use writer_state::pull_request::{HostCall, Reading, Refs};
 
 /// How a branch is proposed.
@@ -49,6 +49,8 @@ pub(crate) struct State {
     pub(crate) progress: PullRequestProgress,
     decision: Option<Decision>,
     failure: Option<HostError>,
+    /// Whether the last call failed with settings that have been replaced since.
+    has_stale_failure: bool,
     /// The last tip that the pull request of `reading` is known to contain.
     proposed: Option<CommitId>,
     request: ReadRequest,
@@ -87,6 +89,7 @@ impl Proposal {
             progress: PullRequestProgress::Pending,
             decision: None,
             failure: None,
+            has_stale_failure: false,
             proposed: None,
             request: ReadRequest::None,
         };
@@ -99,11 +102,21 @@ impl Proposal {
 
     /// Takes new settings.
     pub fn configure(&self, order: PullRequestOrder) {
-        let before = std::mem::replace(&mut self.state().order, order.clone());
-        match (before.host, order.host) {
-            (Some(before), Some(now)) if Arc::ptr_eq(&before, &now) => {}
-            (_, Some(_)) => self.request_read(ReadRequest::Now),
-            (_, None) => self.state().expire_reading(),
+        let mut state = self.state();
+        let is_same = order.host.as_ref().is_some_and(|host| state.uses(host));
+        state.order = order;
+        if is_same {
+            return;
+        }
+        if state.failure.take().is_some() {
+            state.has_stale_failure = true;
+            self.answered.notify_one();
+        }
+        if state.order.host.is_some() {
+            state.request = ReadRequest::Now;
+            self.tracker.notify_one();
+        } else {
+            state.expire_reading();
         }
     }
 
@@ -144,6 +157,13 @@ impl Proposal {
         let progress = match &state.progress {
             // The cycle that follows the reading has not ended yet.
             PullRequestProgress::Proposed if !state.is_open() => PullRequestProgress::Pending,
+            PullRequestProgress::Proposed
+            | PullRequestProgress::NothingToPropose
+            | PullRequestProgress::Closed
+                if state.has_stale_failure || state.unlabelled().is_some() =>
+            {
+                PullRequestProgress::Pending
+            }
             progress => progress.clone(),
         };
         PullRequestView {
@@ -169,6 +189,27 @@ impl State {
     fn is_open(&self) -> bool {
         let found = self.reading.pull_request.as_ref();
         found.is_some_and(|it| it.state == PullRequestState::Open)
+    }
+
+    fn uses(&self, host: &Arc<dyn Host>) -> bool {
+        let current = self.order.host.as_ref();
+        current.is_some_and(|it| Arc::ptr_eq(it, host))
+    }
+
+    /// Returns the open pull request if we have yet to label it.
+    fn unlabelled(&self) -> Option<&PullRequest> {
+        let found = self.reading.pull_request.as_ref();
+        found.filter(|it| self.is_open() && description::is_unlabelled(&it.description))
+    }
+
+    /// Records how a round ended. One with replaced settings says nothing about the current ones.
+    fn end_round(&mut self, host: &Arc<dyn Host>, failure: Option<HostError>) {
+        if self.uses(host) {
+            (self.failure, self.has_stale_failure) = (failure, false);
+        } else {
+            self.has_stale_failure |= failure.is_some();
+            self.request = ReadRequest::Now;
+        }
     }
 
     fn expire_reading(&mut self) {

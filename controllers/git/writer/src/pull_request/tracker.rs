@@ -38,8 +38,6 @@ pub(crate) struct Tracker {
     poller: Option<Arc<()>>,
     /// The share of the interval until the next poll. The first is random, to spread the branches.
     phase: f64,
-    /// A pull request that we opened and have not labelled yet.
-    unlabelled: Option<u64>,
 }
 
 impl Tracker {
@@ -57,7 +55,6 @@ impl Tracker {
             failures: 0,
             poller: None,
             phase: rand::random(),
-            unlabelled: None,
         }
     }
 
@@ -69,7 +66,7 @@ impl Tracker {
                     let _elapsed = timeout_at(at, self.proposal.tracker.notified()).await;
                 }
                 Some(_) if !self.may_write() => sleep(FIRST_RETRY).await,
-                Some((_, host, decision)) => self.run_round(host.as_ref(), decision).await,
+                Some((_, host, decision)) => self.run_round(&host, decision).await,
             }
         }
     }
@@ -113,23 +110,23 @@ impl Tracker {
         Some((at.max(self.ended_at + delay), host, decision))
     }
 
-    async fn run_round(&mut self, host: &dyn Host, decision: Decision) {
+    async fn run_round(&mut self, host: &Arc<dyn Host>, decision: Decision) {
         if self.poller.is_some() && self.ended_at.elapsed() >= self.poll_delay() {
             self.phase = 1.0;
         }
         self.proposal.state().request = ReadRequest::None;
-        let failure = self.round(host, &decision).await.err();
+        let failure = self.round(host.as_ref(), &decision).await.err();
         self.failures = failure.as_ref().map_or(0, |error| {
             tracing::warn!(branch = %decision.branches.head, "cannot update the pull request: {}", error.message);
             self.failures.saturating_add(1)
         });
         (self.handled, self.ended_at) = (Some(decision), Instant::now());
-        self.proposal.state().failure = failure;
+        self.proposal.state().end_round(host, failure);
         self.proposal.answered.notify_one();
     }
 
     /// Reads the pull request, and then opens, updates or closes it.
-    async fn round(&mut self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
+    async fn round(&self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
         let found = self.find(host, decision).await?;
         if !self.may_write() {
             return Ok(());
@@ -139,7 +136,7 @@ impl Tracker {
             .filter(|_| decision.seen == found.as_ref().map(link));
         match (found.filter(|it| it.state == PullRequestState::Open), call) {
             (None, Some(HostCall::Open)) => self.open(host, decision).await?,
-            (None, _) => self.unlabelled = None,
+            (None, _) => {}
             (Some(open), Some(HostCall::Close)) => return self.close(host, decision, &open).await,
             (Some(open), _) => {
                 let updated = |changes| {
@@ -150,9 +147,24 @@ impl Tracker {
                 }
             }
         }
-        if let Some(number) = self.unlabelled {
-            self.count("label", host.label(number).await)?;
-            self.unlabelled = None;
+        self.label(host, decision).await
+    }
+
+    /// Sets the labels and then removes their marker, so that a restart neither forgets nor repeats them.
+    async fn label(&self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
+        let Some(number) = self.proposal.state().unlabelled().map(|it| it.number) else {
+            return Ok(());
+        };
+        self.count("label", host.label(number).await)?;
+        // Bots edit the description of a new pull request.
+        self.find(host, decision).await?;
+        let open = self.proposal.state().unlabelled().cloned();
+        if let Some(mut open) = open.filter(|it| it.number == number) {
+            open.description = description::labelled(&open.description);
+            self.count("update", host.update(number, &open.description).await)?;
+            self.proposal
+                .state()
+                .take_reading(&decision.refs, Some(open));
         }
         Ok(())
     }
@@ -174,12 +186,15 @@ impl Tracker {
         found
     }
 
-    async fn open(&mut self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
+    async fn open(&self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
         let order = self.proposal.order();
         let changes = decision.changes.clone().unwrap_or_default();
         let new = NewPullRequest {
             title: order.title,
-            description: description::new(&changes, host.max_description()),
+            description: match host.has_labels() {
+                true => description::new_unlabelled(&changes, host.max_description()),
+                false => description::new(&changes, host.max_description()),
+            },
             is_draft: order.is_draft,
         };
         let opened = self.count("open", host.open(&decision.branches, &new).await);
@@ -193,7 +208,6 @@ impl Tracker {
                     .ok_or(error)?
             }
         };
-        self.unlabelled = description::is_ours(&opened.description).then_some(opened.number);
         self.proposal
             .state()
             .take_reading(&decision.refs, Some(opened));
@@ -228,3 +242,6 @@ impl Tracker {
         result
     }
 }
+
+#[cfg(test)]
+mod tests;

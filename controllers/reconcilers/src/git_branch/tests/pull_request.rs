@@ -65,6 +65,9 @@ fn ready_follows_the_pull_request_and_the_writer_keeps_running() {
         12
     ]));
     assert!(shown(&conflict, "Ready").contains("a.yaml and 2 more"));
+    let mut orphan = at(Progress::Pending);
+    Arc::make_mut(orphan.view.as_mut().unwrap()).publication =
+        failing(PublicationErrorKind::ParentMissing).publication;
     let unusable = Unavailable::Misconfigured("no".to_owned());
     let (met, retried, stalled) = ("True/False/False", "False/True/False", "False/False/True");
     for (observed, summary, condition) in [
@@ -72,6 +75,7 @@ fn ready_follows_the_pull_request_and_the_writer_keeps_running() {
         (at(Progress::Proposed), met, "True PullRequestOpen"),
         (at(Progress::Closed), met, "True PullRequestClosed"),
         (at(Progress::Pending), retried, "False Progressing"),
+        (orphan, stalled, "False ParentBranchNotFound"),
         (conflict, stalled, "False Conflict"),
         (
             failed(Failure::Unauthorized),
