@@ -77,7 +77,11 @@ pub(crate) struct ComparisonFlags {
     #[arg(long, value_name = "FILE")]
     pub(crate) target: Option<PathBuf>,
     /// A type whose objects must be encrypted, in addition to Secrets, as RESOURCE or GROUP/RESOURCE.
-    #[arg(long, value_name = "TYPE")]
+    #[arg(
+        long,
+        visible_alias = "additional-sensitive-resources",
+        value_name = "TYPE"
+    )]
     pub(crate) sensitive: Vec<String>,
     /// An age recipient (age1…) for new encrypted files that no .sops.yaml covers.
     #[arg(long, value_name = "KEY")]
@@ -110,7 +114,11 @@ pub struct Analyze {
     #[arg(long, value_name = "FILE")]
     pub crds: Vec<PathBuf>,
     /// A type whose objects must be encrypted, in addition to Secrets, as RESOURCE or GROUP/RESOURCE.
-    #[arg(long, value_name = "TYPE")]
+    #[arg(
+        long,
+        visible_alias = "additional-sensitive-resources",
+        value_name = "TYPE"
+    )]
     pub sensitive: Vec<String>,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = AnalyzeOutput::Text)]
@@ -158,7 +166,11 @@ pub struct Plan {
     #[arg(long, value_name = "FILE")]
     pub crds: Vec<PathBuf>,
     /// A type whose objects must be encrypted, in addition to Secrets, as RESOURCE or GROUP/RESOURCE.
-    #[arg(long, value_name = "TYPE")]
+    #[arg(
+        long,
+        visible_alias = "additional-sensitive-resources",
+        value_name = "TYPE"
+    )]
     pub sensitive: Vec<String>,
     /// The applier that shares the folder. What it takes from elsewhere, and objects of other appliers, are not written.
     #[arg(long, value_name = "KIND/NAMESPACE/NAME")]

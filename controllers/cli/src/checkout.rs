@@ -1,11 +1,11 @@
 //! The working copy around a folder. Questions about it go to the user's `git`, which knows their configuration.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use anyhow::{Context as _, Result, ensure};
-use model::{CommitId, FolderPath, RepoPath};
+use anyhow::{Context as _, Result, bail, ensure};
+use model::{CommitId, Files, FolderPath, RepoPath};
 
 use super::Problem;
 use super::disk::check_folder;
@@ -89,7 +89,7 @@ impl Checkout {
             .is_ok()
     }
 
-    /// Returns those files of the folder whose present state is not committed.
+    /// Returns those files of the folder whose present state is not known to be committed.
     pub(crate) fn uncommitted<'a>(
         &self,
         mut files: Vec<&'a RepoPath>,
@@ -112,7 +112,113 @@ impl Checkout {
             .split('\0')
             .filter_map(|entry| entry.get(3..))
             .collect();
-        files.retain(|file| changed.contains(file.as_str()));
+        // The status omits files marked skip-worktree or assume-unchanged, which have another tag than H.
+        let index = self.git(&["ls-files", "-v", "-z", "--", self.folder.as_str()])?;
+        let unchecked: BTreeSet<_> = index
+            .split('\0')
+            .filter(|entry| !entry.starts_with('H'))
+            .filter_map(|entry| entry.get(2..))
+            .collect();
+        files.retain(|file| changed.contains(file.as_str()) || unchecked.contains(file.as_str()));
         Ok(files)
+    }
+
+    /// Fails if a new file would replace another one, because the file system ignores case.
+    pub(crate) fn check_case(&self, existing: &Files, edited: &[&RepoPath]) -> Result<()> {
+        let new: Vec<_> = edited
+            .iter()
+            .copied()
+            .filter(|path| existing.get(path).is_none())
+            .collect();
+        if new.is_empty() || !self.ignores_case() {
+            return Ok(());
+        }
+        let mut taken = BTreeMap::new();
+        existing.visit(|path, _| {
+            taken.insert(path.as_str().to_lowercase(), path.clone());
+        });
+        for path in new {
+            if let Some(other) = taken.insert(path.as_str().to_lowercase(), path.clone()) {
+                bail!(
+                    "nothing is written: {other} and {path} are one file on this file system; pull on a case-sensitive one, or leave an object out with -l"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn ignores_case(&self) -> bool {
+        let setting = self.git(&[
+            "config",
+            "--type=bool",
+            "--default=false",
+            "--get",
+            "core.ignoreCase",
+        ]);
+        setting.map_or(cfg!(target_os = "macos"), |value| value == "true")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::disk::Disk;
+
+    const FILES: [&str; 3] = ["a.yaml", "b.yaml", "c.yaml"];
+
+    fn git(checkout: &Checkout, command: &str) {
+        checkout
+            .git(&command.split(' ').collect::<Vec<_>>())
+            .unwrap();
+    }
+
+    fn committed(root: &Path) -> Checkout {
+        let checkout = Checkout {
+            root: root.to_owned(),
+            folder: FolderPath::root(),
+            is_repository: true,
+        };
+        for file in FILES {
+            fs::write(root.join(file), "").unwrap();
+        }
+        git(&checkout, "init");
+        git(&checkout, "add --all");
+        git(
+            &checkout,
+            "-c user.name=Ada -c user.email=ada@example.com commit --no-gpg-sign -m Add",
+        );
+        checkout
+    }
+
+    #[test]
+    fn edits_that_git_is_told_to_overlook_are_uncommitted() {
+        let root = tempfile::tempdir().unwrap();
+        let checkout = committed(root.path());
+        for (flag, file) in [("skip-worktree", "a.yaml"), ("assume-unchanged", "b.yaml")] {
+            git(&checkout, &format!("update-index --{flag} {file}"));
+            fs::write(root.path().join(file), "edited").unwrap();
+        }
+        let [a, b, c] = FILES.map(|file| RepoPath::new(file).unwrap());
+        assert_eq!(checkout.uncommitted(vec![&a, &b, &c]).unwrap(), [&a, &b]);
+    }
+
+    #[test]
+    fn names_that_differ_only_in_case_collide_where_case_is_ignored() {
+        let root = tempfile::tempdir().unwrap();
+        let checkout = committed(root.path());
+        let disk = Disk::read(root.path()).unwrap();
+        for (ignores_case, edited, collides) in [
+            (true, ["a.yaml", "d.yaml"], false),
+            (true, ["A.yaml", "d.yaml"], true),
+            (true, ["D.yaml", "d.yaml"], true),
+            (false, ["D.yaml", "d.yaml"], false),
+        ] {
+            git(&checkout, &format!("config core.ignoreCase {ignores_case}"));
+            let paths = edited.map(|file| RepoPath::new(file).unwrap());
+            let checked = checkout.check_case(disk.tree().files, &paths.each_ref());
+            assert_eq!(checked.is_err(), collides, "{edited:?}");
+        }
     }
 }

@@ -58,7 +58,15 @@ pub(super) struct Disk {
 impl Disk {
     /// Lists everything below the root of a repository.
     pub(super) fn read(root: &Path) -> Result<Self> {
-        let mut listing = Listing::default();
+        Self::read_around(root, &FolderPath::root())
+    }
+
+    /// Like [`Self::read`], but leaves out unreadable directories beside `folder`, such as a container's volume.
+    pub(super) fn read_around(root: &Path, folder: &FolderPath) -> Result<Self> {
+        let mut listing = Listing {
+            required: root.join(folder.as_str()),
+            ..Listing::default()
+        };
         let directory = listing.directory(root, "", DEEPEST)?;
         Ok(Self {
             files: Files::new(&FolderPath::root(), Arc::new(directory)),
@@ -80,6 +88,8 @@ struct Listing {
     /// Each with its folder and its name. Its position here is the id of its content.
     files: Vec<(Arc<Parent>, Arc<str>)>,
     open_folders: usize,
+    /// The directory that must be listed completely.
+    required: PathBuf,
 }
 
 /// A folder with files in it.
@@ -164,11 +174,14 @@ impl Listing {
         } else if place().join(".git").exists() {
             Node::Entry(FileEntry::Submodule)
         } else {
-            Node::Folder(Arc::new(self.directory(
-                &place(),
-                path.as_str(),
-                depth - 1,
-            )?))
+            let place = place();
+            let is_required =
+                place.starts_with(&self.required) || self.required.starts_with(&place);
+            match self.directory(&place, path.as_str(), depth - 1) {
+                Ok(directory) => Node::Folder(Arc::new(directory)),
+                Err(error) if is_required => return Err(error),
+                Err(_) => return Ok(None),
+            }
         };
         Ok(Some((name, node)))
     }
@@ -286,5 +299,23 @@ mod tests {
             let read = disk.read(content).unwrap();
             assert!(matches!(read, Content::Bytes(bytes) if *bytes == *path.as_str().as_bytes()));
         });
+    }
+
+    #[test]
+    fn an_unreadable_directory_matters_only_in_the_folder() {
+        let root = tempfile::tempdir().unwrap();
+        let [data, outer] = ["data", "outer"].map(|name| root.path().join(name));
+        // Permissions do not stop the superuser, but a path that is too long does.
+        fs::create_dir(&data).unwrap();
+        for _ in 0..20 {
+            fs::create_dir(&outer).unwrap();
+            fs::rename(&data, outer.join("x".repeat(250))).unwrap();
+            fs::rename(&outer, &data).unwrap();
+        }
+        let around =
+            |folder: &str| Disk::read_around(root.path(), &FolderPath::new(folder).unwrap());
+        assert!(around("apps").is_ok());
+        assert!(around("data").is_err());
+        assert!(Disk::read(root.path()).is_err());
     }
 }

@@ -358,6 +358,10 @@ pub(super) fn encryption(
         }
     }
     for file in identity_files {
+        if file.to_string_lossy().contains("AGE-SECRET-KEY-") {
+            problems.push("--age-identity takes the name of a file, not the key".to_owned());
+            continue;
+        }
         match Identities::parse(&read_text(file)?) {
             Ok(more) => identities.extend(more),
             Err(error) => problems.push(format!("--age-identity {}: {error}", file.display())),
@@ -467,5 +471,20 @@ fn not_understood(given: &Value, understood: &Value, at: &str, unknown: &mut Vec
             }
         }
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_private_key_in_place_of_its_file_is_not_printed() {
+        let key = PathBuf::from("# created today\nAGE-SECRET-KEY-1HERON");
+        let problem = format!("{:?}", encryption(&[], &[key], None).err());
+        assert!(
+            problem.contains("not the key") && !problem.contains("HERON"),
+            "{problem}"
+        );
     }
 }

@@ -32,7 +32,7 @@ fn write(root: &Path, edit: &FileEdit) -> Result<()> {
     let written = match &edit.content {
         FileContent::Removed => {
             fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
-            remove_empty_parents(root, &path);
+            remove_empty_parents(root, &path, &std::env::current_dir().unwrap_or_default());
             return Ok(());
         }
         FileContent::Plain(bytes) => replace(&path, bytes),
@@ -69,11 +69,11 @@ fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
     written
 }
 
-/// Git has no folder without a file, so none is left behind.
-fn remove_empty_parents(root: &Path, path: &Path) {
+/// Git has no folder without a file, so none is left behind, except for the one that the user's shell is in.
+fn remove_empty_parents(root: &Path, path: &Path, current: &Path) {
     let mut parent = path.parent();
     while let Some(folder) = parent.filter(|folder| *folder != root) {
-        if fs::remove_dir(folder).is_err() {
+        if folder.canonicalize().is_ok_and(|it| it == current) || fs::remove_dir(folder).is_err() {
             return;
         }
         parent = folder.parent();
@@ -103,5 +103,15 @@ mod tests {
         );
         assert!(dir.path().join("b/c.yaml").exists());
         assert!(!dir.path().join("e.yaml").exists());
+    }
+
+    #[test]
+    fn the_current_directory_stays_when_it_becomes_empty() {
+        let dir = tempfile::tempdir().unwrap();
+        let root = dir.path().canonicalize().unwrap();
+        let current = root.join("apps");
+        fs::create_dir_all(current.join("shop")).unwrap();
+        remove_empty_parents(&root, &current.join("shop/web.yaml"), &current);
+        assert_eq!(fs::read_dir(current).unwrap().count(), 0);
     }
 }

@@ -5,7 +5,7 @@ use model::{RepositoryUrl, Scheme};
 use super::script::{Script, quote};
 
 /// The label that keeps these Secrets from being mirrored.
-pub(super) const LABEL: &str = "configbutler.ai/git-credential";
+pub(crate) const LABEL: &str = "configbutler.ai/git-credential";
 
 /// A Secret that the GitProvider refers to.
 pub(super) struct Credential<'a> {
@@ -27,8 +27,13 @@ impl Credential<'_> {
             );
         }
         // Bitbucket Cloud requires this user name, and the other hosts take any.
-        let entries = r#"--from-literal=username="${GIT_USERNAME:-x-token-auth}" --from-literal=password="${GIT_TOKEN:?}""#;
-        self.create(entries, script);
+        let entries = r#"--from-literal=username="${GIT_USERNAME:-x-token-auth}" --from-file=password=/dev/stdin"#;
+        // An argument of kubectl would show in the process list. The first check keeps an empty Secret from being made.
+        self.create(
+            r#": "${GIT_TOKEN:?}" && printf %s "$GIT_TOKEN" | "#,
+            entries,
+            script,
+        );
     }
 
     pub(super) fn create_ssh_key(&self, script: &mut Script) {
@@ -45,6 +50,7 @@ impl Credential<'_> {
             quote(host)
         ));
         self.create(
+            "",
             r#"--from-file=ssh-privatekey="$keys/key" --from-file="$keys/known_hosts""#,
             script,
         );
@@ -59,9 +65,9 @@ impl Credential<'_> {
         script.command(r#"cat "$keys/key.pub" && rm "$keys/key""#.to_owned());
     }
 
-    fn create(&self, entries: &str, script: &mut Script) {
+    fn create(&self, input: &str, entries: &str, script: &mut Script) {
         let create = script.kubectl(self.namespace, &["create", "secret", "generic", self.name]);
-        script.command(format!("{create} \\\n  {entries}"));
+        script.command(format!("{input}{create} \\\n  {entries}"));
         let label = format!("{LABEL}=true");
         script.command(script.kubectl(self.namespace, &["label", "secret", self.name, &label]));
     }

@@ -20,6 +20,7 @@ use model::{Namespace, Selector, Sensitivity};
 use serde_json::Value;
 use sops::Recipient;
 
+pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
 use self::mirror::{Mirror, Reference, repository_name, slug};
 use self::script::Script;
 use crate::checkout::Checkout;
@@ -124,6 +125,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         "GitTarget {name}: folder {} on branch {branch} of {url}",
         checkout.folder
     ));
+    let disk = Disk::read_around(&checkout.root, &checkout.folder)?;
     let options = folder::Options {
         path: checkout.folder,
         catalog: cluster.catalog(),
@@ -132,7 +134,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         provider_namespace,
         recipients,
     };
-    let target = folder::target(Disk::read(&checkout.root)?.tree(), options, &mut script)?;
+    let target = folder::target(disk.tree(), options, &mut script)?;
     let mirror = Mirror {
         name,
         url,

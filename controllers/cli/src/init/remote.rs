@@ -7,18 +7,6 @@ use super::Arguments;
 use crate::Problem;
 use crate::checkout::Checkout;
 
-/// The domains whose pull request API the operator detects.
-const PUBLIC_HOSTS: [&str; 8] = [
-    "bitbucket.org",
-    "codeberg.org",
-    "dev.azure.com",
-    "ghe.com",
-    "gitea.com",
-    "github.com",
-    "gitlab.com",
-    "visualstudio.com",
-];
-
 /// Returns the upstream of the current branch, unless the flags name another URL or branch.
 pub(super) fn upstream(
     checkout: &Checkout,
@@ -94,13 +82,9 @@ pub(super) fn pull_requests(
         return Ok(None);
     }
     let mut settings = json!({});
-    let host = format!(".{}", url.host().to_lowercase());
     if let Some(kind) = &arguments.git_host {
         settings["host"] = json!(kind);
-    } else if !PUBLIC_HOSTS
-        .iter()
-        .any(|domain| host.ends_with(&format!(".{domain}")))
-    {
+    } else if pull_requests::detect(url).is_none() {
         return Err(format!(
             "cannot detect the pull request API of {}; pass --git-host, such as --git-host=GitLab",
             url.host()

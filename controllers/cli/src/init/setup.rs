@@ -7,10 +7,11 @@ use k8s_openapi::api::core::v1::{Namespace, Secret};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 use model::Scheme;
+use policy::Consumer;
 use serde_json::json;
 
 use super::credential::Credential;
-use super::grants::Consumer;
+use super::grants::{add_grant, remove_granted};
 use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use crate::Problem;
@@ -51,8 +52,9 @@ pub(super) async fn add_steps(
         }
     };
     let consumer = Consumer {
-        namespace,
-        labels: labels.unwrap_or_default(),
+        namespace: mirror.target.namespace.clone(),
+        name: model::ObjectName::new(mirror.name.as_str()).map_err(|error| error.to_string())?,
+        namespace_labels: labels.unwrap_or_default(),
     };
     let owner = branch_owner(client, mirror).await?;
     let owner = owner.filter(|it| reference(it) != mirror.git_branch());
@@ -108,16 +110,15 @@ fn reference(branch: &GitBranch) -> Reference {
     }
 }
 
-fn share_branch(owner: &GitBranch, consumer: &Consumer<'_>, script: &mut Script) {
+fn share_branch(owner: &GitBranch, consumer: &Consumer, script: &mut Script) {
     let holder = reference(owner);
     script.note(&format!(
         "GitBranch {}/{} writes this branch already, so the target uses it.",
         holder.namespace, holder.name
     ));
-    let mut grants = owner.spec.allowed_git_targets.iter().flatten();
-    if !grants.any(|it| consumer.is_among(&it.consumer_namespaces, &holder.namespace)) {
+    if !reconcilers::admits_target(owner, consumer) {
         script.comment("Its owner has to allow that:");
-        consumer.add_grant("gitbranch", &holder, json!({}), script);
+        add_grant(consumer, "gitbranch", &holder, json!({}), script);
     }
 }
 
@@ -158,7 +159,7 @@ async fn add_credentials(
 async fn add_source_grant(
     client: &Client,
     mirror: &Mirror,
-    consumer: &Consumer<'_>,
+    consumer: &Consumer,
     script: &mut Script,
 ) -> Result<(), Problem> {
     let holder = &mirror.kube_provider;
@@ -172,8 +173,7 @@ async fn add_source_grant(
     let providers = Api::<KubeProvider>::namespaced(client.clone(), &holder.namespace);
     let note = match lookup(&title, providers.get(&holder.name).await)? {
         Lookup::Found(provider) => {
-            let grants = provider.spec.allowed_git_targets.unwrap_or_default();
-            consumer.remove_granted(&mut sources, &grants, &holder.namespace);
+            remove_granted(consumer, &mut sources, &provider);
             format!("{title} lacks a grant for this target. An administrator adds it:")
         }
         Lookup::Forbidden => format!(
@@ -185,7 +185,8 @@ async fn add_source_grant(
     };
     if !sources.is_empty() {
         script.note(&note);
-        consumer.add_grant(
+        add_grant(
+            consumer,
             "kubeprovider",
             holder,
             json!({"sourceNamespaces": sources}),

@@ -10,12 +10,13 @@ use manifests::Intent;
 use manifests::plan::RenderedFolder;
 use model::fields::Ownership;
 use model::sanitize::{identity, left_out_by_wildcard, sanitize};
-use model::{Collection, DesiredObject, LiveObject, ResourceId, Scope};
+use model::{ApplierOwner, Collection, DesiredObject, LiveObject, ResourceId, Scope, Selector};
 
 use super::planning::Planning;
 use super::progress::Progress;
 use super::scope::Selection;
 use crate::disk::unread;
+use crate::init::CREDENTIAL_LABEL;
 use crate::question::reason;
 use crate::report::{LeftOutReport, ObjectReport, UnlistedReport};
 
@@ -30,6 +31,8 @@ pub(super) struct Live {
     pub(super) objects: Vec<Arc<DesiredObject>>,
     /// The objects that exist and have a document. No sweep removes it, even if they are not planned.
     pub(super) documented: BTreeSet<ResourceId>,
+    /// The appliers of the objects that `-l` leaves out, and whether such an object has a document.
+    pub(super) unselected_appliers: BTreeSet<(ApplierOwner, bool)>,
     /// The collections that were listed completely and without a selector.
     complete: Vec<Collection>,
     pub(super) unlisted: Vec<UnlistedReport>,
@@ -75,9 +78,14 @@ impl Live {
                 }
                 Ok(())
             };
+            // A new object names no applier. Only the others show whose secrets it may repeat.
+            let mut requested = collection.clone();
+            if adds_new {
+                requested.selector = Selector::everything();
+            }
             let listed = cluster
                 .connection
-                .list(collection, served, None, &cluster.settings, take)
+                .list(&requested, served, None, &cluster.settings, take)
                 .await;
             (collection, listed.map(|()| part))
         });
@@ -121,6 +129,26 @@ impl Live {
         if !has_document && id.namespace.is_none() && collection.selector.selects_all() {
             return;
         }
+        if !collection.selector.matches(|key| label(live, key)) {
+            let owner = sanitize(live).ok().and_then(|it| it.applier().cloned());
+            self.unselected_appliers
+                .extend(owner.map(|owner| (owner, has_document)));
+            return;
+        }
+        if !has_document && label(live, CREDENTIAL_LABEL).is_some() {
+            let reason = "it is the operator's Git credential".to_owned();
+            self.undocumented.push(left_out(&id, kind, reason));
+            return;
+        }
+        if !has_document
+            && kind == "Service"
+            && label(live, "component") == Some("apiserver")
+            && id.name.as_str() == "kubernetes"
+        {
+            let reason = "the API server creates it".to_owned();
+            self.undocumented.push(left_out(&id, kind, reason));
+            return;
+        }
         let generated = left_out_by_wildcard(live).filter(|_| !has_document);
         match generated.map_or_else(|| sanitize(live), Err) {
             Ok(mut object) if has_document || adds_new => {
@@ -155,6 +183,7 @@ impl Live {
             Ok(part) => {
                 self.objects.extend(part.objects);
                 self.documented.extend(part.documented);
+                self.unselected_appliers.extend(part.unselected_appliers);
                 self.left_out.extend(part.left_out);
                 self.undocumented.extend(part.undocumented);
                 self.new.extend(part.new);
@@ -222,6 +251,10 @@ impl Live {
         (count > 0)
             .then(|| format!("{count} object(s) have no document: {named}{more}; --new adds them"))
     }
+}
+
+fn label<'a>(live: &'a LiveObject, key: &str) -> Option<&'a str> {
+    live.value.get("metadata")?["labels"][key].as_str()
 }
 
 pub(super) fn left_out(id: &ResourceId, kind: &str, reason: String) -> LeftOutReport {

@@ -16,6 +16,7 @@ use manifests::folder::Joining;
 use manifests::kustomize::PatchMode;
 use manifests::plan::Counts;
 use manifests::{FileEdit, FolderVerdict, Policy, PruneMode};
+use model::Files;
 
 use self::live::Live;
 use self::planning::Planning;
@@ -35,6 +36,7 @@ use crate::{Problem, Verdict, question};
 /// The result of comparing a folder with the cluster.
 struct Comparison {
     checkout: Checkout,
+    files: Files,
     edits: Vec<FileEdit>,
     counts: Counts,
     report: DiffReport,
@@ -60,13 +62,16 @@ pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
 pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     let Comparison {
         checkout,
+        files,
         edits,
         counts,
         report,
     } = compare(&arguments.comparison)?;
+    let paths: Vec<_> = edits.iter().map(|edit| &edit.path).collect();
+    checkout.check_case(&files, &paths)?;
     let uncommitted = match arguments.force {
         true => Vec::new(),
-        false => checkout.uncommitted(edits.iter().map(|edit| &edit.path).collect())?,
+        false => checkout.uncommitted(paths)?,
     };
     // All files or none: a new file and its entry in a kustomization belong together.
     if uncommitted.is_empty() {
@@ -99,7 +104,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         ("--target", flags.target.as_slice()),
         ("--age-identity", &flags.age_identity[..]),
     ])?;
-    if flags.cluster.namespace.is_none() {
+    if flags.cluster.namespace.is_none() && !flags.path.exists() {
         check_folder(&flags.path).map_err(|problem| {
             format!("{problem}; pass -n to export a namespace into a new one")
         })?;
@@ -129,7 +134,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
 
     let progress = Progress::start("reading the folder".to_owned());
     let disk = match checkout.root.exists() {
-        true => Disk::read(&checkout.root)?,
+        true => Disk::read_around(&checkout.root, &checkout.folder)?,
         false => Disk::default(),
     };
     let tree = disk.tree();
@@ -138,6 +143,10 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         namespace: None,
     };
     let mut folder = read_folder(&disk, &checkout.folder, &joining).map_err(unread)?;
+    let is_namespace_guessed = flags.cluster.namespace.is_none()
+        && policy.serialize_namespace != Some(true)
+        && folder.omits_namespace()
+        && folder.accept().is_ok();
     notes.extend(scope::assume_namespace(
         &mut folder,
         tree,
@@ -154,6 +163,9 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         encryption,
     };
     let mut live = Live::read(selection, &mut planning, &progress)?;
+    if is_namespace_guessed {
+        scope::check_guessed_namespace(&live, flags, &notes)?;
+    }
 
     progress.set("reading the appliers".to_owned());
     let applied_by = match flags.ignore_appliers {
@@ -187,6 +199,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
     };
     Ok(Comparison {
         checkout,
+        files: tree.files.clone(),
         edits: outcome.edits,
         counts,
         report,

@@ -1,6 +1,6 @@
 //! Runs the planner as a resync does, with the same follow-up questions to the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -165,23 +165,23 @@ impl Planning<'_> {
         self.plan(&intents)
     }
 
-    /// In a shared folder, protects the pruned documents whose objects no user deleted. Returns whether there are any.
+    /// Protects the pruned documents whose objects no user deleted. Returns whether there are any.
     fn keep_unapplied(&self, outcome: &Outcome, live: &mut Live, appliers: &Appliers) -> bool {
-        if self.policy.sharing.is_none() {
-            return false;
-        }
         let (cluster, before) = (self.cluster, live.documented.len());
         let types = cluster.discovery.catalog.view().types;
-        let is_gone = |namespace: &Namespace| {
+        let removals = outcome.decided.removals.iter();
+        let mut gone: BTreeSet<&Namespace> =
+            removals.filter_map(|it| it.id.namespace.as_ref()).collect();
+        gone.retain(|namespace| {
             cluster.block_on(cluster.connection.is_terminating(namespace)) != Ok(false)
-        };
+        });
         for id in outcome.decided.removals.iter().map(|removal| &removal.id) {
             let served = types.iter().find(|it| it.type_id == id.type_id);
             let kind = served.map_or("", |it| it.kind.as_str());
-            let reason = if !appliers.has_applied(id, kind) {
+            let reason = if self.policy.sharing.is_some() && !appliers.has_applied(id, kind) {
                 "its document stays, because it is not known to have been applied"
-            } else if id.namespace.as_ref().is_some_and(is_gone) {
-                "its document stays, because its whole namespace is deleted"
+            } else if id.namespace.as_ref().is_some_and(|it| gone.contains(it)) {
+                "its document stays, because its whole namespace is missing or being deleted"
             } else {
                 continue;
             };

@@ -8,6 +8,7 @@ use manifests::{Folder, Policy};
 use model::{Collection, FileTree, Namespace, Scope, Selector, ServedType};
 use source::catalog::exclusion::is_excluded_from_wildcard;
 
+use super::live::Live;
 use crate::Problem;
 use crate::arguments::ComparisonFlags;
 use crate::cluster::Cluster;
@@ -51,6 +52,26 @@ pub(super) fn assume_namespace(
     };
     folder.update(tree, &joining).map_err(unread)?;
     Ok(given.is_none().then_some(note))
+}
+
+/// Fails where a wrong guess would pass for "no differences", or remove documents. An overlay or an applier may put
+/// them into any namespace.
+pub(super) fn check_guessed_namespace(
+    live: &Live,
+    flags: &ComparisonFlags,
+    notes: &[String],
+) -> Result<(), Problem> {
+    let is_complete = flags.cluster.selector.is_none() && live.unlisted.is_empty();
+    let problem = if flags.prune {
+        "--prune needs -n, because the folder has documents without a namespace"
+    } else if is_complete && live.documented.iter().all(|id| id.namespace.is_none()) {
+        "that namespace has none of the folder's objects; pass -n"
+    } else {
+        return Ok(());
+    };
+    let mut lines = notes.to_vec();
+    lines.push(problem.to_owned());
+    Err(Problem::Input(lines))
 }
 
 fn namespaces(folder: &Folder) -> BTreeSet<Namespace> {

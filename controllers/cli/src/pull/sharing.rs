@@ -35,6 +35,8 @@ struct Found {
     substitutes: bool,
     /// Whether it may fill in secrets, in that or another way.
     may_inject: bool,
+    /// Whether its objects may come from encrypted files.
+    decrypts: bool,
     /// Why a field that the cluster lacks need not be a user's removal.
     doubt: Option<&'static str>,
 }
@@ -51,6 +53,9 @@ impl Appliers {
             if let Some(owner) = object.applier() {
                 *marks.entry(owner).or_default() |= live.documented.contains(object.id());
             }
+        }
+        for (owner, has_document) in &live.unselected_appliers {
+            *marks.entry(owner).or_default() |= *has_document;
         }
         let (cluster, mut appliers) = (planning.cluster, Self::default());
         let is_ignored = matches!(applied_by, Some(AppliedBy::None));
@@ -73,6 +78,7 @@ impl Appliers {
                 || (is_unread && owner.kind() == Some(ApplierKind::Flux));
             let may_inject =
                 substitutes || builds.iter().any(|it| it.has_plugin) || (is_unread && !is_ignored);
+            let decrypts = !is_ignored && builds.iter().any(|it| it.decrypts);
             let is_assumed = has_documents
                 && !matches!(owner, ApplierOwner::HelmRelease { .. })
                 && (is_unread || (declared.is_some() && declared == owner.kind()));
@@ -83,6 +89,7 @@ impl Appliers {
                 build,
                 substitutes,
                 may_inject,
+                decrypts,
             };
             appliers.found.insert(owner.clone(), found);
         }
@@ -141,6 +148,11 @@ impl Appliers {
         let (owner, found) = self.found.get_key_value(object.applier()?)?;
         if self.is_of_other(object) {
             return Some(format!("{owner} applies it"));
+        }
+        if found.decrypts && !found.is_own && !found.may_inject && !object.is_sensitive() {
+            return Some(format!(
+                "{owner} applies it, and may have decrypted it; --ignore-appliers writes it in plain text"
+            ));
         }
         // Without the applier's field manager, its values cannot be told from a user's.
         let is_reducible = found.is_own && object.has_ownership();

@@ -1,13 +1,13 @@
 //! The client of the command line, which reads a kubeconfig as kubectl does.
 
-use std::env;
 use std::path::{Path, PathBuf};
+use std::{env, io};
 
 use kube::Client;
-use kube::config::{Config, Kubeconfig};
+use kube::config::{Config, ExecConfig, Kubeconfig};
 
 use crate::config::{config, in_use, without_content};
-use crate::transport;
+use crate::transport::{self, ClientError};
 
 /// A client with the user's own identity.
 pub struct UserClient {
@@ -46,10 +46,25 @@ impl UserClient {
         }
         let builder = transport::attended_builder(&config, proxy_url.as_deref()).await;
         Ok(Self {
-            client: builder.map_err(|error| error.to_string())?.build(),
+            client: builder
+                .map_err(|error| describe(&error, config.auth_info.exec.as_ref()))?
+                .build(),
             server: config.cluster_url.to_string(),
         })
     }
+}
+
+/// Names a missing plugin, which the operator's messages must not.
+fn describe(error: &ClientError, exec: Option<&ExecConfig>) -> String {
+    let (ClientError::PluginStart(io::ErrorKind::NotFound), Some(exec)) = (error, exec) else {
+        return error.to_string();
+    };
+    let command = exec.command.as_deref().unwrap_or_default();
+    let hint = exec.install_hint.as_deref().unwrap_or("install it");
+    format!(
+        "the credential plugin {command} was not found; {}",
+        hint.trim()
+    )
 }
 
 fn default_files() -> Vec<PathBuf> {
@@ -82,4 +97,22 @@ fn merged(files: &[PathBuf], context: Option<&str>) -> Result<Kubeconfig, String
         ));
     }
     Ok(merged)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_plugin_is_named_with_its_install_hint() {
+        let exec = serde_json::json!({"command": "kubelogin", "installHint": "run brew install kubelogin\n"});
+        let exec: ExecConfig = serde_json::from_value(exec).unwrap();
+        assert_eq!(
+            describe(
+                &ClientError::PluginStart(io::ErrorKind::NotFound),
+                Some(&exec)
+            ),
+            "the credential plugin kubelogin was not found; run brew install kubelogin"
+        );
+    }
 }

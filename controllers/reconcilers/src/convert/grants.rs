@@ -8,7 +8,7 @@ use crds::grants::NamespacesFrom;
 use crds::{GitBranch, GitProvider, KubeProvider};
 use kube::ResourceExt;
 use model::Namespace;
-use policy::grants::SourceGrantScope;
+use policy::grants::{SourceGrantScope, SourceScope, admit_source, admit_writer};
 use policy::{
     ApplierGrant, BranchGrant, BranchPattern, ClusterResource, Consumer, ConsumerNamespaces, Grant,
     GrantHolder, NamespaceScope, SourceGrant, WriterGrant,
@@ -113,6 +113,20 @@ pub(crate) fn of_kube_provider_for_claims(
     )
 }
 
+/// Returns whether a GitTarget may write through a GitBranch.
+pub fn admits_target(branch: &GitBranch, target: &Consumer) -> bool {
+    NamespacedName::of(branch).is_some_and(|place| {
+        let (holder, grants) = of_git_branch(&place, branch);
+        admit_writer(target, &holder, &grants).admitted().is_some()
+    })
+}
+
+/// Returns what a GitTarget may mirror through a KubeProvider, if that admits it.
+pub fn granted_sources(provider: &KubeProvider, target: &Consumer) -> Option<SourceScope> {
+    let (holder, grants) = of_kube_provider(&NamespacedName::of(provider)?, provider);
+    admit_source(target, &holder, &grants).admitted().cloned()
+}
+
 /// Builds the consumer for an object in the control cluster, with the labels of its namespace.
 pub(crate) fn consumer(
     place: &NamespacedName,
@@ -169,7 +183,7 @@ pub(crate) fn consumers(consumers: &crd::ConsumerNamespaces) -> Option<ConsumerN
 
 #[cfg(test)]
 mod tests {
-    use policy::grants::{admit_branch, admit_source, admit_writer};
+    use policy::grants::admit_branch;
     use serde_json::{Value, json};
 
     use super::*;

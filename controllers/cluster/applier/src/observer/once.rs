@@ -20,6 +20,8 @@ pub struct Described {
     pub reading: Reading,
     /// Whether it substitutes `${…}` tokens.
     pub substitutes: bool,
+    /// Whether it decrypts SOPS files, which may be of any kind.
+    pub decrypts: bool,
     /// Whether an Argo CD plugin renders it, which may fill in secrets.
     pub has_plugin: bool,
     /// The values of the Secrets that it substitutes from, as far as they may be read.
@@ -62,6 +64,7 @@ pub async fn describe_marked(
                     ApplierKind::ArgoCd => describe::argocd_reading(&object, build.index),
                 },
                 substitutes: describe::substitutes(&object),
+                decrypts: !object["spec"]["decryption"].is_null(),
                 has_plugin: status["sourceType"] == "Plugin"
                     || items(&status["sourceTypes"]).any(|it| it == "Plugin"),
                 secret_values: secret_values(&api, &object).await?,

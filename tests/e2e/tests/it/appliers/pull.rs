@@ -119,6 +119,9 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
         json!({"data": {"password": PASSWORD}}),
     );
     let (cli, clone) = install(&folder);
+    let (out, remarks) = cli.run("pull apps --new -l !kustomize.toolkit.fluxcd.io/name", 0);
+    assert_eq!(out, "");
+    assert!(remarks.contains("left out: ConfigMap copy"), "{remarks}");
     let (report, _) = cli.run("pull apps --new -o json", 0);
     assert!(!report.contains(PASSWORD), "{report}");
     let (_, remarks) = cli.run(&format!("pull backup -n {name}"), 0);
@@ -132,4 +135,12 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
         web.contains("size: large") && web.contains("${PASSWORD}@one"),
         "{web}"
     );
+
+    let decrypting =
+        json!({"suspend": true, "postBuild": null, "decryption": {"provider": "sops"}});
+    client.patch(&folder.applier_path(), json!({"spec": decrypting}));
+    let export = format!("diff backup -n {name} -l kustomize.toolkit.fluxcd.io/name");
+    let (_, remarks) = cli.run(&export, 0);
+    assert!(remarks.contains("may have decrypted it"), "{remarks}");
+    cli.run(&format!("{export} --ignore-appliers"), 1);
 }

@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 use testkit::{Tool, Tools, wait};
 
-use super::{Shop, run};
+use super::{Shop, config_map, run};
 
 const AGE_KEY: &str = include_str!("../../../data/formats-1/age-key.txt");
 const PASSWORD: &str = "heron-41d7-amber-password";
@@ -51,6 +51,8 @@ fn an_exported_namespace_matches_the_cluster_and_a_second_pull_changes_nothing()
     shop.kubectl(&format!(
         "create secret generic login --from-literal=password={PASSWORD}"
     ));
+    shop.kubectl("create secret generic git-token");
+    shop.kubectl("label secret git-token configbutler.ai/git-credential=true");
     wait::until_ok("the custom kind", wait::GENEROUS, || create(COUPON)).unwrap();
     let check = |(out, err): (String, String)| {
         let printed = out + &err;
@@ -85,6 +87,7 @@ fn an_exported_namespace_matches_the_cluster_and_a_second_pull_changes_nothing()
     check((shop.read(SECRET_FILE), String::new()));
     shop.commit();
     let files = shop.git("ls-files apps");
+    assert!(!files.contains("git-token"), "{files}");
     assert_eq!(files.lines().count(), 8, "{files}");
 
     let with_key = |arguments: &str, code: i32| {
@@ -165,4 +168,24 @@ fn new_objects_removals_and_uncommitted_files_each_need_their_flag() {
         out.starts_with("create ") && out.ends_with("db.yaml\n"),
         "{out}"
     );
+}
+
+#[test]
+fn a_guessed_or_missing_namespace_is_not_taken_for_deleted_objects() {
+    let shop = Shop::start();
+    let mut document = config_map("web");
+    document["metadata"] = serde_json::json!({"name": "web"});
+    shop.repository
+        .write("web.yaml", serde_yaml::to_string(&document).unwrap())
+        .unwrap();
+    shop.commit();
+    for (arguments, code, expected) in [
+        ("diff", 2, "none of the folder's objects"),
+        ("pull --prune", 2, "--prune needs -n"),
+        ("pull --prune -n mistyped", 0, "namespace is missing"),
+    ] {
+        let (_, err) = shop.cli.run(arguments, code);
+        assert!(err.contains(expected), "{err}");
+    }
+    assert_eq!(shop.git("status --porcelain"), "");
 }
