@@ -107,7 +107,7 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             warning: true,
             reason: "CommitOverwritten".to_owned(),
             message: format!(
-                "commit {} replaced changes that commit {} made to {} and that were not seen applied to the cluster; \
+                "commit {} replaced changes that commit {} made to {} and that the cluster may not have had; \
                  the live object wins, so apply them again if they are still wanted",
                 commit.short(),
                 overwritten.commit.short(),

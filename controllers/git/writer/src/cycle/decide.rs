@@ -7,7 +7,7 @@ use manifests::object_diff::DiffBase;
 use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use repository::{StoreError, TreeEdit};
-use status_store::FolderState;
+use status_store::{FolderState, PublicationErrorKind};
 use writer_state::applier::Findings;
 
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
@@ -24,6 +24,7 @@ use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
 impl Cycle<'_> {
     /// Plans all undecided drafts in order, each on top of the previous one.
     pub(super) fn decide(&mut self) -> Result<(), CycleError> {
+        self.pull_request.held = None;
         for draft in self.request.drafts.clone() {
             if self
                 .outcome
@@ -33,7 +34,13 @@ impl Cycle<'_> {
             {
                 continue;
             }
-            let result = self.decide_one(&draft)?;
+            let result = match self.decide_one(&draft) {
+                Err(error) if error.kind == PublicationErrorKind::ParentUnmerged => {
+                    self.pull_request.held = Some(error);
+                    break;
+                }
+                result => result?,
+            };
             self.outcome.drafts.push(DraftOutcome {
                 id: draft.id,
                 result,
@@ -84,6 +91,12 @@ impl Cycle<'_> {
                 edited.filter(|id| refused.contains_key(*id)),
             );
         }
+        self.check_parent_merged(&target, || match &draft.kind {
+            DraftKind::Window { entries, .. } => {
+                entries.iter().map(|it| it.object_id().clone()).collect()
+            }
+            DraftKind::Resync(_) => changed(&outcome),
+        })?;
         let left_out = outcome
             .decisions
             .iter()
@@ -95,7 +108,10 @@ impl Cycle<'_> {
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
         let overwritten = self.find_overwritten(&target, &snapshot.files, &outcome);
-        let made = self.make_write(draft, target, outcome, overwritten);
+        let proposals = self
+            .find_overwritten_proposals(draft, &target, &policy, files, &outcome)
+            .unwrap_or_default();
+        let made = self.make_write(draft, target, outcome, overwritten, proposals);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
@@ -133,12 +149,15 @@ impl Cycle<'_> {
         draft: &Draft,
         target: Arc<TargetConfig>,
         outcome: Outcome,
-        overwritten: Vec<OverwrittenCommit>,
+        mut overwritten: Vec<OverwrittenCommit>,
+        proposals: Vec<OverwrittenCommit>,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
         let save = self.save_of(draft.id).map(|save| &save.accepted.save);
         let requested = save.and_then(|save| save.message.as_deref());
-        let message = message(draft, &target, &objects, requested);
+        let mut message = message(draft, &target, &objects, requested);
+        super::overwrite::note_in_message(&mut message.text, &proposals);
+        super::overwrite::merge(&mut overwritten, proposals);
         let author = draft.author();
         let commit = self.commit_plan(draft.id, &message.text, &author, draft.closed_at, &outcome);
         let Some(commit) = commit.map_err(|error| (error, target.folder.clone()))? else {

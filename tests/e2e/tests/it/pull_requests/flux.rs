@@ -5,7 +5,7 @@ use e2e::env::FOLDER;
 use serde_json::json;
 use testkit::pull_requests::{MergeMethod, State};
 
-use super::case::{Case, QUIET};
+use super::case::{Case, QUIET, file};
 
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 const SOURCE: &str = "source.toolkit.fluxcd.io/v1";
@@ -49,4 +49,59 @@ pub(super) fn a_reverted_edit_stays_proposed_and_returns_with_the_merge(case: &m
     case.wait_text(&web, "/data/color", "red");
     case.stay_quiet(QUIET, &[State::Merged]);
     assert_eq!(case.tip(), None);
+
+    a_list_that_replaces_a_reverted_one_is_reported(case, &source, &applier);
+}
+
+fn a_list_that_replaces_a_reverted_one_is_reported(case: &Case<'_>, source: &str, applier: &str) {
+    let name = case.name;
+    let role = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{name}/roles/reader");
+    let document = json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "reader", "namespace": name},
+        "rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}],
+    });
+    case.create(json!({
+        "apiVersion": "configbutler.ai/v1alpha3", "kind": "WatchRule", "metadata": {"name": "roles"},
+        "spec": {"gitTargetRef": {"name": "demo"}, "rules": [{"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["roles"]}]},
+    }));
+    let clone = case.host.checkout().unwrap();
+    clone
+        .write(&file("reader"), &serde_yaml::to_string(&document).unwrap())
+        .unwrap();
+    clone.commit("Add a role").unwrap();
+    clone.push().unwrap();
+    case.request(source, REQUESTED_AT);
+    case.wait_text(
+        applier,
+        "/status/lastAppliedRevision",
+        &clone.head().unwrap(),
+    );
+    case.reconcile();
+    let allow = |verb: &str| {
+        let mut rules = document["rules"].clone();
+        rules[0]["verbs"] = json!(["get", verb]);
+        case.patch(
+            &format!("{role}?fieldManager=kubectl-edit"),
+            &json!({"rules": rules}),
+        );
+        case.wait_pushed("reader", verb);
+        case.git(&["log", "-1", "--format=%B", case.branch])
+            .unwrap()
+    };
+
+    allow("list");
+    let correction = allow("watch");
+    assert!(!correction.contains("may undo"), "{correction}");
+
+    let proposed = case.tip().unwrap();
+    case.request(applier, REQUESTED_AT);
+    case.wait_text(&role, "/rules/0/verbs", r#"["get"]"#);
+    let message = allow("patch");
+    assert!(
+        message.contains(&format!("may undo what commit {}", &proposed[..7])),
+        "{message}"
+    );
+    let events =
+        format!("/api/v1/namespaces/{name}/events?fieldSelector=reason%3DCommitOverwritten");
+    case.wait_text(&events, "/items", &proposed[..7]);
 }

@@ -15,7 +15,7 @@ use e2e::env::{EnvOptions, TestEnv};
 use serde_json::json;
 use testkit::pull_requests::{MergeMethod, Service, Stub};
 
-use self::case::{Case, Cluster, with_seed};
+use self::case::{Case, Cluster, mirror, with_seed};
 
 /// Starts an operator without attribution.
 fn start_operator() -> TestEnv {
@@ -55,5 +55,27 @@ fn a_commit_request_links_to_a_pull_request_whose_merge_deletes_the_branch() {
     case.wait_finished("Merged");
     for reason in ["PullRequestOpened", "PullRequestMerged"] {
         case.wait_text("/api/v1/namespaces/shop/events", "/items", reason);
+    }
+}
+
+#[test]
+fn a_branch_that_is_its_own_base_gets_no_push() {
+    let env = start_operator();
+    let cluster = Cluster::of(&env);
+    let github = with_seed("shop", |files| Stub::start(Service::GITHUB, files));
+    let case = Case::new("shop", &cluster, &github);
+    case.set_color("red");
+    for mut object in mirror(&github, "shop", "main", &json!({}), &json!({})).split_off(1) {
+        if object["kind"] == "GitBranch" {
+            object["spec"]["parentBranch"] = json!(null);
+        }
+        case.create(object);
+    }
+    for object in ["gitbranches/main", "gittargets/demo"] {
+        case.wait_text(
+            &case.path(object),
+            "/status/conditions",
+            "remove spec.pullRequest to push directly",
+        );
     }
 }

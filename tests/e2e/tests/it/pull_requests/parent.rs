@@ -24,12 +24,23 @@ pub(super) fn an_object_added_on_the_parent_is_edited_in_place(case: &mut Case<'
 
 pub(super) fn a_conflict_is_named_until_it_is_resolved(case: &mut Case<'_>) {
     case.propose_red();
-    let clone = push_to_main(case, "web", "color: green");
+    push_to_main(case, "web", "color: green");
     case.reconcile();
     let message = case.wait_reason(false, "Conflict");
     assert!(message.contains(&file("web")), "{message}");
     case.set_size("large");
     case.wait_pushed("db", "size: large");
+
+    // The branch lacks this document, and must not get a second one.
+    let tip = case.tip();
+    let clone = push_to_main(case, "cache", "ttl: short");
+    case.create(serde_yaml::from_str(&document(case.name, "cache", "ttl: long")).unwrap());
+    let view = format!(
+        "/apis/views.configbutler.ai/v1alpha1/namespaces/{}/branchstatuses/main",
+        case.name
+    );
+    case.wait_text(&view, "/status/reason", "ParentUnmerged");
+    assert_eq!(case.tip(), tip);
 
     clone.git(&["fetch"]).unwrap();
     clone.git(&["switch", case.branch]).unwrap();
@@ -38,7 +49,7 @@ pub(super) fn a_conflict_is_named_until_it_is_resolved(case: &mut Case<'_>) {
         .unwrap();
     clone.push().unwrap();
     case.wait_reason(true, "PullRequestOpen");
-    case.wait_proposed(1, &["color: red", "size: large"]);
+    case.wait_proposed(1, &["color: red", "size: large", "ttl: long"]);
 }
 
 fn push_to_main(case: &Case<'_>, name: &str, line: &str) -> GitClone {

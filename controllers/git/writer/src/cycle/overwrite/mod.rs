@@ -7,6 +7,7 @@
 //! This only feeds an Event: unreadable content is skipped and never fails a cycle.
 
 mod fields;
+mod proposed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -22,6 +23,7 @@ use super::order::Cycle;
 use crate::message::TargetConfig;
 use crate::state::OverwrittenCommit;
 use fields::{Field, Fields};
+pub(super) use proposed::note_in_message;
 
 /// How many fetches that changed one file are remembered.
 const FETCHES_PER_FILE: usize = 8;

@@ -1,10 +1,11 @@
 //! The Git job's part in pull requests: it runs the life cycle whenever it has read the refs.
 //!
 //! [`commits`] answers the life cycle's questions, [`update`] changes the branch, and [`changes`] lists the objects for
-//! the description. A failure here shows in the pull request's condition and holds back no write.
+//! the description. A failure here shows in the pull request's condition and holds back only [`unmerged`] writes.
 
 mod changes;
 mod commits;
+mod unmerged;
 mod update;
 
 use std::collections::BTreeMap;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use model::{BranchName, CommitId};
 use pull_requests::Branches;
 use repository::Advertisement;
-use status_store::{BranchRecord, PullRequestFailure, PullRequestProgress};
+use status_store::{BranchRecord, PublicationErrorKind, PullRequestFailure, PullRequestProgress};
 use writer_state::pull_request::{
     HostCall, Reading, Refs, Situation, Step, Waiting, follow_tip, next,
 };
@@ -48,6 +49,10 @@ pub(super) struct CycleState {
     divergences: BTreeMap<(CommitId, CommitId), (CommitId, Vec<CommitId>)>,
     /// Why the branch could not be changed. It is not tried again in this cycle.
     failure: Option<String>,
+    /// Whether the branch was prepared without a current answer of the host.
+    is_unread: bool,
+    /// Why the remaining drafts wait. The cycle pushes the earlier ones, and then ends with this error.
+    pub(super) held: Option<CycleError>,
 }
 
 /// Why the life cycle cannot go on.
@@ -123,8 +128,11 @@ impl Cycle<'_> {
         let Some(proposal) = self.git.proposal.clone() else {
             return Ok(());
         };
+        self.check_has_base()?;
         let waiting = self.waiting();
-        let Err(error) = self.run_life_cycle(&proposal, waiting) else {
+        let result = self.run_life_cycle(&proposal, waiting);
+        self.pull_request.is_unread = matches!(result, Ok((_, Some(HostCall::Read))));
+        let Err(error) = result else {
             return Ok(());
         };
         let exists = self
@@ -140,6 +148,25 @@ impl Cycle<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Blocks writes to the default branch that no pull request could carry, since they would skip the review.
+    fn check_has_base(&self) -> Result<(), CycleError> {
+        let branch = &self.git.identity.branch;
+        let is_default = self.git.inspection.default_branch().as_ref() == Some(branch);
+        let is_own_parent = self.git.identity.parent.as_ref() == Some(branch);
+        if self.git.branch_cache.parent.is_some() || !(is_default || is_own_parent) {
+            return Ok(());
+        }
+        Err(CycleError {
+            kind: PublicationErrorKind::ParentMissing,
+            message: format!(
+                "branch {branch} has no other branch as the base of its pull request; use a GitBranch with a new \
+                 spec.branch and spec.parentBranch: {branch}, or remove spec.pullRequest to push directly"
+            ),
+            not_before: None,
+            unanswered: None,
+        })
     }
 
     /// Leaves the tracker what it needs. Called when the cycle has pushed what it can.
