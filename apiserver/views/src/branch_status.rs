@@ -58,8 +58,8 @@ struct Status {
     conditions: Vec<Condition>,
     /// True when nothing blocks publishing.
     ready: bool,
-    /// Why it is not ready: Unreachable, Credential, PushRefused, ParentMissing, ParentUnmerged, Contended, Store,
-    /// Signing, Waiting (queued by the concurrency limit for the host) or JournalUnread.
+    /// Why it is not ready: Unreachable, Credential, PushRefused, ParentMissing, Contended, Store, Signing, Waiting
+    /// (queued by the concurrency limit for the host) or JournalUnread.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     /// A human-readable description of the state.
@@ -540,7 +540,6 @@ fn reason(fault: PublicationErrorKind) -> &'static str {
         PublicationErrorKind::Credential => "Credential",
         PublicationErrorKind::PushRefused => "PushRefused",
         PublicationErrorKind::ParentMissing => "ParentMissing",
-        PublicationErrorKind::ParentUnmerged => "ParentUnmerged",
         PublicationErrorKind::Contended => "Contended",
         PublicationErrorKind::Store => "Store",
         PublicationErrorKind::Signing => "Signing",

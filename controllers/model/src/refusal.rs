@@ -59,6 +59,8 @@ vocabulary!(
         SuppliedByApplier = "SuppliedByApplier",
         /// A write to a shared folder would add a `${…}` that the applier substitutes.
         NewSubstitutionToken = "NewSubstitutionToken",
+        /// The base of the pull request has changed the object, and that change is not merged into the branch.
+        ParentNotMerged = "ParentNotMerged",
         /// An annotation of a sensitive object repeats one of its values, and is not written.
         SecretInAnnotation = "SecretInAnnotation",
         /// The kind is not known.

@@ -152,8 +152,6 @@ pub enum PublicationErrorKind {
     PushRefused,
     /// Neither the branch nor its parent is on the remote.
     ParentMissing,
-    /// A write concerns an object that the base of the pull request has changed, and that is not merged in yet.
-    ParentUnmerged,
     /// The branch moved each time before the push arrived.
     Contended,
     /// The local store failed.

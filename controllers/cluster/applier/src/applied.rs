@@ -141,7 +141,7 @@ impl Situation<'_> {
         };
         let reason = match fault {
             Kind::Contended | Kind::NotLeader => return None,
-            Kind::PushRefused | Kind::Signing | Kind::ParentUnmerged => Reason::PushFailing,
+            Kind::PushRefused | Kind::Signing => Reason::PushFailing,
             Kind::Unreachable | Kind::Credential | Kind::ParentMissing | Kind::Store => {
                 Reason::BranchUnreadable
             }

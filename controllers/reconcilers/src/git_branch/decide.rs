@@ -315,7 +315,6 @@ fn of_error(fault: PublicationErrorKind) -> (Verdict, &'static str) {
             (Verdict::Progressing, Reason::GitProviderNotReady.as_str())
         }
         PublicationErrorKind::Contended
-        | PublicationErrorKind::ParentUnmerged
         | PublicationErrorKind::Store
         | PublicationErrorKind::NotLeader => (Verdict::Progressing, PROGRESSING),
     }

@@ -183,9 +183,7 @@ fn failing(verdict: Verdict, reason: Reason, cause: &str) -> (Verdict, Reason, S
     (
         verdict,
         reason,
-        format!(
-            "{cause}; commits go on until an object with an unmerged change on the parent is edited"
-        ),
+        format!("{cause}; this holds back no commit"),
     )
 }
 

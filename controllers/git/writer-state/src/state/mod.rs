@@ -344,9 +344,9 @@ impl BranchState {
                 if !self.saves.holds_window() {
                     self.close_window(now);
                 }
-                self.refresh(now);
+                self.ls_remote_wanted = true;
             }
-            BranchMessage::Refresh => self.refresh(now),
+            BranchMessage::Refresh => self.ls_remote_wanted = true,
             BranchMessage::Drain => self.begin_drain(now),
             BranchMessage::Retire => self.retire(now),
         }

@@ -22,15 +22,6 @@ pub struct RetryClock {
 }
 
 impl BranchState {
-    /// Asks for a look at the remote. Writes that wait for a merge need no backoff, since the server is healthy.
-    pub(super) fn refresh(&mut self, now: Now) {
-        self.ls_remote_wanted = true;
-        let error = self.retry.as_ref().map(|retry| retry.cycle_error);
-        if error == Some(PublicationErrorKind::ParentUnmerged) {
-            self.try_at_once(now);
-        }
-    }
-
     pub(super) fn wait_out(&mut self, now: Now, cycle_error: CycleError) {
         let before = self.retry.take();
         let attempts = before.as_ref().map_or(0, |retry| retry.attempts) + 1;
@@ -59,10 +50,6 @@ fn wait_after(cycle_error: PublicationErrorKind, attempts: u32, settings: &Setti
         PublicationErrorKind::Contended | PublicationErrorKind::NotLeader => (
             settings.retry_first / CONTENTION_SPEEDUP,
             settings.retry_first,
-        ),
-        PublicationErrorKind::ParentUnmerged => (
-            settings.retry_first / CONTENTION_SPEEDUP,
-            super::PULL_REQUEST_INTERVAL,
         ),
         _ => (settings.retry_first, settings.retry_longest),
     };

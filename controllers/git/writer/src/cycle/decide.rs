@@ -7,7 +7,7 @@ use manifests::object_diff::DiffBase;
 use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use repository::{StoreError, TreeEdit};
-use status_store::{FolderState, PublicationErrorKind};
+use status_store::FolderState;
 use writer_state::applier::Findings;
 
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
@@ -24,7 +24,6 @@ use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
 impl Cycle<'_> {
     /// Plans all undecided drafts in order, each on top of the previous one.
     pub(super) fn decide(&mut self) -> Result<(), CycleError> {
-        self.pull_request.held = None;
         for draft in self.request.drafts.clone() {
             if self
                 .outcome
@@ -34,13 +33,7 @@ impl Cycle<'_> {
             {
                 continue;
             }
-            let result = match self.decide_one(&draft) {
-                Err(error) if error.kind == PublicationErrorKind::ParentUnmerged => {
-                    self.pull_request.held = Some(error);
-                    break;
-                }
-                result => result?,
-            };
+            let result = self.decide_one(&draft)?;
             self.outcome.drafts.push(DraftOutcome {
                 id: draft.id,
                 result,
@@ -70,6 +63,7 @@ impl Cycle<'_> {
             Some((intent, findings)) => (vec![intent], findings),
             None => (intents(draft, &kept), Findings::default()),
         };
+        let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
         let files = &snapshot.files;
         let outcome = match target.coordination {
@@ -82,7 +76,8 @@ impl Cycle<'_> {
         let mut retained = retained(&outcome);
         retained.extend(kept);
         retained.extend(findings.unswept.iter().cloned());
-        let refused = refused(&outcome);
+        let mut refused = refused(&outcome);
+        refused.extend(unmerged);
         if target.coordination.is_some() && !refused.is_empty() {
             let upserts = manifests::DecidedActions::capturing(&intents).upserts;
             let edited = upserts.iter().map(|object| object.id());
@@ -91,12 +86,6 @@ impl Cycle<'_> {
                 edited.filter(|id| refused.contains_key(*id)),
             );
         }
-        self.check_parent_merged(&target, || match &draft.kind {
-            DraftKind::Window { entries, .. } => {
-                entries.iter().map(|it| it.object_id().clone()).collect()
-            }
-            DraftKind::Resync(_) => changed(&outcome),
-        })?;
         let left_out = outcome
             .decisions
             .iter()

@@ -84,10 +84,6 @@ impl GitContext {
             cycle.outcome.fetches.push(FetchReason::Renewal);
         }
         let mut outcome = cycle.outcome;
-        outcome.cycle_error = cycle
-            .pull_request
-            .held
-            .filter(|_| outcome.landed.is_empty());
         if let Err(cycle_error) = result {
             if cycle_error.kind == PublicationErrorKind::Store {
                 self.drop_store();

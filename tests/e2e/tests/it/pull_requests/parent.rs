@@ -36,10 +36,10 @@ pub(super) fn a_conflict_is_named_until_it_is_resolved(case: &mut Case<'_>) {
     let clone = push_to_main(case, "cache", "ttl: short");
     case.create(serde_yaml::from_str(&document(case.name, "cache", "ttl: long")).unwrap());
     let view = format!(
-        "/apis/views.configbutler.ai/v1alpha1/namespaces/{}/branchstatuses/main",
+        "/apis/views.configbutler.ai/v1alpha1/namespaces/{}/refusalexplanations",
         case.name
     );
-    case.wait_text(&view, "/status/reason", "ParentUnmerged");
+    case.wait_text(&view, "/items", "ParentNotMerged");
     assert_eq!(case.tip(), tip);
 
     clone.git(&["fetch"]).unwrap();

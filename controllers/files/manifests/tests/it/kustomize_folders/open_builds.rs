@@ -108,9 +108,9 @@ fn credentials_in_the_address_of_a_remote_base_are_never_shown() {
         "https://example.com/release.yaml?token=swordfish",
     ] {
         let mut repo = folder(&format!(
-            "namespace: demo\nresources:\n- web.yaml\n- {address}\nreplicas:\n- {{name: web, count: 1}}\n"
+            "namespace: demo\nresources:\n- {address}\nconfigMapGenerator:\n- name: made\n  options: {{disableNameSuffixHash: true}}\n  literals:\n  - key=x\n"
         ));
-        let shown = shown(&mut repo, &web(2, "nginx:1.0"));
+        let shown = shown(&mut repo, &config("made", "z"));
         assert!(shown.contains("Content with a secret differs"), "{shown}");
         assert!(!shown.contains("swordfish"), "{shown}");
     }

@@ -91,6 +91,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::SuppliedByApplier
         | RefusalCode::NewSubstitutionToken => Some("shared folders"),
         RefusalCode::SecretInAnnotation => Some("partly written objects"),
+        RefusalCode::ParentNotMerged => Some("pull requests"),
         RefusalCode::UnknownType => Some("the offline commands"),
         RefusalCode::NamespaceNotAuthorized
         | RefusalCode::BranchNotAllowed

@@ -86,7 +86,8 @@ impl Cycle<'_> {
                 }
             }
             if !authors.is_empty() {
-                self.compare_at(target, &base, tip, |old, new| {
+                let policy = self.git.policy(target, target.prune, &[]);
+                self.compare_at(&policy, &base, tip, |old, new| {
                     for (id, authors) in authors {
                         changes.extend(operation(old, new, &id)?.map(|it| (id, (it, authors))));
                     }
@@ -131,11 +132,12 @@ impl Cycle<'_> {
             return Ok(Some(objects.clone()));
         }
         let (parent, files) = (summary.parent.clone(), summary.files.clone());
+        let policy = self.git.policy(target, target.prune, &[]);
         let objects =
             match parent.filter(|_| self.git.folders.known(&target.folder).reads_any(&files)) {
                 None => Vec::new(),
                 Some(_) if Instant::now() > deadline => return Ok(None),
-                Some(parent) => self.compare_at(target, &parent, commit, changed_objects)?,
+                Some(parent) => self.compare_at(&policy, &parent, commit, changed_objects)?,
             };
         self.summary(commit)?
             .objects

@@ -1,7 +1,8 @@
 //! The Git job's part in pull requests: it runs the life cycle whenever it has read the refs.
 //!
 //! [`commits`] answers the life cycle's questions, [`update`] changes the branch, and [`changes`] lists the objects for
-//! the description. A failure here shows in the pull request's condition and holds back only [`unmerged`] writes.
+//! the description. A failure here shows in the pull request's condition and holds back no write.
+//! [`unmerged`] refuses edits of objects that are outdated on the branch.
 
 mod changes;
 mod commits;
@@ -51,8 +52,6 @@ pub(super) struct CycleState {
     failure: Option<String>,
     /// Whether the branch was prepared without a current answer of the host.
     is_unread: bool,
-    /// Why the remaining drafts wait. The cycle pushes the earlier ones, and then ends with this error.
-    pub(super) held: Option<CycleError>,
 }
 
 /// Why the life cycle cannot go on.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use manifests::Policy;
 use manifests::plan::RenderedFolder;
 use model::{CommitId, FileTree, ReadError, ResourceId};
 use writer_state::applier::{HistoryAnswers, RangeQuery, RemovalAnswer, RemovalQuery};
@@ -12,7 +13,6 @@ use crate::cycle::CycleError;
 use crate::cycle::cycle_error::{from_read, store_is_closed};
 use crate::cycle::git_context::GitContext;
 use crate::cycle::order::Cycle;
-use crate::message::TargetConfig;
 
 impl Cycle<'_> {
     /// Answers all of the request's history queries, or none.
@@ -99,9 +99,10 @@ impl Cycle<'_> {
         let ours = parents.filter(|parent| {
             **parent != query.from && foreign.iter().all(|(commit, _)| commit != *parent)
         });
+        let policy = self.git.policy(&query.target, query.target.prune, &[]);
         let mut reduced = BTreeSet::new();
         for from in ours.chain([&query.from]) {
-            reduced.extend(self.compare_at(&query.target, from, &query.to, reduced_objects)?);
+            reduced.extend(self.compare_at(&policy, from, &query.to, reduced_objects)?);
         }
         Ok(reduced.into_iter().collect())
     }
@@ -109,13 +110,12 @@ impl Cycle<'_> {
     /// Compares a folder in two commits. Returns the default if it cannot be read in both.
     pub(in crate::cycle) fn compare_at<T: Default>(
         &mut self,
-        target: &TargetConfig,
+        policy: &Policy,
         from: &CommitId,
         to: &CommitId,
         compare: impl FnOnce(&mut RenderedFolder<'_>, &mut RenderedFolder<'_>) -> Result<T, ReadError>,
     ) -> Result<T, CycleError> {
-        let path = &target.folder;
-        let policy = self.git.policy(target, target.prune, &[]);
+        let path = &policy.folder;
         let (Some(old), Some(new)) = (self.files_at(from, path)?, self.files_at(to, path)?) else {
             return Ok(T::default());
         };
@@ -128,8 +128,8 @@ impl Cycle<'_> {
         let contents = store.as_ref().ok_or_else(store_is_closed)?;
         let tree = |files| FileTree { files, contents };
         let read = || {
-            let old = RenderedFolder::read(earlier_folders.known(path), tree(&old), &policy)?;
-            let new = RenderedFolder::read(folders.known(path), tree(&new), &policy)?;
+            let old = RenderedFolder::read(earlier_folders.known(path), tree(&old), policy)?;
+            let new = RenderedFolder::read(folders.known(path), tree(&new), policy)?;
             match (old, new) {
                 (Some(mut old), Some(mut new)) => compare(&mut old, &mut new),
                 _ => Ok(T::default()),

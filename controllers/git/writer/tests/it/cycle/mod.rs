@@ -13,6 +13,7 @@ mod recovered;
 mod saves;
 mod shared;
 mod support;
+mod unmerged;
 
 use std::collections::BTreeMap;
 use std::path::Path;
