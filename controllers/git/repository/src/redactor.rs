@@ -1,6 +1,6 @@
 //! Redacts our credential from server messages, since a hook may print its input.
 //!
-//! [`text`](crate::text) hides anything that looks like a credential. This module hides the one that was sent, in
+//! [`text`] hides anything that looks like a credential. This module hides the one that was sent, in
 //! every encoding that a server may echo. Messages may be truncated, so substrings are hidden too.
 
 use base64::Engine as _;
