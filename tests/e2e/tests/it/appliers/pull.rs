@@ -119,7 +119,9 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
         json!({"data": {"password": PASSWORD}}),
     );
     let (cli, clone) = install(&folder);
-    let (out, remarks) = cli.run("pull apps --new -l !kustomize.toolkit.fluxcd.io/name", 0);
+    let label = json!({"metadata": {"labels": {"copied": "yes"}}});
+    client.patch(&folder.config_map("copy"), label);
+    let (out, remarks) = cli.run("pull apps --new -l copied=yes", 0);
     assert_eq!(out, "");
     assert!(remarks.contains("left out: ConfigMap copy"), "{remarks}");
     let (report, _) = cli.run("pull apps --new -o json", 0);
