@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::Uri;
-use hyper_rustls::{FixedServerNameResolver, HttpsConnector};
+use hyper_rustls::{
+    DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector, MaybeHttpsStream,
+};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
 use hyper_util::rt::TokioIo;
@@ -26,12 +28,20 @@ use super::ClientError;
 /// Resolves a host name.
 pub(super) type Resolver = BoxCloneSyncService<Name, std::vec::IntoIter<SocketAddr>, io::Error>;
 
-/// Opens a TCP connection, directly or through a proxy.
-pub(super) type Dialer = BoxCloneSyncService<Uri, TokioIo<TcpStream>, io::Error>;
+/// Opens a TCP connection, directly or through a proxy. It is encrypted if the proxy is an HTTPS one.
+pub(super) type Dialer = BoxCloneSyncService<Uri, MaybeHttpsStream<TokioIo<TcpStream>>, io::Error>;
 
 /// Returns the system's resolver.
 pub(super) fn system_resolver() -> Resolver {
     Resolver::new(GaiResolver::new().map_response(|found| Vec::from_iter(found).into_iter()))
+}
+
+fn tcp_connector(resolver: Resolver, timeout: Option<Duration>) -> HttpConnector<Resolver> {
+    let mut tcp = HttpConnector::new_with_resolver(resolver);
+    tcp.enforce_http(false);
+    tcp.set_nodelay(true);
+    tcp.set_connect_timeout(timeout);
+    tcp
 }
 
 /// The address of an API server and the TLS settings for it.
@@ -61,14 +71,14 @@ impl Connector {
         let server_name = server_name.map_err(|_| {
             ClientError::Config("the server or tls-server-name of its cluster is not a host name")
         })?;
-        let mut tcp = HttpConnector::new_with_resolver(resolver);
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(config.connect_timeout);
+        let tcp = tcp_connector(resolver, config.connect_timeout);
         Ok(Self {
             server: config.cluster_url.clone(),
             timeout: config.connect_timeout,
-            tcp: Dialer::new(tcp.map_err(io::Error::other)),
+            tcp: Dialer::new(
+                tcp.map_response(MaybeHttpsStream::Http)
+                    .map_err(io::Error::other),
+            ),
             tls,
             server_name,
         })
@@ -83,6 +93,14 @@ impl Connector {
             connector.tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certificate));
         }
         connector
+    }
+
+    /// Returns the dialer of an HTTP or HTTPS proxy. As in kubectl, the cluster's authorities verify the proxy too.
+    pub(super) fn proxy_dialer(&self) -> Dialer {
+        let tcp = tcp_connector(system_resolver(), self.timeout);
+        let name = Arc::new(DefaultServerNameResolver::default());
+        let https = HttpsConnector::new(tcp, self.tls.clone(), false, name);
+        Dialer::new(https.map_err(io::Error::other))
     }
 
     /// Returns the service that connects and offers these ALPN protocols.

@@ -56,7 +56,7 @@ pub(crate) async fn attended_builder(
     if let Some(proxy) = proxy::choose(&config.cluster_url, proxy_url, |name| {
         std::env::var(name).ok()
     })? {
-        connector.tcp = proxy::through(&proxy, connector.tcp)?;
+        connector.tcp = proxy::through(&proxy, &connector)?;
     }
     assemble(
         config,

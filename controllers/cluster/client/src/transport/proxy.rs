@@ -1,7 +1,8 @@
 //! Proxies for the command line, chosen as kubectl does.
 
-use std::io;
+use std::error::Error;
 use std::net::IpAddr;
+use std::{io, iter};
 
 use http::Uri;
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
@@ -9,9 +10,9 @@ use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use tower::ServiceExt;
 
 use super::ClientError;
-use super::connector::Dialer;
+use super::connector::{Connector, Dialer};
 
-const UNSUPPORTED: &str = "its proxy must be an http:// or socks5:// URL";
+const UNSUPPORTED: &str = "its proxy must be an http://, https:// or socks5:// URL";
 
 /// Returns the kubeconfig's proxy, or else that of the environment, which never applies to a loopback address.
 pub(super) fn choose(
@@ -44,17 +45,17 @@ pub(super) fn choose(
 }
 
 /// Returns a dialer that tunnels through the proxy.
-pub(super) fn through(proxy: &Intercept, direct: Dialer) -> Result<Dialer, ClientError> {
+pub(super) fn through(proxy: &Intercept, direct: &Connector) -> Result<Dialer, ClientError> {
     match proxy.uri().scheme_str() {
-        Some("http") => {
-            let mut tunnel = Tunnel::new(proxy.uri().clone(), direct);
+        Some("http" | "https") => {
+            let mut tunnel = Tunnel::new(proxy.uri().clone(), direct.proxy_dialer());
             if let Some(header) = proxy.basic_auth() {
                 tunnel = tunnel.with_auth(header.clone());
             }
             Ok(Dialer::new(tunnel.map_err(failed)))
         }
         Some("socks5" | "socks5h") => {
-            let mut socks = SocksV5::new(proxy.uri().clone(), direct);
+            let mut socks = SocksV5::new(proxy.uri().clone(), direct.tcp.clone());
             if let Some((user, password)) = proxy.raw_auth() {
                 socks = socks.with_auth(user.to_owned(), password.to_owned());
             }
@@ -64,8 +65,12 @@ pub(super) fn through(proxy: &Intercept, direct: Dialer) -> Result<Dialer, Clien
     }
 }
 
-fn failed(error: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("the proxy failed: {error}"))
+fn failed(error: impl Error) -> io::Error {
+    let causes = iter::successors(error.source(), |&cause| cause.source());
+    let cause = causes
+        .last()
+        .map_or_else(|| error.to_string(), ToString::to_string);
+    io::Error::other(format!("the proxy failed: {cause}"))
 }
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
 //! Kubeconfigs, missing permissions, unreachable clusters and Ctrl-C.
 
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::process::Command;
 use std::time::Instant;
 use std::{env, fs, thread};
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use e2e::api::Api;
 use serde_json::{Value, json};
+use testkit::tunnel::Tunnel;
 use testkit::{Forwarder, Kubeconfig, Person, Process, wait};
 
 use super::{Shop, config_map, run};
@@ -45,28 +47,6 @@ fn export_from(shop: &Shop, server: &str) -> Command {
     command
 }
 
-/// Starts an HTTP proxy that tunnels to one server, whichever is asked for. Returns its URL.
-fn proxy_to(server: String) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    thread::spawn(move || -> io::Result<()> {
-        loop {
-            let (mut client, _) = listener.accept()?;
-            let lines = BufReader::new(&client).lines().map_while(Result::ok);
-            lines.take_while(|line| !line.is_empty()).for_each(drop);
-            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
-            let upstream = TcpStream::connect(&server)?;
-            for (mut from, mut to) in [
-                (client.try_clone()?, upstream.try_clone()?),
-                (upstream, client),
-            ] {
-                thread::spawn(move || io::copy(&mut from, &mut to));
-            }
-        }
-    });
-    url
-}
-
 fn interrupt(process: &mut Process) -> Option<i32> {
     run(
         Command::new("sh").args(["-c", &format!("kill -INT {}", process.id())]),
@@ -102,17 +82,12 @@ fn a_type_that_may_not_be_listed_is_reported_and_not_pruned() {
 }
 
 #[test]
-fn a_list_of_kubeconfigs_supplies_the_plugin_the_proxy_and_the_namespace() {
+fn a_list_of_kubeconfigs_supplies_the_plugin_and_the_namespace() {
     let shop = Shop::start();
     let mut first = parsed(&reader(&shop));
     let version = "client.authentication.k8s.io/v1";
     let credential = json!({"apiVersion": version, "kind": "ExecCredential", "status": first["users"][0]["user"]});
     first["users"][0]["user"] = json!({"exec": {"apiVersion": version, "command": "echo", "args": [credential.to_string()]}});
-    let direct = Forwarder::to(&shop.control_plane.url()).unwrap();
-    direct.cut();
-    let cluster = &mut first["clusters"][0]["cluster"];
-    cluster["server"] = json!(direct.url());
-    cluster["proxy-url"] = json!(proxy_to(shop.control_plane.url().replace("https://", "")));
     let second = json!({"contexts": [{"name": "shop", "context": {"cluster": "testkit", "user": "user", "namespace": "shop"}}]});
     let home = &shop.cli.home;
     let files = [
@@ -135,6 +110,40 @@ fn a_list_of_kubeconfigs_supplies_the_plugin_the_proxy_and_the_namespace() {
     assert!(out.contains("app: web"), "{out}");
     let (_, err) = shop.cli.run("diff --context shop", 2);
     assert!(err.contains("no context \"shop\""), "{err}");
+}
+
+#[test]
+fn the_cluster_is_reached_through_each_proxy_that_kubectl_accepts() {
+    let shop = Shop::start();
+    let document = serde_yaml::to_string(&config_map("web")).unwrap();
+    shop.repository.write("web.yaml", document).unwrap();
+    let direct = Forwarder::to(&shop.control_plane.url()).unwrap();
+    direct.cut();
+    for (scheme, is_trusted) in [
+        ("http", true),
+        ("socks5", true),
+        ("https", true),
+        ("https", false),
+    ] {
+        let proxy = Tunnel::start(scheme, &shop.control_plane.url()).unwrap();
+        let mut kubeconfig = parsed(shop.control_plane.admin());
+        let cluster = &mut kubeconfig["clusters"][0]["cluster"];
+        cluster["server"] = json!(direct.url());
+        cluster["proxy-url"] = json!(proxy.url);
+        if is_trusted {
+            let bundle = shop.control_plane.serving_authority() + &proxy.authority;
+            cluster["certificate-authority-data"] = json!(BASE64_STANDARD.encode(bundle));
+        }
+        let file = shop.cli.home.write(scheme, kubeconfig.to_string()).unwrap();
+        let (kubectl_code, code, expected) = match is_trusted {
+            true => (0, 0, "1 object(s) unchanged"),
+            false => (1, 4, "certificate"),
+        };
+        let version = ["get", "--raw", "/version", "--kubeconfig"];
+        run(shop.admin.command().args(version).arg(&file), kubectl_code);
+        let (_, err) = run(shop.cli.command("diff --kubeconfig").arg(&file), code);
+        assert!(err.contains(expected), "{scheme}: {err}");
+    }
 }
 
 #[test]
