@@ -15,7 +15,7 @@ mod sharing;
 use manifests::folder::Joining;
 use manifests::kustomize::PatchMode;
 use manifests::plan::Counts;
-use manifests::{FileEdit, FolderVerdict, Policy, PruneMode};
+use manifests::{FileEdit, FolderVerdict, Policy, PruneMode, redacted_diff};
 use model::Files;
 
 use self::live::Live;
@@ -181,6 +181,12 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         facts.unknown_kinds = 0;
     }
     let mut plan = report(&planning.policy, &types, tree, &outcome)?;
+    for (reported, edit) in plan.edits.iter_mut().zip(&outcome.edits) {
+        let redacted = redacted_diff::diff_file(tree, edit, &planning.policy.catalog);
+        if let Some(diff) = redacted.map_err(unread)? {
+            reported.diff = diff;
+        }
+    }
     plan.diagnostics
         .extend([notes, appliers.notes(), Vec::from_iter(live.note())].concat());
     plan.left_out.extend(live.left_out);

@@ -93,6 +93,7 @@ pub use object::{Home, Id, Origin};
 pub use opaque::{OpaqueInput, OpaqueKind, Unrendered};
 pub use options::{PatchMode, WriteOptions};
 pub use parse::FILE_NAMES;
+pub use path::has_credentials;
 pub use reach::AppliedPath;
 pub use written_names::Affixes;
 

@@ -99,7 +99,7 @@ pub(crate) fn is_remote_resource(spelled: &str) -> bool {
 }
 
 /// Says whether a text has a URL with a password or a token.
-pub(crate) fn has_credentials(text: &str) -> bool {
+pub fn has_credentials(text: &str) -> bool {
     let mut urls = text
         .split_whitespace()
         .filter_map(|word| word.split_once("://"));

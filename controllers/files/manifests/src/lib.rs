@@ -14,6 +14,7 @@ pub mod object_diff;
 pub mod placement;
 pub mod plan;
 pub mod preview;
+pub mod redacted_diff;
 
 pub use folder::{Folder, TypeCatalog};
 pub use kustomize::fidelity::{has_reference, has_token_at};

@@ -28,11 +28,11 @@ pub struct DiffBase<'a> {
 }
 
 /// One line of a diff, with the number of old and new lines before it.
-struct Line<'a> {
-    tag: ChangeTag,
+pub(crate) struct Line<'a> {
+    pub(crate) tag: ChangeTag,
     text: &'a str,
-    old: usize,
-    new: usize,
+    pub(crate) old: usize,
+    pub(crate) new: usize,
 }
 
 impl DiffBase<'_> {
@@ -95,7 +95,7 @@ impl DiffBase<'_> {
     }
 }
 
-fn compare<'a>(old: &[&'a str], new: &[&'a str]) -> Vec<Line<'a>> {
+pub(crate) fn compare<'a>(old: &[&'a str], new: &[&'a str]) -> Vec<Line<'a>> {
     // Equal ends are paired first, so that they never show up as removed and added again.
     let is_equal = |(a, b): &(&&str, &&str)| a == b;
     let start = old.iter().zip(new).take_while(is_equal).count();
@@ -171,10 +171,17 @@ fn document_around(lines: &[&str], line: usize) -> Range<usize> {
 }
 
 fn hunks(lines: &[Line<'_>], own: &Range<usize>) -> String {
+    visible_hunks(lines, |line| {
+        line.tag != ChangeTag::Equal || own.contains(&line.old)
+    })
+}
+
+/// Prints the changes and their context, without the lines that are not visible.
+pub(crate) fn visible_hunks(lines: &[Line<'_>], is_visible: impl Fn(&Line<'_>) -> bool) -> String {
     let is_changed = |line: &Line<'_>| line.tag != ChangeTag::Equal;
     let is_shown = |at: usize| {
         let near = &lines[at.saturating_sub(CONTEXT)..lines.len().min(at + CONTEXT + 1)];
-        is_changed(&lines[at]) || (own.contains(&lines[at].old) && near.iter().any(is_changed))
+        is_visible(&lines[at]) && near.iter().any(is_changed)
     };
     let shown: Vec<usize> = (0..lines.len()).filter(|at| is_shown(*at)).collect();
     let mut text = String::new();

@@ -52,7 +52,7 @@ mod structure;
 mod substitution;
 mod supplied;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod texts;
 mod versions;
 mod wanted;

@@ -31,7 +31,7 @@ fn types() -> Vec<ServedType> {
     ]
 }
 
-pub(super) fn policy() -> Policy {
+pub(crate) fn policy() -> Policy {
     Policy::new(
         FolderPath::new("live").unwrap(),
         types().iter().collect::<TypeCatalog>(),

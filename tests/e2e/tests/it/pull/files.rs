@@ -189,3 +189,54 @@ fn a_guessed_or_missing_namespace_is_not_taken_for_deleted_objects() {
     }
     assert_eq!(shop.git("status --porcelain"), "");
 }
+
+#[test]
+fn an_image_beside_a_secret_literal_is_shown_and_the_literal_is_not() {
+    let shop = Shop::start();
+    let create = [
+        "create",
+        "deployment",
+        "web",
+        "--image=web",
+        "--dry-run=client",
+        "-o=yaml",
+    ];
+    let deployment = shop.admin.run(&create).unwrap();
+    shop.repository.write("web.yaml", deployment).unwrap();
+    let kustomization = format!(
+        "namespace: shop\nresources: [web.yaml]\nimages:\n- name: web\n  newTag: v1\nsecretGenerator:\n- name: login\n  literals: [password={PASSWORD}]\n"
+    );
+    shop.repository
+        .write("kustomization.yaml", kustomization)
+        .unwrap();
+    run(
+        shop.admin
+            .command()
+            .args(["apply", "-k"])
+            .arg(shop.repository.folder()),
+        0,
+    );
+    shop.kubectl("set image deployment/web web=web:v2");
+    let (out, err) = shop.cli.run("diff", 1);
+    assert!(out.contains("-  newTag: v1\n+  newTag: v2\n"), "{out}");
+    assert!(!(out + &err).contains(PASSWORD));
+}
+
+#[test]
+fn the_service_of_the_api_server_is_not_exported() {
+    let shop = Shop::start();
+    wait::until_ok("the Service to be left out", wait::GENEROUS, || {
+        let output = shop
+            .cli
+            .command("diff -n default -l component=apiserver -o json")
+            .output()?;
+        let report: Value = serde_json::from_slice(&output.stdout)?;
+        ensure!(
+            report["leftOut"][0]["reason"] == "the API server creates it",
+            "{report}"
+        );
+        ensure!(report["counts"]["created"] == 0, "{report}");
+        Ok(())
+    })
+    .unwrap();
+}
