@@ -19,6 +19,8 @@ pub(super) struct Reference {
 pub(super) struct Mirror {
     /// The name of the GitTarget.
     pub(super) name: String,
+    /// The start of the names of the GitProvider, the GitBranch and the Secrets.
+    pub(super) prefix: String,
     pub(super) url: RepositoryUrl,
     /// The branch that is applied.
     pub(super) branch: String,
@@ -47,24 +49,20 @@ impl Mirror {
     pub(super) fn git_branch(&self) -> Reference {
         Reference {
             namespace: self.namespace().to_owned(),
-            name: slug(&format!(
-                "{}-{}",
-                repository_name(&self.url),
-                self.written_branch()
-            )),
+            name: slug(&format!("{}-{}", self.prefix, self.written_branch())),
         }
     }
 
     pub(super) fn git_secret(&self) -> String {
         if self.url.scheme() == Scheme::Ssh {
-            format!("{}-git-ssh", repository_name(&self.url))
+            format!("{}-git-ssh", self.prefix)
         } else {
             self.token_secret()
         }
     }
 
     pub(super) fn token_secret(&self) -> String {
-        format!("{}-git-token", repository_name(&self.url))
+        format!("{}-git-token", self.prefix)
     }
 
     /// Returns the objects to apply. `owner` is another GitBranch that writes the branch already.
@@ -153,9 +151,11 @@ mod tests {
 
     fn mirror_of_namespaces(count: usize) -> Mirror {
         let namespace = |number: usize| Namespace::new(format!("team-{number}")).unwrap();
+        let url = RepositoryUrl::new("git@git.example.com:acme/Shop.git").unwrap();
         Mirror {
             name: "apps".to_owned(),
-            url: RepositoryUrl::new("git@git.example.com:acme/Shop.git").unwrap(),
+            prefix: repository_name(&url),
+            url,
             branch: "main".to_owned(),
             pull_requests: Some(json!({})),
             kube_provider: Reference {

@@ -3,6 +3,7 @@
 //! `remote` and `folder` read the checkout, `mirror` and `rules` build the objects, and `setup` reads the cluster to
 //! list the remaining steps in a `script`.
 
+mod collisions;
 mod credential;
 mod folder;
 mod grants;
@@ -135,8 +136,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         recipients,
     };
     let target = folder::target(disk.tree(), options, &mut script)?;
-    let mirror = Mirror {
+    let mut mirror = Mirror {
         name,
+        prefix: repository_name(&url),
         url,
         branch,
         pull_requests,
@@ -144,6 +146,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         target,
         expressions,
     };
+    cluster.block_on(collisions::avoid(&cluster.client, &mut mirror))?;
     let owner = cluster.block_on(setup::add_steps(&cluster.client, &mirror, &mut script))?;
 
     let objects = mirror.objects(owner.as_ref());

@@ -16,13 +16,13 @@ use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use crate::Problem;
 
-enum Lookup<T> {
+pub(super) enum Lookup<T> {
     Found(T),
     Missing,
     Forbidden,
 }
 
-fn lookup<T>(what: &str, result: kube::Result<T>) -> Result<Lookup<T>, Problem> {
+pub(super) fn lookup<T>(what: &str, result: kube::Result<T>) -> Result<Lookup<T>, Problem> {
     match result {
         Ok(found) => Ok(Lookup::Found(found)),
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(Lookup::Missing),

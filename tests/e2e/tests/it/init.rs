@@ -123,6 +123,19 @@ fn set_up_three_teams(env: &TestEnv) -> Result<()> {
         CONFIG.replace("blue", "red")
     );
 
+    // Another repository with the same last name shares neither names nor the credential.
+    let other = format!(
+        "cd plain; ../kubectl-reverser init 'my apps' -n plain --url=https://git.example.com/{REPOSITORY}"
+    );
+    let refused = terminal.run(&format!("{other} 2>&1 || echo exit $?"))?;
+    assert!(refused.contains("--name\nexit 2"), "{refused}");
+    let printed = terminal.run(&format!("{other} --name=other 2>&1"))?;
+    assert!(
+        !printed.contains(&format!("name: {REPOSITORY}-")),
+        "{printed}"
+    );
+    assert!(printed.contains("create secret"), "{printed}");
+
     // The branch has an owner by now, whose GitBranch and credential the overlay shares.
     let steps = overlay.init("prod")?;
     assert!(!steps.contains("create secret"), "{steps}");

@@ -72,6 +72,9 @@ pub(super) fn target(
         script.note(&format!(
             "Documents without a namespace are taken to be in {namespace}; -n names another."
         ));
+        if !named.is_empty() {
+            script.note("The other documents lose their namespace with their next edit. To avoid that, give every document one first.");
+        }
         joining.namespace = Some(namespace.clone());
         folder = Folder::read(tree, folder.path().clone(), &joining).map_err(unread)?;
     }
