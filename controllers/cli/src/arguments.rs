@@ -27,7 +27,7 @@ const DIFF_CODES: &str = "Exit codes:
   2  invalid input or kubeconfig
   3  the folder is refused
   4  failed
-  5  a type could not be listed; the rest is compared";
+  5  a type could not be listed, or with --strict a document was skipped; the rest is compared";
 
 /// The exit codes in `pull --help`.
 const PULL_CODES: &str = "Exit codes:
@@ -35,7 +35,7 @@ const PULL_CODES: &str = "Exit codes:
   2  invalid input or kubeconfig
   3  something is refused, or a file has uncommitted changes
   4  failed
-  5  a type could not be listed; the rest is written";
+  5  a type could not be listed, or with --strict a document was skipped; the rest is written";
 
 /// Arguments of `diff`.
 #[derive(Debug, Clone, Args)]
@@ -70,6 +70,9 @@ pub(crate) struct ComparisonFlags {
     /// Remove the documents of objects that the cluster lacks.
     #[arg(long, conflicts_with = "selector")]
     pub(crate) prune: bool,
+    /// Exit with 5 if a document cannot be compared, or its object is not in the cluster.
+    #[arg(long)]
+    pub(crate) strict: bool,
     /// Also take what Flux or Argo CD wrote, except where they are known to substitute values.
     #[arg(long)]
     pub(crate) ignore_appliers: bool,

@@ -54,6 +54,7 @@ impl Live {
             collections,
             adds_new,
             undiscovered,
+            ..
         } = selection;
         let (cluster, mut live) = (
             planning.cluster,
@@ -78,11 +79,9 @@ impl Live {
                 }
                 Ok(())
             };
-            // A new object names no applier. Only the others show whose secrets it may repeat.
+            // Only the unselected objects may show whose secrets a selected one can repeat.
             let mut requested = collection.clone();
-            if adds_new {
-                requested.selector = Selector::everything();
-            }
+            requested.selector = Selector::everything();
             let listed = cluster
                 .connection
                 .list(&requested, served, None, &cluster.settings, take)
@@ -94,6 +93,15 @@ impl Live {
             live.merge(collection, listed);
         }
         drop(folder);
+        for (kind, name) in planning.folder.unidentified() {
+            live.left_out.push(LeftOutReport {
+                object: None,
+                kind: kind.to_owned(),
+                name: name.to_owned(),
+                reason: "the name or namespace in its document is a token, encrypted or invalid"
+                    .to_owned(),
+            });
+        }
 
         let mut groups: Vec<&str> = live
             .objects
@@ -133,6 +141,7 @@ impl Live {
             let owner = sanitize(live).ok().and_then(|it| it.applier().cloned());
             self.unselected_appliers
                 .extend(owner.map(|owner| (owner, has_document)));
+            self.documented.extend(has_document.then_some(id));
             return;
         }
         if !has_document && label(live, CREDENTIAL_LABEL).is_some() {

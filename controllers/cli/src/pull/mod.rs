@@ -14,14 +14,14 @@ mod sharing;
 
 use manifests::folder::Joining;
 use manifests::kustomize::PatchMode;
-use manifests::plan::Counts;
-use manifests::{FileEdit, FolderVerdict, Policy, PruneMode, redacted_diff};
+use manifests::plan::{Counts, ObjectDecision, Omission};
+use manifests::{Decision, FileEdit, FolderVerdict, Outcome, Policy, PruneMode, redacted_diff};
 use model::Files;
 
 use self::live::Live;
 use self::planning::Planning;
 use self::progress::Progress;
-use self::scope::Selection;
+use self::scope::{Guess, Selection};
 use self::sharing::Appliers;
 use crate::analyze::read_folder;
 use crate::arguments::{ComparisonFlags, ComparisonOutput, Diff, Pull};
@@ -39,18 +39,24 @@ struct Comparison {
     files: Files,
     edits: Vec<FileEdit>,
     counts: Counts,
+    is_complete: bool,
     report: DiffReport,
 }
 
 pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
-    let Comparison { report, counts, .. } = compare(&arguments.comparison)?;
+    let Comparison {
+        report,
+        counts,
+        is_complete,
+        ..
+    } = compare(&arguments.comparison)?;
     match arguments.comparison.output {
         ComparisonOutput::Json => print_json(&report)?,
         ComparisonOutput::Text => output::diff(&report, counts)?,
     }
     Ok(if !report.plan.folder.accepted {
         Verdict::Refused
-    } else if !report.unlisted.is_empty() {
+    } else if !is_complete {
         Verdict::Incomplete
     } else if report.plan.edits.is_empty() && report.plan.refusals.is_empty() {
         Verdict::Fine
@@ -65,6 +71,7 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
         files,
         edits,
         counts,
+        is_complete,
         report,
     } = compare(&arguments.comparison)?;
     let paths: Vec<_> = edits.iter().map(|edit| &edit.path).collect();
@@ -90,12 +97,21 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     Ok(
         if !plan.folder.accepted || !plan.refusals.is_empty() || !uncommitted.is_empty() {
             Verdict::Refused
-        } else if report.diff.unlisted.is_empty() {
+        } else if is_complete {
             Verdict::Fine
         } else {
             Verdict::Incomplete
         },
     )
+}
+
+/// Whether a document or a wanted object was not compared.
+fn has_skipped(live: &Live, outcome: &Outcome) -> bool {
+    let is_skipped = |one: &ObjectDecision| match &one.decision {
+        Decision::LeftOut { why } => !matches!(why, Omission::OtherGeneration { .. }),
+        decision => matches!(decision, Decision::Retained { .. }),
+    };
+    !live.left_out.is_empty() || outcome.decisions.iter().any(is_skipped)
 }
 
 fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
@@ -143,18 +159,10 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         namespace: None,
     };
     let mut folder = read_folder(&disk, &checkout.folder, &joining).map_err(unread)?;
-    let is_namespace_guessed = flags.cluster.namespace.is_none()
-        && policy.serialize_namespace != Some(true)
-        && folder.omits_namespace()
-        && folder.accept().is_ok();
-    notes.extend(scope::assume_namespace(
-        &mut folder,
-        tree,
-        &mut policy,
-        flags,
-        &cluster,
-    )?);
+    let guess = scope::assume_namespace(&mut folder, tree, &mut policy, flags, &cluster)?;
+    notes.extend(guess.iter().map(Guess::note));
     let selection = Selection::of(&folder, &policy, flags, &cluster, &mut notes)?;
+    let skips_kinds = selection.skips_kinds;
     let mut planning = Planning {
         cluster: &cluster,
         tree,
@@ -163,8 +171,8 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         encryption,
     };
     let mut live = Live::read(selection, &mut planning, &progress)?;
-    if is_namespace_guessed {
-        scope::check_guessed_namespace(&live, flags, &notes)?;
+    if let Some(guess) = &guess {
+        guess.check(&live, flags)?;
     }
 
     progress.set("reading the appliers".to_owned());
@@ -189,6 +197,12 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
     }
     plan.diagnostics
         .extend([notes, appliers.notes(), Vec::from_iter(live.note())].concat());
+    if live.documented.is_empty() && !outcome.retained.is_empty() {
+        let note = "the cluster has none of the folder's objects; check --context and -n";
+        plan.diagnostics.push(note.to_owned());
+    }
+    let is_complete = live.unlisted.is_empty()
+        && !(flags.strict && (skips_kinds || has_skipped(&live, &outcome)));
     plan.left_out.extend(live.left_out);
     let counts = Counts {
         left_out: plan.left_out.len() + live.undocumented.len(),
@@ -208,6 +222,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         files: tree.files.clone(),
         edits: outcome.edits,
         counts,
+        is_complete,
         report,
     })
 }

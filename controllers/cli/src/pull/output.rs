@@ -59,7 +59,7 @@ fn summarize(report: &DiffReport, counts: Counts, verb: &str) {
         (counts.edited, "edited"),
         (counts.created, "new"),
         (counts.removed, "removed"),
-        (counts.retained, "not in the cluster (--prune removes them)"),
+        (counts.retained, "not in the cluster (see --prune)"),
         (counts.left_out, "left out"),
         (report.plan.refusals.len(), "refused"),
         (report.unlisted.len(), "type(s) not read"),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use manifests::folder::Joining;
 use manifests::{Folder, Policy};
-use model::{Collection, FileTree, Namespace, Scope, Selector, ServedType};
+use model::{Collection, FileTree, Namespace, ResourceId, Scope, Selector, ServedType};
 use source::catalog::exclusion::is_excluded_from_wildcard;
 
 use super::live::Live;
@@ -21,66 +21,83 @@ pub(super) struct Selection {
     pub(super) collections: Vec<(Collection, Arc<ServedType>)>,
     /// Whether objects without a document get one.
     pub(super) adds_new: bool,
+    /// Whether the folder has kinds that are not served, or never mirrored.
+    pub(super) skips_kinds: bool,
     /// The wanted groups whose types are unknown.
     pub(super) undiscovered: Vec<UnlistedReport>,
 }
 
-/// Gives documents without a namespace one, as kubectl does. Returns a note unless `-n` named it.
+/// A namespace that was chosen without `-n`, and the objects that this put into it.
+pub(super) struct Guess {
+    namespace: Namespace,
+    objects: BTreeSet<ResourceId>,
+}
+
+/// Gives documents without a namespace one, as kubectl does.
 pub(super) fn assume_namespace(
     folder: &mut Folder,
     tree: FileTree<'_>,
     policy: &mut Policy,
     flags: &ComparisonFlags,
     cluster: &Cluster,
-) -> Result<Option<String>, Problem> {
-    if policy
-        .serialize_namespace
-        .unwrap_or_else(|| !folder.omits_namespace())
-    {
+) -> Result<Option<Guess>, Problem> {
+    let is_bare = policy.serialize_namespace == Some(false);
+    if !is_bare && !folder.lacks_namespace() {
         return Ok(None);
     }
-    let given = &flags.cluster.namespace;
-    let namespace = given.clone().or_else(|| namespaces(folder).pop_first());
-    let namespace = namespace.unwrap_or_else(|| cluster.default_namespace.clone());
-    let note =
-        format!("documents without a namespace are compared with {namespace}; -n chooses another");
-    policy.serialize_namespace = Some(false);
-    policy.source_namespaces.insert(Some(namespace.clone()));
+    let (given, named) = (flags.cluster.namespace.as_ref(), namespaces(folder));
+    let only = named.first().filter(|_| named.len() == 1);
+    let namespace = given.or(only).unwrap_or(&cluster.default_namespace).clone();
+    if is_bare || (named.is_empty() && policy.serialize_namespace.is_none()) {
+        policy.serialize_namespace = Some(false);
+        policy.source_namespaces.insert(Some(namespace.clone()));
+    } else {
+        policy.default_namespace = Some(namespace.clone());
+    }
     let joining = Joining {
         catalog: Arc::clone(&policy.catalog),
-        namespace: Some(namespace),
+        namespace: Some(namespace.clone()),
     };
+    let before = objects(folder);
     folder.update(tree, &joining).map_err(unread)?;
-    Ok(given.is_none().then_some(note))
+    let objects = &objects(folder) - &before;
+    Ok(given.is_none().then_some(Guess { namespace, objects }))
 }
 
-/// Fails where a wrong guess would pass for "no differences", or remove documents. An overlay or an applier may put
-/// them into any namespace.
-pub(super) fn check_guessed_namespace(
-    live: &Live,
-    flags: &ComparisonFlags,
-    notes: &[String],
-) -> Result<(), Problem> {
-    let is_complete = flags.cluster.selector.is_none() && live.unlisted.is_empty();
-    let problem = if flags.prune {
-        "--prune needs -n, because the folder has documents without a namespace"
-    } else if is_complete && live.documented.iter().all(|id| id.namespace.is_none()) {
-        "that namespace has none of the folder's objects; pass -n"
-    } else {
-        return Ok(());
-    };
-    let mut lines = notes.to_vec();
-    lines.push(problem.to_owned());
-    Err(Problem::Input(lines))
+impl Guess {
+    pub(super) fn note(&self) -> String {
+        let namespace = &self.namespace;
+        format!("documents without a namespace are compared with {namespace}; -n chooses another")
+    }
+
+    /// Fails where a wrong guess would pass for "no differences", or remove documents. An overlay or an applier may put
+    /// them into any namespace.
+    pub(super) fn check(&self, live: &Live, flags: &ComparisonFlags) -> Result<(), Problem> {
+        if self.objects.is_empty() {
+            return Ok(());
+        }
+        let problem = if flags.prune {
+            "--prune needs -n, because the folder has documents without a namespace"
+        } else if live.unlisted.is_empty() && live.documented.is_disjoint(&self.objects) {
+            "that namespace has none of their objects; pass -n"
+        } else {
+            return Ok(());
+        };
+        Err(Problem::Input(vec![self.note(), problem.to_owned()]))
+    }
+}
+
+fn objects(folder: &Folder) -> BTreeSet<ResourceId> {
+    let accepted = folder.accept();
+    accepted
+        .map(|it| it.objects().cloned().collect())
+        .unwrap_or_default()
 }
 
 fn namespaces(folder: &Folder) -> BTreeSet<Namespace> {
-    let Ok(folder) = folder.accept() else {
-        return BTreeSet::new();
-    };
-    folder
-        .objects()
-        .filter_map(|id| id.namespace.clone())
+    objects(folder)
+        .into_iter()
+        .filter_map(|id| id.namespace)
         .collect()
 }
 
@@ -125,7 +142,7 @@ impl Selection {
             .clone()
             .unwrap_or_else(Selector::everything);
 
-        let mut collections = Vec::new();
+        let (mut collections, mut skips_kinds) = (Vec::new(), false);
         for (type_id, versions) in cluster.discovery.catalog.types() {
             let is_held = held.iter().any(|(held, _)| *held == type_id);
             let usable = versions.iter().filter(|it| it.followability.is_watched());
@@ -136,6 +153,7 @@ impl Selection {
                 notes.extend(
                     is_held.then(|| format!("{type_id} are never mirrored, and are not compared")),
                 );
+                skips_kinds |= is_held;
                 continue;
             };
             let is_everywhere = (flags.new && is_held)
@@ -202,6 +220,7 @@ impl Selection {
         Ok(Self {
             collections,
             adds_new: flags.new || kinds.is_empty(),
+            skips_kinds: skips_kinds || !unknown.is_empty(),
             undiscovered: undiscovered.collect(),
         })
     }

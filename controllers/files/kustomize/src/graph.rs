@@ -392,19 +392,6 @@ impl Reader {
         resources.chain(patches).chain(inputs).chain(&self.settings)
     }
 
-    /// Whether a file holds a value of one of its generated Secrets, or is its own and has credentials in a URL.
-    pub fn keeps_secret_in(&self, path: &RepoPath) -> bool {
-        let mut entries = self.kustomization.secrets.iter();
-        let mut inputs = self
-            .generators
-            .iter()
-            .skip(self.kustomization.config_maps.len());
-        (self.path == *path
-            && (self.kustomization.has_credentials
-                || entries.any(|entry| !entry.literals.is_empty())))
-            || inputs.any(|it| it.envs.contains(path) || it.files.contains(path))
-    }
-
     /// Returns the files of its patches.
     pub fn patch_files(&self) -> impl Iterator<Item = &RepoPath> {
         let patches = self

@@ -61,6 +61,7 @@ mod replacements;
 mod replicas;
 mod reuse;
 mod scalar;
+mod secrets;
 mod settings;
 pub mod supplier;
 mod survey;

@@ -91,6 +91,11 @@ fn index(part: &str, len: usize) -> Option<usize> {
 }
 
 impl Operation {
+    /// Returns the field of the object in or below which it writes.
+    pub(crate) fn top_field(&self) -> &str {
+        self.path.parents.first().unwrap_or(&self.path.last)
+    }
+
     /// Reads an operation. Unlike manifests, kustomize reads these as YAML 1.1, so a plain `yes` is a boolean.
     pub(crate) fn read(
         node: &yaml::Node,

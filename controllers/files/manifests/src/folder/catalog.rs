@@ -52,6 +52,16 @@ impl TypeCatalog {
         })
     }
 
+    /// Returns the kinds whose objects must be encrypted.
+    pub(super) fn sensitive_kinds(&self) -> Vec<&str> {
+        let sensitive = self
+            .groups
+            .values()
+            .flatten()
+            .filter(|(_, known)| known.sensitive);
+        sensitive.map(|(kind, _)| kind.as_str()).collect()
+    }
+
     /// Whether objects of a type must be encrypted. An unknown type counts as sensitive.
     pub fn is_sensitive(&self, type_id: &TypeId) -> bool {
         let kinds = self.groups.get(&*type_id.group).into_iter();

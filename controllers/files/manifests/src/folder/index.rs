@@ -517,49 +517,6 @@ impl Folder {
         &self.facts
     }
 
-    /// Whether a file holds a sensitive object, an encrypted document or a value of a generated Secret.
-    pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
-        let graph = self.builds.graph();
-        let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
-        if readers.any(|reader| reader.keeps_secret_in(path)) {
-            return true;
-        }
-        let file = self.scanned.get(path);
-        file.is_some_and(|file| {
-            let mut documents = file.documents.iter();
-            let unnamed = file.unnamed.iter();
-            let mut unnamed =
-                unnamed.filter_map(|(group, kind)| self.joining.catalog.find(group, kind));
-            documents.any(|document| document.encrypted || self.joining.is_sensitive(document))
-                || unnamed.any(|known| known.sensitive)
-        })
-    }
-
-    /// Whether a file may hold objects, so that no fix may ignore it.
-    pub(crate) fn may_hold_objects(&self, path: &RepoPath) -> bool {
-        self.scanned
-            .get(path)
-            .is_some_and(|file| file.may_hold_objects)
-    }
-
-    /// Whether a file holds an object with `generateName`, which must outlive the documents beside it.
-    pub(crate) fn holds_unnamed(&self, path: &RepoPath) -> bool {
-        self.scanned
-            .get(path)
-            .is_some_and(|file| !file.unnamed.is_empty())
-    }
-
-    /// Whether the folder needs `serializeNamespace: false`: it has objects without a namespace, and the others are in
-    /// one namespace at most.
-    pub fn omits_namespace(&self) -> bool {
-        let mut built = self.renders().flat_map(|(_, render)| &render.objects);
-        let is_bare = |object| super::builds::join(object, &self.joining) == Join::NoNamespace;
-        let ids = self.documents().filter_map(Document::id);
-        let ids = ids.chain(self.builds.objects().map(|(id, _)| id));
-        let namespaces: BTreeSet<_> = ids.filter_map(|id| id.namespace.as_ref()).collect();
-        (self.facts.without_namespace > 0 || built.any(is_bare)) && namespaces.len() <= 1
-    }
-
     /// Returns the source document of a rendered object, inside or outside the folder.
     pub(super) fn place(&self, made: &Made) -> Option<DocumentLocation> {
         let build = self.builds.all().get(&made.root)?;

@@ -15,6 +15,7 @@ mod accepted;
 mod builds;
 mod catalog;
 mod classify;
+mod contents;
 mod digest;
 mod document;
 mod helm;

@@ -183,6 +183,8 @@ impl Planner<'_, '_> {
                 Decision::LeftOut { why }
             } else if rendered.is_generated_secret() {
                 Decision::refused(refuse::of_object(id, refuse::generated_secret(&path)))
+            } else if rendered.origin.generated {
+                Decision::refused(refuse::of_object(id, refuse::generated_sensitive(&path)))
             } else {
                 refused(&path)
             });

@@ -112,7 +112,9 @@ pub fn plan(
     let single = namespaces.iter().next().cloned().flatten();
     let joining = Joining {
         catalog: desired_changes::complete_catalog(&policy.catalog, &desired_changes),
-        namespace: single.filter(|_| bare && !is_mixed),
+        namespace: single
+            .filter(|_| bare && !is_mixed)
+            .or_else(|| policy.default_namespace.clone()),
     };
     folder.update(tree, &joining)?;
     let mut cache = folder.take_cache();

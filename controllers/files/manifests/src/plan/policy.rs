@@ -21,6 +21,8 @@ pub struct Policy {
     pub prune: PruneMode,
     /// Whether documents carry their namespace; unset decides for each document.
     pub serialize_namespace: Option<bool>,
+    /// The namespace of documents without one, in a folder whose other documents keep theirs.
+    pub default_namespace: Option<Namespace>,
     /// The namespaces that feed the folder beside those of the batch; `None` represents all of them. They count where
     /// documents carry none.
     pub source_namespaces: BTreeSet<Option<Namespace>>,
@@ -48,6 +50,7 @@ impl Policy {
             folder,
             prune: PruneMode::default(),
             serialize_namespace: None,
+            default_namespace: None,
             source_namespaces: BTreeSet::new(),
             placement: Placement::default(),
             sharing: None,

@@ -1,4 +1,4 @@
-//! `diff` and `pull` in a folder that Flux applies.
+//! `diff` and `pull` in a folder that Flux or Argo CD applies.
 
 use anyhow::ensure;
 use serde_json::json;
@@ -10,7 +10,12 @@ use super::suite::Suite;
 use super::transformations::{deployment, kustomization};
 use crate::pull::Cli;
 
+/// Also stops Argo CD's self-heal, which would revert the live edits.
 fn install(folder: &Folder) -> (Cli, GitClone) {
+    if folder.suite.applier.kinds().tool == "ArgoCD" {
+        let manual = folder.suite.applier.switch(false);
+        folder.suite.client.patch(&folder.applier_path(), manual);
+    }
     let clone = folder.colleague.lock().unwrap().clone();
     let kubeconfig = folder.suite.env().control_plane.admin().clone();
     (Cli::install(&kubeconfig, clone.path()), clone)
@@ -137,6 +142,11 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
         web.contains("size: large") && web.contains("${PASSWORD}@one"),
         "{web}"
     );
+
+    let copy = serde_yaml::to_string(&folder.small("copy")).unwrap();
+    std::fs::write(clone.path().join("apps/copy.yaml"), copy).unwrap();
+    let (_, remarks) = cli.run("diff apps -l copied=yes", 0);
+    assert!(remarks.contains("left out: ConfigMap copy"), "{remarks}");
 
     let decrypting =
         json!({"suspend": true, "postBuild": null, "decryption": {"provider": "sops"}});

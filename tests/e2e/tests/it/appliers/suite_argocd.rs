@@ -18,7 +18,7 @@ use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
 use super::suite::Suite;
 use super::tree::PATH;
-use super::{Applier, Kinds, Override, tracking};
+use super::{Applier, Kinds, Override, pull, tracking};
 
 const NAMESPACE: &str = ArgoCd::NAMESPACE;
 const API_VERSION: &str = "argoproj.io/v1alpha1";
@@ -56,6 +56,7 @@ super::tests! { ignore = "suite argocd";
     tracking::a_claim_repairs_a_rollback_with_kubectls_field_manager,
     tracking::an_object_with_a_copied_tracking_annotation_is_mirrored,
     tracking::applications_of_one_name_in_two_namespaces_keep_their_own_objects,
+    pull::pull_takes_a_removal_but_does_not_revert_an_unapplied_commit,
 }
 
 fn secret(purpose: &str, data: Value) -> Value {

@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 use testkit::{Tool, Tools, wait};
 
-use super::{Shop, config_map, run};
+use super::{Shop, run};
 
 const AGE_KEY: &str = include_str!("../../../data/formats-1/age-key.txt");
 const PASSWORD: &str = "heron-41d7-amber-password";
@@ -98,7 +98,8 @@ fn an_exported_namespace_matches_the_cluster_and_a_second_pull_changes_nothing()
     };
     let (_, err) = shop.cli.run("pull apps -n shop", 0);
     assert!(err.contains("without the private key"), "{err}");
-    let (_, err) = with_key("pull apps -n shop", 0);
+    shop.cli.run("diff apps --strict", 5);
+    let (_, err) = with_key("pull apps -n shop --strict", 0);
     assert!(err.contains("8 object(s) unchanged"), "{err}");
     assert_eq!(shop.git("status --porcelain"), "");
 
@@ -168,26 +169,6 @@ fn new_objects_removals_and_uncommitted_files_each_need_their_flag() {
         out.starts_with("create ") && out.ends_with("db.yaml\n"),
         "{out}"
     );
-}
-
-#[test]
-fn a_guessed_or_missing_namespace_is_not_taken_for_deleted_objects() {
-    let shop = Shop::start();
-    let mut document = config_map("web");
-    document["metadata"] = serde_json::json!({"name": "web"});
-    shop.repository
-        .write("web.yaml", serde_yaml::to_string(&document).unwrap())
-        .unwrap();
-    shop.commit();
-    for (arguments, code, expected) in [
-        ("diff", 2, "none of the folder's objects"),
-        ("pull --prune", 2, "--prune needs -n"),
-        ("pull --prune -n mistyped", 0, "namespace is missing"),
-    ] {
-        let (_, err) = shop.cli.run(arguments, code);
-        assert!(err.contains(expected), "{err}");
-    }
-    assert_eq!(shop.git("status --porcelain"), "");
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! `diff` and `pull`, as a user runs them. `appliers::pull` has the tests with Flux.
+//! `diff` and `pull`, as a user runs them. `appliers::pull` has the tests with Flux and Argo CD.
 
 mod access;
 mod files;
+mod namespaces;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

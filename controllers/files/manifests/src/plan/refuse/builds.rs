@@ -36,6 +36,16 @@ pub(crate) fn sensitive_base(path: &RepoPath) -> Refusal {
     )
 }
 
+/// A generated ConfigMap differs, and ConfigMaps are declared sensitive.
+pub(crate) fn generated_sensitive(kustomization: &RepoPath) -> Refusal {
+    of_build(
+        IssueKind::WriteEscapesScope,
+        kustomization,
+        format!("it is sensitive, and {kustomization} generates it from plain text"),
+        "change the generator by hand, or replace it with a document that sops encrypts",
+    )
+}
+
 /// A generated Secret differs or is gone. Its inputs are plaintext, or encrypted in a form that we do not write.
 pub(crate) fn generated_secret(kustomization: &RepoPath) -> Refusal {
     of_build(

@@ -221,7 +221,7 @@ pub(crate) fn encrypted(id: &ResourceId, document: &Document) -> Refusal {
         message: format!(
             "the document of {id} is encrypted, and its type is not declared sensitive"
         ),
-        remedy: "declare the type with --additional-sensitive-resources, or decrypt the document"
+        remedy: "declare the type with --additional-sensitive-resources (--sensitive on the command line), or decrypt the document"
             .to_owned(),
         ..edit_refusal(id, at_document(document))
     }

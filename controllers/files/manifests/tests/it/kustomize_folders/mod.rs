@@ -12,6 +12,7 @@ mod copied;
 mod encrypted;
 mod foreign_inputs;
 mod generations;
+mod hidden;
 mod keyed_lists;
 mod namespaces;
 mod nested;
