@@ -1,9 +1,9 @@
 //! The time of `diff`, beside `kubectl get -o yaml` and `kubectl diff` of the same objects. One object differs.
 
-use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use anyhow::{Context as _, Result, ensure};
 use e2e::api::Api;
@@ -15,7 +15,8 @@ use super::{median, program_or_build};
 
 const SIZES: [usize; 1] = [5_000];
 const RUNS: usize = 5;
-/// A command is not repeated once it has taken this long in total.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// A command is stopped after this long, and not repeated once its runs add up to it.
 const BUDGET: Duration = Duration::from_secs(30);
 
 pub(crate) fn run(sizes: &[usize], program: Option<&Path>) -> Result<()> {
@@ -43,40 +44,56 @@ fn measure(program: &Path, objects: usize) -> Result<()> {
     println!("{objects} objects");
     let mut diff = Command::new(program);
     diff.env("KUBECONFIG", control_plane.admin().path());
-    time(
-        "gitops-reverser diff",
-        diff.arg("diff").arg(directory.path()),
-        1,
-    )?;
-    time(
-        "kubectl get -o yaml",
-        admin
-            .command()
-            .args(["get", "configmaps", "-n", TEAM, "-o", "yaml"]),
-        0,
-    )?;
-    time(
-        "kubectl diff",
-        admin
-            .command()
-            .args(["diff", "-R", "-f"])
-            .arg(directory.path()),
-        1,
-    )
+    diff.arg("diff").arg(directory.path());
+    let (mut get, mut kubectl_diff) = (admin.command(), admin.command());
+    get.args(["get", "configmaps", "-n", TEAM, "-o", "yaml"]);
+    kubectl_diff
+        .args(["diff", "-R", "-f"])
+        .arg(directory.path());
+    // A stopped `kubectl diff` leaves its temporary files behind.
+    let scratch = tempfile::tempdir()?;
+    kubectl_diff.env("TMPDIR", scratch.path());
+
+    let mut baseline = None;
+    for (name, mut command, code) in [
+        ("gitops-reverser diff", diff, 1),
+        ("kubectl get -o yaml", get, 0),
+        ("kubectl diff", kubectl_diff, 1),
+    ] {
+        let (taken, method) = time(&mut command, code).context(name)?;
+        let seconds = taken.as_secs_f64();
+        let ratio = seconds / *baseline.get_or_insert(seconds);
+        println!("  {name:<20} {seconds:>8.2} s, ratio {ratio:>5.1} ({method})");
+    }
+    Ok(())
 }
 
-fn time(name: &str, command: &mut Command, code: i32) -> Result<()> {
+/// Returns the time of a command, and how it was obtained.
+fn time(command: &mut Command, code: i32) -> Result<(Duration, String)> {
     let mut taken = Vec::<Duration>::new();
     while taken.len() < RUNS && taken.iter().sum::<Duration>() < BUDGET {
+        let log = tempfile::NamedTempFile::new()?;
         let started = Instant::now();
-        let output = command.stdout(Stdio::null()).output()?;
+        let mut child = command
+            .stdout(Stdio::null())
+            .stderr(log.reopen()?)
+            .spawn()?;
+        while child.try_wait()?.is_none() {
+            if started.elapsed() >= BUDGET {
+                child.kill()?;
+                child.wait()?;
+                return Ok((BUDGET, "stopped before its end".to_owned()));
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
         taken.push(started.elapsed());
-        ensure!(output.status.code() == Some(code), "{name}: {output:?}");
+        let status = child.wait()?;
+        ensure!(
+            status.code() == Some(code),
+            "{status}: {}",
+            fs::read_to_string(&log)?
+        );
     }
-    let runs = taken.len();
-    println!(
-        "  {name:<20} {:>8.2} s (median of {runs})",
-        median(taken).as_secs_f64()
-    );
-    Ok(())
+    let method = format!("median of {}", taken.len());
+    Ok((median(taken), method))
 }
