@@ -71,7 +71,7 @@ pub(crate) struct ComparisonFlags {
     #[arg(long, conflicts_with = "selector")]
     pub(crate) prune: bool,
     /// Exit with 5 if a document cannot be compared, or its object is not in the cluster.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "selector")]
     pub(crate) strict: bool,
     /// Also take what Flux or Argo CD wrote, except where they are known to substitute values.
     #[arg(long)]

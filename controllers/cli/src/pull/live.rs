@@ -31,7 +31,7 @@ pub(super) struct Live {
     pub(super) objects: Vec<Arc<DesiredObject>>,
     /// The objects that exist and have a document. No sweep removes it, even if they are not planned.
     pub(super) documented: BTreeSet<ResourceId>,
-    /// The appliers of the objects that `-l` leaves out, and whether such an object has a document.
+    /// The appliers of the objects that `-l` or a missing `--new` leaves out, and whether such an object has a document.
     pub(super) unselected_appliers: BTreeSet<(ApplierOwner, bool)>,
     /// The collections that were listed completely and without a selector.
     complete: Vec<Collection>,
@@ -169,6 +169,8 @@ impl Live {
                 self.documented.extend(has_document.then_some(id));
             }
             Ok(object) => {
+                self.unselected_appliers
+                    .extend(object.applier().map(|owner| (owner.clone(), false)));
                 let reason = match object.applier() {
                     Some(owner) => format!("it has no document, and {owner} applies it"),
                     None => {

@@ -94,13 +94,17 @@ impl Planning<'_> {
         let intents: Vec<_> = sensitive.cloned().map(Intent::Upsert).collect();
         let outcome = self.plan(&intents)?;
         let mut reasons = BTreeMap::new();
-        for one in outcome
+        let unproven = outcome
             .encrypted
             .iter()
-            .filter(|it| it.reason == EncryptReason::Unproven)
-        {
+            .filter(|it| it.reason == EncryptReason::Unproven);
+        let mut unproven: Vec<_> = unproven.map(|it| it.id.clone()).collect();
+        if self.encryption.identities.is_empty() {
+            unproven.extend(self.folder.encrypted_in_bases());
+        }
+        for id in unproven {
             reasons.insert(
-                one.id.clone(),
+                id,
                 "its file cannot be compared without the private key; pass --age-identity"
                     .to_owned(),
             );

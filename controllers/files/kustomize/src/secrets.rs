@@ -11,7 +11,7 @@ const PUBLIC_FIELDS: [&str; 4] = ["apiVersion", "kind", "metadata", "$patch"];
 
 impl Reader {
     /// Whether a file holds values that it generates or patches into an object of a sensitive kind, or is its own and
-    /// has credentials in a URL. Secrets are always sensitive.
+    /// may have credentials. Secrets are always sensitive.
     pub fn keeps_secret_in(&self, path: &RepoPath, sensitive_kinds: &[&str]) -> bool {
         let kustomization = &self.kustomization;
         let public = match sensitive_kinds.contains(&"ConfigMap") {
@@ -36,9 +36,10 @@ fn sets_secret(patch: &PatchFile, sensitive_kinds: &[&str]) -> bool {
             && match target.map(|target| &target.kind) {
                 Some(Some(selected)) => kinds.any(|kind| selected.is_match(kind)),
                 // A target without a kind selects every kind, whichever the patch names.
-                Some(None) => {
-                    kinds.any(|kind| *kind != "Secret" || ["data", "stringData"].contains(&field))
-                }
+                Some(None) => kinds.any(|kind| {
+                    !["Secret", "ConfigMap"].contains(kind)
+                        || ["binaryData", "data", "stringData"].contains(&field)
+                }),
                 None => kinds.any(|kind| own_kind == Some(kind)),
             }
     };

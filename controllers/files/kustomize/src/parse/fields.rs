@@ -153,7 +153,10 @@ pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
             .push(unparseable(path, problem.line, problem.kind.to_string()));
     }
     let mut kustomization = read(&mut reader, first);
-    kustomization.has_credentials = has_credentials(&text);
+    kustomization.has_credentials = has_credentials(&text)
+        || ["SecretGenerator", "valuesInline"]
+            .iter()
+            .any(|word| text.contains(word));
     kustomization.issues = reader.issues;
     blame_the_least_able(&mut kustomization.issues);
     kustomization

@@ -98,7 +98,7 @@ pub struct Kustomization {
     pub generator_options: GeneratorOptions,
     /// Tells whether another version differs only in image tags.
     pub(crate) outline: super::outline::Outline,
-    /// Whether a URL in the file has a password or a token.
+    /// Whether the file may have a password or a token: in a URL, an inline generator or a chart's values.
     pub(crate) has_credentials: bool,
     /// The strings in fields that are not modelled. Those that are paths may be read by the build.
     pub mentions: Vec<String>,

@@ -1,8 +1,10 @@
 //! What the files of a folder hold besides objects that can be edited: secrets, and documents that match no object.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use model::RepoPath;
+use kustomize::fidelity::has_variable;
+use model::{RepoPath, ResourceId};
 
 use super::document::{Document, Join};
 use super::index::Folder;
@@ -12,7 +14,7 @@ impl Folder {
     pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
         let graph = self.builds.graph();
         let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
-        let kinds = self.joining.catalog.sensitive_kinds();
+        let kinds = LazyCell::new(|| self.joining.catalog.sensitive_kinds());
         if readers.any(|reader| reader.keeps_secret_in(path, &kinds)) {
             return true;
         }
@@ -59,21 +61,41 @@ impl Folder {
 
     /// Returns the kind and name of what has a name or a namespace that no object can have, such as a token.
     pub fn unidentified(&self) -> BTreeSet<(&str, &str)> {
-        let written = self.documents().filter(|it| it.join == Join::NoObject);
-        // A valid document that its build drops has no object either.
-        let written = written.filter(|it| {
+        // A valid document that its build drops has no object either, so its own fields decide.
+        let is_invalid = |it: &Document| {
             let namespace = it.namespace().map(Into::into);
-            self.joining
-                .find(it.group(), it.kind(), namespace, it.name())
-                .0
-                == Join::NoObject
-        });
+            let (join, _) = self
+                .joining
+                .find(it.group(), it.kind(), namespace, it.name());
+            it.join == Join::NoObject && join == Join::NoObject
+        };
+        let written = self
+            .documents()
+            .filter(|it| has_variable(it.name()) || is_invalid(it));
+        let written = written.map(|it| (it.kind(), &**it.name()));
         let built = self.renders().flat_map(|(_, render)| &render.objects);
-        let built = built.filter(|it| super::builds::join(it, &self.joining) == Join::NoObject);
+        let built = built.filter(|it| {
+            has_variable(&it.id.name) || super::builds::join(it, &self.joining) == Join::NoObject
+        });
         let built = built.map(|it| (it.id.kind.as_str(), it.id.name.as_str()));
-        written
-            .map(|it| (it.kind(), &**it.name()))
-            .chain(built)
-            .collect()
+        written.chain(built).collect()
+    }
+
+    /// Returns the objects that are built from encrypted documents outside the folder.
+    pub fn encrypted_in_bases(&self) -> BTreeSet<ResourceId> {
+        let mut ids = BTreeSet::new();
+        for (_, render) in self.renders() {
+            for object in &render.objects {
+                if object.node.get("sops").is_some()
+                    && render
+                        .source(object)
+                        .is_some_and(|file| !self.path().contains(file))
+                    && let Join::Object(id) = super::builds::join(object, &self.joining)
+                {
+                    ids.insert(id);
+                }
+            }
+        }
+        ids
     }
 }

@@ -109,6 +109,19 @@ fn an_exported_namespace_matches_the_cluster_and_a_second_pull_changes_nothing()
     assert!(check(with_key("diff apps", 1)).contains("Encrypted content differs"));
     check(with_key("pull apps", 0));
 
+    let base = shop.read(SECRET_FILE);
+    for (path, text) in [
+        ("base/login.yaml", base.as_str()),
+        ("base/kustomization.yaml", "resources: [login.yaml]\n"),
+        ("prod/kustomization.yaml", "resources: [../base]\n"),
+    ] {
+        let path = shop.repository.path(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    shop.cli.run("diff prod --strict", 5);
+    with_key("diff prod --strict", 0);
+
     let tools = Tools::ensure(&[Tool::Sops]).unwrap();
     let mut sops = std::process::Command::new(tools.path(Tool::Sops).unwrap());
     sops.args(["decrypt", "--in-place"])

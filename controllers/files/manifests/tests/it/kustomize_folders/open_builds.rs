@@ -101,11 +101,12 @@ fn a_var_that_a_remote_base_may_define_is_not_overwritten() {
 }
 
 #[test]
-fn credentials_in_the_address_of_a_remote_base_are_never_shown() {
+fn credentials_of_a_remote_base_or_a_chart_are_never_shown() {
     for address in [
         "https://me:swordfish@example.com/org/repo",
         "https://swordfish@example.com/org/repo",
         "https://example.com/release.yaml?token=swordfish",
+        "web.yaml\nhelmCharts:\n- {name: chart, valuesInline: {a: swordfish}}",
     ] {
         let mut repo = folder(&format!(
             "namespace: demo\nresources:\n- {address}\nconfigMapGenerator:\n- name: made\n  options: {{disableNameSuffixHash: true}}\n  literals:\n  - key=x\n"
