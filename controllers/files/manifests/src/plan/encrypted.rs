@@ -158,8 +158,7 @@ impl Planner<'_, '_> {
         Ok(None)
     }
 
-    /// Compares a sensitive object with its document in a base outside the folder. What cannot be verified with the
-    /// available keys is left to the base's maintainer.
+    /// Compares a sensitive object with its document in a base outside the folder.
     pub(super) fn match_base(
         &mut self,
         id: &ResourceId,
@@ -189,11 +188,21 @@ impl Planner<'_, '_> {
                 refused(&path)
             });
         }
+        // In a shared folder, a user's edit is known without comparing.
+        let unverified = |problem| match super::applied::is_edit(object) {
+            true => refused(&path),
+            false => Decision::LeftOut {
+                why: Omission::EncryptedBase {
+                    path: path.clone(),
+                    problem,
+                },
+            },
+        };
         let open = self.texts.open(&path)?;
         let (Some(text), Some(encryption_context)) =
             (open.text.as_deref(), &mut self.encryption_context)
         else {
-            return Ok(Decision::NoChange);
+            return Ok(unverified(None));
         };
         let value = open.values().first().unwrap_or(&Value::Null);
         let held = Held {
@@ -209,9 +218,9 @@ impl Planner<'_, '_> {
             defaults: &self.policy.defaults,
         };
         Ok(match encryption_context.update(object, &held) {
-            Ok(Encrypted::New(_, EncryptReason::Unproven) | Encrypted::Unchanged) | Err(_) => {
-                Decision::NoChange
-            }
+            Ok(Encrypted::Unchanged) => Decision::NoChange,
+            Ok(Encrypted::New(_, EncryptReason::Unproven)) => unverified(None),
+            Err(why) => unverified(Some(why.message)),
             Ok(Encrypted::New(..) | Encrypted::Diverged(_) | Encrypted::NewToken(_)) => {
                 refused(&path)
             }

@@ -219,6 +219,9 @@ impl Family<'_> {
                 }
             } else if cause == RemovalCause::Event {
                 resolved.decisions.insert(id, Decision::NoChange);
+            } else if self.rendered.is_generated_secret() && !self.has_encrypted_input() {
+                let why = Omission::NotApplied(self.kustomization());
+                resolved.decisions.insert(id, Decision::LeftOut { why });
             }
         }
         for (id, object) in batch.upserts {
@@ -319,10 +322,13 @@ impl Family<'_> {
         }
     }
 
+    /// Whether the applier decrypts the inputs, which gives the object another hash than our build.
+    fn has_encrypted_input(&self) -> bool {
+        self.rendered.is_generated_secret() && holds_ciphertext(&self.rendered.node.to_value())
+    }
+
     fn leave_out(&self, current: &ResourceId) -> Decision {
-        let why = if self.rendered.is_generated_secret()
-            && holds_ciphertext(&self.rendered.node.to_value())
-        {
+        let why = if self.has_encrypted_input() {
             Omission::EncryptedInput(self.kustomization())
         } else {
             Omission::OtherGeneration {

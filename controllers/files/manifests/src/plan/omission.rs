@@ -30,6 +30,15 @@ pub enum Omission {
     TokenInName(RepoPath),
     /// This kustomization generates it from encrypted files.
     EncryptedInput(RepoPath),
+    /// Its encrypted document is outside the folder, and cannot be compared with it.
+    EncryptedBase {
+        /// The file of the document.
+        path: RepoPath,
+        /// What prevents the comparison, unless that is a missing private key.
+        problem: Option<String>,
+    },
+    /// It is a Secret that this kustomization generates, and is absent or not selected. No sweep removes its entry.
+    NotApplied(RepoPath),
 }
 
 impl Omission {
@@ -41,6 +50,8 @@ impl Omission {
             Self::OtherGeneration { .. } => "OtherGeneration",
             Self::TokenInName(_) => "TokenInName",
             Self::EncryptedInput(_) => "EncryptedInput",
+            Self::EncryptedBase { .. } => "EncryptedBase",
+            Self::NotApplied(_) => "NotApplied",
         }
     }
 }
@@ -61,6 +72,17 @@ impl fmt::Display for Omission {
             Self::EncryptedInput(path) => write!(
                 f,
                 "{path} generates it from encrypted files, so it cannot be compared"
+            ),
+            Self::EncryptedBase { path, problem } => {
+                write!(f, "{path} is outside the folder, and cannot be compared")?;
+                match problem {
+                    Some(problem) => write!(f, ": {problem}"),
+                    None => write!(f, " without its private key"),
+                }
+            }
+            Self::NotApplied(path) => write!(
+                f,
+                "{path} generates it, but it is not in the cluster or not selected"
             ),
         }
     }

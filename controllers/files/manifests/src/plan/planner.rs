@@ -13,6 +13,7 @@ use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::{Edit, FileWork, NewText, apply, apply_in_sections, document_at};
 use super::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, RemovalCause};
+use super::omission::Omission;
 use super::outcome::{
     Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
     Retained, RetainedReason, Scaled,
@@ -282,7 +283,8 @@ impl<'a, 's> Planner<'a, 's> {
             .filter_map(|made| folder.object(made));
         let is_generated_secret = built.any(|(_, object)| object.is_generated_secret());
         if is_generated_secret && cause == RemovalCause::Sweep {
-            return Decision::NoChange;
+            let why = Omission::NotApplied(path);
+            return Decision::LeftOut { why };
         }
         let reason = match (self.policy.prune, cause) {
             (PruneMode::Never, _) => Some(RetainedReason::PruneNever),

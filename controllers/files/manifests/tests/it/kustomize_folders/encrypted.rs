@@ -4,7 +4,7 @@ use manifests::{Decision, Intent};
 use sops::NewIdentity;
 
 use crate::kustomize_folders::{ROOT, config, folder};
-use crate::support::{TestRepo, changed_lines, id};
+use crate::support::{TestRepo, changed_lines, decision, id};
 
 fn secret(value: &str) -> String {
     format!(
@@ -50,6 +50,47 @@ fn an_encrypted_file_is_listed_edited_and_removed() {
             },
         ]);
         assert_eq!(changed_lines(&start, &repo), Vec::<String>::new());
+    }
+}
+
+#[test]
+fn a_secret_in_a_base_is_left_out_unless_it_can_be_compared() {
+    const OWN: &str = "apps/login.sops.yaml";
+    const BASE: &str = "base/login.yaml";
+    let root = "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n";
+    let mut repo = encrypted(root);
+    repo.mirror(&secret("YQ=="));
+    let text = repo.text(OWN).to_owned();
+    repo.remove(OWN);
+    repo.put(BASE, &text);
+    repo.put("base/kustomization.yaml", "resources: [login.yaml]\n");
+    repo.put(ROOT, &format!("{root}- ../base\n"));
+    let decide =
+        |mut repo: TestRepo| decision(&repo.apply(&[repo.upsert(&secret("YQ=="))])).clone();
+    assert_eq!(decide(repo.clone()), Decision::NoChange);
+    repo.refused(&secret("Yg=="));
+
+    repo.encryption.as_mut().unwrap().fingerprint_key = None;
+    let damaged = repo.clone().with(BASE, &text.replace("\n  p: ", "\n  q: "));
+    let mut other_key = repo.clone();
+    other_key.encryption.as_mut().unwrap().identities = NewIdentity::generate().identities().into();
+    repo.encryption = None;
+    let field = model::FieldPath::of_keys(&["data", "p"]);
+    let edit = Intent::Upsert(
+        repo.desired(&secret("Yg=="))
+            .restricted_to(Some(vec![field]))
+            .into(),
+    );
+    for mut repo in [damaged, other_key, repo] {
+        assert_eq!(
+            repo.apply(std::slice::from_ref(&edit)).refusals().count(),
+            1
+        );
+        let decided = decide(repo);
+        assert!(
+            matches!(&decided, Decision::LeftOut { why } if why.reason() == "EncryptedBase"),
+            "{decided:?}"
+        );
     }
 }
 

@@ -6,7 +6,7 @@ use manifests::{Decision, Intent, Mode, Outcome, PruneMode};
 use model::{IssueKind, TypeId};
 
 use super::{ROOT, WEB, config, reading, removal, rendered, shown, web};
-use crate::support::{TestRepo, changed_lines, decision, id};
+use crate::support::{TestRepo, changed_lines, decision, id, path_of};
 
 const GENERATOR: &str =
     "resources: [web.yaml]\nconfigMapGenerator:\n- name: cfg\n  literals:\n  - key=one\n";
@@ -241,8 +241,13 @@ fn a_generated_secret_is_never_written_shown_or_swept() {
             .contains("secretGenerator")
     );
     assert_eq!(repo.mirror(&secret("s-bbbbbbbbbb", "b3RoZXI=")), [""; 0]);
-    let sweep = repo.sweep(TypeId::new("", "secrets"), &[], Vec::new());
-    assert!(repo.apply(&[sweep]).is_empty());
+    let why = Omission::NotApplied(path_of(ROOT));
+    let absent = Decision::LeftOut { why };
+    for live in [&[][..], &[&*secret("s-bbbbbbbbbb", "b3RoZXI=")]] {
+        let outcome = repo.apply(&[repo.sweep(TypeId::new("", "secrets"), live, Vec::new())]);
+        assert!(outcome.is_empty());
+        assert!(outcome.decisions.iter().any(|it| it.decision == absent));
+    }
     // A new object changes the kustomization next to the literal.
     for live in [secret(&name, "b3RoZXI="), config("new", "x")] {
         let shown = shown(&mut repo, &live);
