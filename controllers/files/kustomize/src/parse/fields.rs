@@ -153,10 +153,11 @@ pub(crate) fn parse(path: &RepoPath, bytes: &[u8]) -> Kustomization {
             .push(unparseable(path, problem.line, problem.kind.to_string()));
     }
     let mut kustomization = read(&mut reader, first);
-    kustomization.has_credentials = has_credentials(&text)
-        || ["SecretGenerator", "valuesInline"]
+    kustomization.has_credentials |= has_credentials(&text)
+        || kustomization
+            .plugins
             .iter()
-            .any(|word| text.contains(word));
+            .any(|it| patch::is_inline(&it.value));
     kustomization.issues = reader.issues;
     blame_the_least_able(&mut kustomization.issues);
     kustomization
@@ -222,6 +223,9 @@ fn read<'a>(reader: &mut Reader<'a>, document: &'a Document) -> Kustomization {
                 for chart in reader.items(Feature::Unparseable, &field) {
                     kustomization.charts.push(reader.line(chart.value));
                     for field in reader.fields(Feature::Unparseable, chart.value, &chart.way) {
+                        kustomization.has_credentials |= ["valuesInline", "valuesLocal"]
+                            .iter()
+                            .any(|name| name.eq_ignore_ascii_case(field.name));
                         if ["values", "valuesFile", "additionalValuesFiles"].contains(&field.name) {
                             mentions(&field.value.to_value(), &mut kustomization.mentions);
                         }

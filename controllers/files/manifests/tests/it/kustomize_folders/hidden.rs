@@ -31,10 +31,23 @@ fn an_inline_patch_of_a_secret_is_not_shown() {
     let operation = "- {op: add, path: /stringData, value: {a: swordfish}}";
     for patches in [
         format!("patches:\n- patch: |\n    {merge}"),
+        format!(
+            "transformers:\n- |\n  {{apiVersion: builtin, kind: PatchTransformer, metadata: {{name: p}}, patch: '{operation}', target: {{name: login}}}}"
+        ),
         format!("patches:\n- target: {{kind: Sec.*}}\n  patch: |\n    {operation}"),
         format!("patches:\n- target: {{name: login}}\n  patch: |\n    {operation}"),
     ] {
         assert!(!is_shown(&patches, false), "{patches}");
+    }
+}
+
+#[test]
+fn a_comment_or_a_transformer_without_a_secret_hides_nothing() {
+    for above in [
+        "# valuesInline swordfish",
+        "transformers:\n- |\n  {apiVersion: builtin, kind: LabelTransformer, metadata: {name: swordfish}, labels: {a: b}, fieldSpecs: [{kind: Service, path: metadata/labels}]}",
+    ] {
+        assert!(is_shown(above, false), "{above}");
     }
 }
 

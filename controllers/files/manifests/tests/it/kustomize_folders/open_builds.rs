@@ -107,6 +107,8 @@ fn credentials_of_a_remote_base_or_a_chart_are_never_shown() {
         "https://swordfish@example.com/org/repo",
         "https://example.com/release.yaml?token=swordfish",
         "web.yaml\nhelmCharts:\n- {name: chart, valuesInline: {a: swordfish}}",
+        "web.yaml\nhelmChartInflationGenerator:\n- {chartName: chart, valuesLocal: {a: swordfish}}",
+        "web.yaml\ngenerators:\n- |\n  {apiVersion: builtin, kind: SecretGenerator, metadata: {name: s}, literals: [a=swordfish]}",
     ] {
         let mut repo = folder(&format!(
             "namespace: demo\nresources:\n- {address}\nconfigMapGenerator:\n- name: made\n  options: {{disableNameSuffixHash: true}}\n  literals:\n  - key=x\n"
