@@ -6,14 +6,23 @@ use kube::{Api, Client, ResourceExt as _};
 use model::RepositoryUrl;
 
 use super::mirror::{Mirror, slug};
+use super::script::Script;
 use super::setup::{Lookup, lookup};
 use crate::Problem;
 
 /// Names the GitProvider, the GitBranch and the Secrets after the whole URL if the short names are taken.
-pub(super) async fn avoid(client: &Client, mirror: &mut Mirror) -> Result<(), Problem> {
+pub(super) async fn avoid(
+    client: &Client,
+    mirror: &mut Mirror,
+    script: &mut Script,
+) -> Result<(), Problem> {
     let providers = Api::<GitProvider>::namespaced(client.clone(), mirror.namespace());
     let listed = providers.list(&ListParams::default()).await;
-    if let Lookup::Found(providers) = lookup("GitProviders", listed)?
+    let providers = lookup("GitProviders", listed)?;
+    if matches!(providers, Lookup::Forbidden) {
+        script.note("You may not list GitProviders. Before applying, check that no other repository uses the names of these objects and Secrets.");
+    }
+    if let Lookup::Found(providers) = providers
         && providers.iter().any(|it| collides(it, mirror))
     {
         mirror.prefix = slug(mirror.url.id().as_str());

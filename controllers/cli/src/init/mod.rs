@@ -146,7 +146,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         target,
         expressions,
     };
-    cluster.block_on(collisions::avoid(&cluster.client, &mut mirror))?;
+    cluster.block_on(collisions::avoid(&cluster.client, &mut mirror, &mut script))?;
     let owner = cluster.block_on(setup::add_steps(&cluster.client, &mirror, &mut script))?;
 
     let objects = mirror.objects(owner.as_ref());

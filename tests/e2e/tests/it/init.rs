@@ -136,6 +136,14 @@ fn set_up_three_teams(env: &TestEnv) -> Result<()> {
     );
     assert!(printed.contains("create secret"), "{printed}");
 
+    let stranger = env.control_plane.person(&testkit::Person::named("ada"))?;
+    terminal.home.write("stranger", stranger.text()?)?;
+    let unchecked = terminal.run(&format!("{other} --kubeconfig=../stranger 2>&1"))?;
+    assert!(
+        unchecked.contains("may not list GitProviders"),
+        "{unchecked}"
+    );
+
     // The branch has an owner by now, whose GitBranch and credential the overlay shares.
     let steps = overlay.init("prod")?;
     assert!(!steps.contains("create secret"), "{steps}");
