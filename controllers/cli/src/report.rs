@@ -444,7 +444,7 @@ impl RetainedReport {
                 "{}: {} is {} in the file, but {} set it to {}",
                 self.reason, field.name, field.expected, field.manager, field.live
             ),
-            None => self.reason.to_owned(),
+            None => "not in the cluster, and not pruned".to_owned(),
         };
         format!("kept: {resource} {name} in {} ({why})", self.file)
     }

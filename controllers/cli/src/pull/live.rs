@@ -52,6 +52,7 @@ impl Live {
     ) -> Result<Self> {
         let Selection {
             collections,
+            namespace,
             adds_new,
             undiscovered,
             ..
@@ -93,7 +94,7 @@ impl Live {
             live.merge(collection, listed);
         }
         drop(folder);
-        for (kind, name) in planning.folder.unidentified() {
+        for (kind, name) in planning.folder.unidentified(namespace.as_ref()) {
             live.left_out.push(LeftOutReport {
                 object: None,
                 kind: kind.to_owned(),

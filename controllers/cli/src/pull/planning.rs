@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use manifests::plan::{
-    EncryptReason, in_other_versions, with_live_generations, with_manual_scaling,
+    EncryptReason, RenderedFolder, in_other_versions, with_live_generations, with_manual_scaling,
 };
 use manifests::{Encryption, Folder, Intent, Outcome, Policy};
 use model::{FileTree, IssueKind, Namespace, ObjectName, RefusalCode, ServedType, TargetKey};
@@ -31,10 +31,16 @@ impl Planning<'_> {
         self.policy.sharing = appliers.sharing();
         live.leave_out(|object| appliers.exclusion(object));
         self.reduce(live, appliers)?;
-        live.leave_out(|object| {
-            let reason = "it repeats a value that an applier substitutes from a Secret";
-            appliers.reveals_secret(object).then(|| reason.to_owned())
-        });
+        if let Some(mut folder) =
+            RenderedFolder::read(&mut self.folder, self.tree, &self.policy).map_err(unread)?
+        {
+            live.leave_out(|object| {
+                let reason = "it repeats a value that an applier substitutes from a Secret";
+                appliers
+                    .reveals_secret(object, &mut folder)
+                    .then(|| reason.to_owned())
+            });
+        }
         self.skip_secrets_without_keys(live)?;
         let mut outcome = self.plan_all(live, appliers)?;
         if self.keep_unapplied(&outcome, live, appliers) {
@@ -98,13 +104,9 @@ impl Planning<'_> {
             .encrypted
             .iter()
             .filter(|it| it.reason == EncryptReason::Unproven);
-        let mut unproven: Vec<_> = unproven.map(|it| it.id.clone()).collect();
-        if self.encryption.identities.is_empty() {
-            unproven.extend(self.folder.encrypted_in_bases());
-        }
-        for id in unproven {
+        for one in unproven {
             reasons.insert(
-                id,
+                one.id.clone(),
                 "its file cannot be compared without the private key; pass --age-identity"
                     .to_owned(),
             );

@@ -19,6 +19,8 @@ use crate::report::UnlistedReport;
 #[derive(Default)]
 pub(super) struct Selection {
     pub(super) collections: Vec<(Collection, Arc<ServedType>)>,
+    /// The value of `-n`.
+    pub(super) namespace: Option<Namespace>,
     /// Whether objects without a document get one.
     pub(super) adds_new: bool,
     /// Whether the folder has kinds that are not served, or never mirrored.
@@ -219,6 +221,7 @@ impl Selection {
         }
         Ok(Self {
             collections,
+            namespace: only.cloned(),
             adds_new: flags.new || kinds.is_empty(),
             skips_kinds: skips_kinds || !unknown.is_empty(),
             undiscovered: undiscovered.collect(),

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use applier::observer::{Described, describe_marked};
 use crds::git_target::AppliedBy;
+use manifests::plan::RenderedFolder;
 use model::{
-    ApplierKind, ApplierOwner, DesiredObject, FolderPath, Layout, RepositoryUrl, ResourceId,
-    Sharing,
+    ApplierKind, ApplierOwner, DesiredObject, FolderPath, Layout, Namespace, RepositoryUrl,
+    ResourceId, Sharing,
 };
 use serde_json::Value;
 
@@ -160,31 +161,42 @@ impl Appliers {
             .then(|| format!("{owner} applies it, and may have substituted secret values"))
     }
 
-    /// Returns whether the fields that would be written in plain text repeat a substituted Secret.
-    pub(super) fn reveals_secret(&self, object: &DesiredObject) -> bool {
+    /// Returns the values of substituted Secrets in the fields that would be written in plain text.
+    fn secrets_in(&self, object: &DesiredObject) -> Vec<&String> {
         if self.secret_values.is_empty() || object.is_sensitive() {
-            return false;
+            return Vec::new();
         }
         let value = Value::Object(object.value());
-        match object.changed_fields() {
+        let written: Vec<_> = match object.changed_fields() {
             Some(fields) => fields
                 .iter()
                 .filter_map(|field| field.get(&value))
-                .any(|it| self.has_secret(it)),
-            None => self.has_secret(&value),
-        }
+                .collect(),
+            None => vec![&value],
+        };
+        let secrets = self.secret_values.iter();
+        secrets
+            .filter(|secret| written.iter().any(|it| contains(it, secret)))
+            .collect()
     }
 
-    fn has_secret(&self, value: &Value) -> bool {
-        match value {
-            Value::String(text) => self
-                .secret_values
-                .iter()
-                .any(|secret| text.contains(secret)),
-            Value::Array(items) => items.iter().any(|item| self.has_secret(item)),
-            Value::Object(map) => map.values().any(|item| self.has_secret(item)),
-            Value::Number(number) => self.secret_values.contains(&number.to_string()),
-            Value::Null | Value::Bool(_) => false,
+    /// Returns whether writing the object would add such a value to its document.
+    pub(super) fn reveals_secret(
+        &self,
+        object: &DesiredObject,
+        folder: &mut RenderedFolder<'_>,
+    ) -> bool {
+        let secrets = self.secrets_in(object);
+        if secrets.is_empty() {
+            return false;
+        }
+        match folder.value(object.id()) {
+            Ok(Some(mut document)) => {
+                document["metadata"]["namespace"] =
+                    object.id().namespace.as_ref().map(Namespace::as_str).into();
+                !secrets.iter().all(|secret| contains(&document, secret))
+            }
+            Ok(None) | Err(_) => true,
         }
     }
 
@@ -203,6 +215,16 @@ impl Appliers {
             )
         };
         self.own().map(note).collect()
+    }
+}
+
+fn contains(value: &Value, secret: &str) -> bool {
+    match value {
+        Value::String(text) => text.contains(secret),
+        Value::Array(items) => items.iter().any(|item| contains(item, secret)),
+        Value::Object(map) => map.values().any(|item| contains(item, secret)),
+        Value::Number(number) => number.to_string() == secret,
+        Value::Null | Value::Bool(_) => false,
     }
 }
 

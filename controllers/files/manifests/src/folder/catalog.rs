@@ -1,6 +1,6 @@
 //! The catalog of known kinds, used to match documents with live objects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Sensitivity, ServedType, TypeId};
 use serde::Deserialize;
@@ -11,6 +11,8 @@ use serde_json::Value;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TypeCatalog {
     groups: BTreeMap<String, BTreeMap<String, KnownType>>,
+    /// The group and kind of each sensitive type, so that an edit need not walk all types.
+    sensitive: BTreeSet<(String, String)>,
 }
 
 /// One kind of the catalog.
@@ -36,6 +38,12 @@ impl TypeCatalog {
             .entry(served.type_id.group.to_string())
             .or_default()
             .insert(served.kind.clone(), known);
+        let key = (served.type_id.group.to_string(), served.kind.clone());
+        if served.sensitive {
+            self.sensitive.insert(key);
+        } else {
+            self.sensitive.remove(&key);
+        }
     }
 
     /// Finds the type of a document by its API group and kind.
@@ -54,12 +62,10 @@ impl TypeCatalog {
 
     /// Returns the kinds whose objects must be encrypted.
     pub(super) fn sensitive_kinds(&self) -> Vec<&str> {
-        let sensitive = self
-            .groups
-            .values()
-            .flatten()
-            .filter(|(_, known)| known.sensitive);
-        sensitive.map(|(kind, _)| kind.as_str()).collect()
+        self.sensitive
+            .iter()
+            .map(|(_, kind)| kind.as_str())
+            .collect()
     }
 
     /// Whether objects of a type must be encrypted. An unknown type counts as sensitive.

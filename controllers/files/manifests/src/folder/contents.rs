@@ -1,20 +1,20 @@
 //! What the files of a folder hold besides objects that can be edited: secrets, and documents that match no object.
 
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use kustomize::fidelity::has_variable;
-use model::{RepoPath, ResourceId};
+use model::{Namespace, RepoPath};
 
 use super::document::{Document, Join};
 use super::index::Folder;
+use super::role::Part;
 
 impl Folder {
     /// Whether a file holds a sensitive object, an encrypted document or a value that a build puts into one.
     pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
         let graph = self.builds.graph();
         let mut readers = graph.folders().filter_map(|folder| graph.get(folder));
-        let kinds = LazyCell::new(|| self.joining.catalog.sensitive_kinds());
+        let kinds = self.joining.catalog.sensitive_kinds();
         if readers.any(|reader| reader.keeps_secret_in(path, &kinds)) {
             return true;
         }
@@ -59,43 +59,29 @@ impl Folder {
         self.facts.without_namespace > 0 || built.any(is_bare)
     }
 
-    /// Returns the kind and name of what has a name or a namespace that no object can have, such as a token.
-    pub fn unidentified(&self) -> BTreeSet<(&str, &str)> {
-        // A valid document that its build drops has no object either, so its own fields decide.
-        let is_invalid = |it: &Document| {
-            let namespace = it.namespace().map(Into::into);
-            let (join, _) = self
-                .joining
-                .find(it.group(), it.kind(), namespace, it.name());
-            it.join == Join::NoObject && join == Join::NoObject
-        };
+    /// Returns the kind and name of what has a name or a namespace that no object can have, such as a token. With
+    /// `only`, it skips what is known to be outside that namespace.
+    pub fn unidentified(&self, only: Option<&Namespace>) -> BTreeSet<(&str, &str)> {
         let written = self
             .documents()
-            .filter(|it| has_variable(it.name()) || is_invalid(it));
-        let written = written.map(|it| (it.kind(), &**it.name()));
+            .filter(|it| self.builds.part(&it.path) == Part::Alone);
+        let written = written.map(|it| (it.group(), it.kind(), it.namespace(), &**it.name()));
         let built = self.renders().flat_map(|(_, render)| &render.objects);
-        let built = built.filter(|it| {
-            has_variable(&it.id.name) || super::builds::join(it, &self.joining) == Join::NoObject
-        });
-        let built = built.map(|it| (it.id.kind.as_str(), it.id.name.as_str()));
-        written.chain(built).collect()
-    }
-
-    /// Returns the objects that are built from encrypted documents outside the folder.
-    pub fn encrypted_in_bases(&self) -> BTreeSet<ResourceId> {
-        let mut ids = BTreeSet::new();
-        for (_, render) in self.renders() {
-            for object in &render.objects {
-                if object.node.get("sops").is_some()
-                    && render
-                        .source(object)
-                        .is_some_and(|file| !self.path().contains(file))
-                    && let Join::Object(id) = super::builds::join(object, &self.joining)
-                {
-                    ids.insert(id);
-                }
+        let built = built.map(|it| (&*it.id.group, &*it.id.kind, it.namespace(), &*it.id.name));
+        let mut found = BTreeSet::new();
+        for (group, kind, namespace, name) in written.chain(built) {
+            let known = self.joining.catalog.find(group, kind);
+            let is_outside = only.is_some_and(|only| {
+                known.is_some_and(|known| !known.namespaced)
+                    || namespace.is_some_and(|it| Namespace::new(it).is_ok_and(|it| it != *only))
+            });
+            let (join, _) = self
+                .joining
+                .find(group, kind, namespace.map(Into::into), &name.into());
+            if !is_outside && (has_variable(name) || join == Join::NoObject) {
+                found.insert((kind, name));
             }
         }
-        ids
+        found
     }
 }

@@ -147,6 +147,12 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
     std::fs::write(clone.path().join("apps/copy.yaml"), copy).unwrap();
     let (_, remarks) = cli.run("diff apps -l copied=yes", 0);
     assert!(remarks.contains("left out: ConfigMap copy"), "{remarks}");
+    let copy = CONFIG_MAP.object(name, "copy", json!({"data": {"password": PASSWORD}}));
+    clone
+        .write("apps/copy.yaml", &serde_yaml::to_string(&copy).unwrap())
+        .unwrap();
+    let (diff, _) = cli.run("diff apps -l copied=yes", 1);
+    assert!(diff.contains("copied"), "{diff}");
 
     let decrypting =
         json!({"suspend": true, "postBuild": null, "decryption": {"provider": "sops"}});

@@ -51,11 +51,13 @@ fn documents_with_and_without_a_namespace_are_edited_and_stay_so() {
     write("other", "namespace: other, ");
     write("token", "namespace: '${TEAM}', ");
     write("'app-${STAGE}'", "namespace: shop, ");
+    write("'far-${STAGE}'", "namespace: other, ");
     let (_, err) = shop.cli.run("diff", 2);
     assert!(err.contains("none of their objects"), "{err}");
     let err = check("pull --force -n shop");
     assert!(err.contains("left out: ConfigMap token"), "{err}");
     assert!(err.contains("left out: ConfigMap app-${STAGE}"), "{err}");
+    assert!(!err.contains("far-"), "{err}");
 
     let kustomization = "resources: [web.yaml, db.yaml, other.yaml, token.yaml]\n";
     shop.repository
