@@ -210,6 +210,7 @@ impl Report {
     fn add(&mut self, other: Self) {
         self.stages.extend(other.stages);
         self.tally.durations.extend(other.tally.durations);
+        self.tally.failures.extend(other.tally.failures);
         self.tally.passed += other.tally.passed;
         self.tally.failed += other.tally.failed;
         self.tally.ignored += other.tally.ignored;
@@ -221,6 +222,9 @@ impl Report {
         durations.sort();
         for (took, name) in durations.into_iter().rev().take(SLOWEST_SHOWN) {
             println!("{:>7.1} s  {name}", took.as_secs_f64());
+        }
+        for failure in &self.tally.failures {
+            println!("== failed: {failure}");
         }
         println!("== summary");
         for (name, duration, succeeded) in &self.stages {

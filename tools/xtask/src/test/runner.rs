@@ -151,6 +151,7 @@ impl TestBinary {
                 .durations
                 .push((took, format!("{}: {name}", self.package)));
         }
+        tally.read_failures(&output);
         print!("{output}");
         Ok(())
     }

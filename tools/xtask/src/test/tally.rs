@@ -1,16 +1,35 @@
 //! Counting: the `test result:` lines of all test programs, added up.
 
+const ERROR_LINES: usize = 6;
+
 /// How many tests passed, failed and were left out.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     /// The duration and name of each test.
     pub(super) durations: Vec<(std::time::Duration, String)>,
+    /// The first lines of each failed test's error.
+    pub(super) failures: Vec<String>,
     pub(super) passed: u64,
     pub(super) failed: u64,
     pub(super) ignored: u64,
 }
 
 impl Tally {
+    /// Keeps the errors in a test binary's output for the summary, since a CI log may be cut to its end.
+    pub(super) fn read_failures(&mut self, output: &str) {
+        let sections = output.split("\n---- ").skip(1);
+        for (name, printed) in sections.filter_map(|it| it.split_once(" stdout ----\n")) {
+            let is_error =
+                |line: &&str| line.starts_with("Error: ") || line.contains(" panicked at ");
+            let error = printed.lines().skip_while(|line| !is_error(line));
+            let lines = error
+                .take(ERROR_LINES)
+                .map(|line| format!("\n  {line:.300}"));
+            self.failures
+                .push(lines.fold(name.to_owned(), |all, line| all + &line));
+        }
+    }
+
     /// Adds the numbers of a line such as `test result: ok. 3 passed; 0 failed; 1 ignored; ...`.
     pub(super) fn read(&mut self, line: &str) {
         let Some((_, numbers)) = line
@@ -37,6 +56,16 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_failure_is_kept_from_its_error_on() {
+        let mut tally = Tally::default();
+        tally.read_failures("failures:\n---- a stdout ----\nnoise\nError: no\n---- b stdout ----\nthread 'b' panicked at x:\nwhy");
+        assert_eq!(
+            tally.failures,
+            ["a\n  Error: no", "b\n  thread 'b' panicked at x:\n  why"]
+        );
+    }
 
     #[test]
     fn results_of_all_programs_are_added_up() {
