@@ -18,7 +18,7 @@ pub(crate) fn with_tools<T>(tools: &[Tool], rust: impl FnOnce() -> Result<T>) ->
     if !missing.is_empty() {
         let names: Vec<_> = missing.iter().map(|tool| tool.name()).collect();
         println!(
-            "Building the Rust workspace and, from Go sources, {}. The first run takes ten minutes or more on two cores.",
+            "Building the Rust workspace and, from Go sources, {}. The first run takes about half an hour on two slow cores.",
             names.join(", ")
         );
     }
