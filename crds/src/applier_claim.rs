@@ -44,9 +44,11 @@ pub struct Operation {
     pub message: Option<String>,
     /// When the apply was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub requested_at: Option<Time>,
     /// When the apply was observed to be complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub finished_at: Option<Time>,
 }
 

@@ -139,6 +139,7 @@ pub struct GitBranchStatus {
     pub git_target_count: Option<i32>,
     /// When a GitReceiver last received a push notification for this branch, or for the base of its pull requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub last_push_notice_at: Option<Time>,
     /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -194,6 +195,7 @@ pub struct Remote {
     pub commit: String,
     /// When the tip was last verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub last_verified_at: Option<Time>,
     /// How the tip was verified: by a successful Push, or by reading the remote (Fetch).
     #[serde(default, skip_serializing_if = "Option::is_none")]

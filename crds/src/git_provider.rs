@@ -177,6 +177,7 @@ pub struct GitProviderStatus {
     pub observed_generation: Option<i64>,
     /// Time of the last successful connection to the repository. A failed check does not change it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub last_verified_at: Option<Time>,
     /// Public signing key, to register with the Git host.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -89,6 +89,7 @@ pub struct GitReceiverStatus {
 #[serde(rename_all = "camelCase")]
 pub struct RejectedDelivery {
     /// When it was rejected.
+    #[schemars(with = "crate::schema::Timestamp")]
     pub time: Time,
     /// Why it was rejected.
     pub reason: RejectionReason,

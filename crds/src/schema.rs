@@ -5,7 +5,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt;
 use kube::core::{Message, Rule};
-use schemars::{Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value};
 
 use crate::columns::Column;
@@ -13,6 +13,11 @@ use crate::duration;
 
 /// The schema keyword that holds CEL rules.
 const RULES: &str = "x-kubernetes-validations";
+
+/// The schema of a `Time`. The feature `schemars` of `k8s-openapi` would compile the schemas of all its types.
+#[derive(JsonSchema)]
+#[schemars(inline, extend("type" = "string", "format" = "date-time"))]
+pub(crate) struct Timestamp;
 
 /// Makes a required field immutable.
 pub(crate) fn immutable(field: &str) -> Rule {

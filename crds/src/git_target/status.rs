@@ -89,6 +89,7 @@ pub struct Retention {
     pub retained_documents: i32,
     /// When the count or the mode last changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub last_changed_at: Option<Time>,
 }
 
@@ -97,8 +98,10 @@ pub struct Retention {
 #[serde(rename_all = "camelCase")]
 pub struct UnobservedDeletions {
     /// Start of the period.
+    #[schemars(with = "crate::schema::Timestamp")]
     pub from: Time,
     /// End of the period.
+    #[schemars(with = "crate::schema::Timestamp")]
     pub to: Time,
     /// Number of documents. They are kept.
     #[schemars(range(min = 0))]
@@ -212,6 +215,7 @@ pub struct Placement {
     pub resolved_at_commit: Option<String>,
     /// When this layout was first seen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub resolved_at: Option<Time>,
 }
 
