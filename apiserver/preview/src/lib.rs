@@ -1,14 +1,14 @@
 //! Plans what a target would write, for `PlacementPreview` and `PlacementReview`.
 //!
-//! A preview calls the same `manifests::plan` as a write, on the last known commit of the branch and on
+//! A preview calls the same `planning::Planner` as a write, on the last known commit of the branch and on
 //! objects that it reads from the source cluster. It never contacts the Git host, writes nothing and
 //! does not wait for the branch writer.
 //!
-//! `input` gathers the objects, `planning` plans, and `answer` turns the outcome into what the views show.
+//! `input` gathers the objects, `plan` plans, and `answer` turns the outcome into what the views show.
 
 mod answer;
 mod input;
-mod planning;
+mod plan;
 mod sharing;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -94,11 +94,11 @@ impl Planner for Previewer {
         let input = input::gather(&mirror, question)?;
         let new_folder = || Folder::new(mirror.config.folder.clone());
         let mut folder = self.take_folder(target).unwrap_or_else(new_folder);
-        let mut plan = planning::plan(&mirror, &input, &mut folder);
+        let mut plan = plan::run(&mirror, &input, &mut folder);
         if plan.is_err() {
             // The local store may have been replaced meanwhile; its successor is published with it.
             folder = new_folder();
-            plan = planning::plan(&mirror, &input, &mut folder);
+            plan = plan::run(&mirror, &input, &mut folder);
         }
         if plan.is_ok() {
             let mut folders = self.folders();

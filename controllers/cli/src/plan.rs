@@ -6,16 +6,16 @@ use anyhow::{Context as _, Result};
 use manifests::folder::RecipientSource;
 use manifests::plan::{FileContent, FileEdit, Omission, Rename};
 use manifests::{
-    Decision, Encryption, EncryptionContext, Folder, Intent, Mode, Outcome, Policy, preview,
+    Decision, Encryption, EncryptionContext, Folder, Intent, Outcome, Policy, preview,
 };
-use model::{ApplierOwner, FileTree, Namespace, ObjectName, RepoPath, TargetKey};
+use model::{ApplierOwner, FileTree, RepoPath};
+use planning::{Input, Planner};
 use rand::Rng as _;
-use writer_state::compare::without_applied_values;
 
 use super::arguments::{Plan, PlanOutput};
 use super::disk::{Disk, check_folder, unread};
 use super::objects::Types;
-use super::question::{Question, ask};
+use super::question::ask;
 use super::report::{
     self, DecisionReport, EditReport, FolderReport, LayoutReport, LeftOutReport, ObjectReport,
     PlanReport,
@@ -29,14 +29,9 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     let policy = &question.policy;
     let disk = Disk::read(&arguments.repository)?;
     let mut folder = Folder::new(policy.folder.clone());
-    let intents = &intents(&question, &mut folder, disk.tree())?;
-    let outcome = explained_plan(
-        &mut folder,
-        disk.tree(),
-        intents,
-        policy,
-        question.encryption.as_ref(),
-    )?;
+    let planner = Planner::new(&mut folder, disk.tree());
+    let encryption = question.encryption.as_ref();
+    let outcome = plan_live_objects(planner, &question.intents, policy, encryption)?.outcome;
     let mut stale = BTreeMap::new();
     if let Some(encryption) = &question.encryption {
         let found = folder.stale_recipients(disk.tree(), &encryption.recipients);
@@ -65,34 +60,29 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     Ok(verdict)
 }
 
-/// Plans with explanations. One plan serves for showing and for writing.
-pub(super) fn explained_plan(
-    folder: &mut Folder,
-    tree: FileTree<'_>,
+/// Plans with this machine's clock and randomness. One plan serves for showing and for writing.
+pub(super) fn plan_live_objects<'p>(
+    planner: Planner<'_>,
     intents: &[Intent],
-    policy: &Policy,
+    policy: &'p Policy,
     encryption: Option<&Encryption>,
-) -> Result<Outcome> {
+) -> Result<planning::Plan<'p>> {
     let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
-    let context = encryption.map(|encryption| EncryptionContext {
-        encryption,
-        random: &mut random,
-        now: now(),
-    });
-    manifests::plan(folder, tree, intents, policy, Mode::Explain, context).map_err(unread)
-}
-
-/// Returns the intents to plan. In a shared folder they lack the values that only the applier owns.
-fn intents(question: &Question, folder: &mut Folder, tree: FileTree<'_>) -> Result<Vec<Intent>> {
-    if question.policy.sharing.is_none() {
-        return Ok(question.intents.clone());
-    }
-    let target = TargetKey {
-        namespace: Namespace::new("offline")?,
-        name: ObjectName::new("plan")?,
+    let planner = Planner {
+        input: Input::LiveObjects,
+        encryption: encryption.map(|encryption| EncryptionContext {
+            encryption,
+            random: &mut random,
+            now: now(),
+        }),
+        // The cast shortens the lifetime to that of `random`.
+        cluster: planner.cluster.map(|it| it as _),
+        ..planner
     };
-    without_applied_values(&question.intents, &target, folder, tree, &question.policy)
-        .map_err(unread)
+    planner.plan(intents, policy).map_err(|error| match error {
+        planning::Error::Read(error) => unread(error),
+        planning::Error::Unanswered(message) => anyhow::Error::msg(message),
+    })
 }
 
 /// Reports the files that the plan encrypts for new recipients, and those that keep outdated ones.

@@ -150,6 +150,17 @@ impl Writer {
     }
 }
 
+/// An object or field that Git no longer has and that an apply did not remove from the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Leftover {
+    /// The object, in its display form.
+    pub object: String,
+    /// The field, in its display form; empty for the whole object.
+    pub field: String,
+    /// The field manager that keeps it; empty if none is recorded.
+    pub manager: String,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

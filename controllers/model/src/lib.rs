@@ -16,6 +16,7 @@ pub mod ignore;
 mod layout;
 pub mod name;
 pub mod object;
+pub mod observation;
 pub mod path;
 mod pull_request;
 pub mod refusal;
@@ -27,7 +28,7 @@ pub mod segment;
 pub mod selector;
 pub mod time;
 
-pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Sharing, Writer};
+pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Leftover, Sharing, Writer};
 pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature};
 pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use model::Leftover;
 use model::{CommitId, Millis};
 use serde::{Deserialize, Serialize};
 
@@ -113,17 +114,6 @@ pub struct ApplyFailure {
     pub retry_at: Millis,
     /// Whether the applier merely was at another commit, as when it fetches a push before the branch writer does.
     pub is_other_commit: bool,
-}
-
-/// An object or field that Git no longer has and that an apply did not remove from the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Leftover {
-    /// The object, in its display form.
-    pub object: String,
-    /// The field, in its display form; empty for the whole object.
-    pub field: String,
-    /// The field manager that keeps it; empty if none is recorded.
-    pub manager: String,
 }
 
 /// The progress of the apply that a save asked for.

@@ -1,21 +1,18 @@
-//! Runs the planner as a resync does, with the same follow-up questions to the cluster.
+//! Plans the live objects as a resync does, except for what the user's keys and the appliers rule out.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use anyhow::Result;
-use manifests::plan::{
-    EncryptReason, RenderedFolder, in_other_versions, with_live_generations, with_manual_scaling,
-};
+use manifests::plan::EncryptReason;
 use manifests::{Encryption, Folder, Intent, Outcome, Policy};
-use model::{FileTree, IssueKind, Namespace, ObjectName, RefusalCode, ServedType, TargetKey};
-use writer_state::compare::{distrust_lists, users_changes};
+use model::{DesiredObject, FileTree, Namespace, RefusalCode, ServedType};
+use planning::{Plan, Planner, SecretGuard, Withheld, WithheldReason};
 
 use super::live::{Live, left_out};
 use super::sharing::Appliers;
 use crate::cluster::Cluster;
-use crate::disk::unread;
-use crate::plan::explained_plan;
+use crate::plan::plan_live_objects;
+use crate::report::LeftOutReport;
 
 /// The inputs of a plan, apart from the objects.
 pub(super) struct Planning<'a> {
@@ -29,76 +26,37 @@ pub(super) struct Planning<'a> {
 impl Planning<'_> {
     pub(super) fn run(&mut self, live: &mut Live, appliers: &Appliers) -> Result<Outcome> {
         self.policy.sharing = appliers.sharing();
-        live.leave_out(|object| appliers.exclusion(object));
-        self.reduce(live, appliers)?;
-        if let Some(mut folder) =
-            RenderedFolder::read(&mut self.folder, self.tree, &self.policy).map_err(unread)?
-        {
-            live.leave_out(|object| {
-                let reason = "it repeats a value that an applier substitutes from a Secret";
-                appliers
-                    .reveals_secret(object, &mut folder)
-                    .then(|| reason.to_owned())
-            });
-        }
-        self.skip_secrets_without_keys(live)?;
-        let mut outcome = self.plan_all(live, appliers)?;
+        let (guard, listed) = (&appliers.guard, live.left_out.len());
+        self.skip_secrets_without_keys(live, guard)?;
+        let (mut outcome, withheld) = self.plan_all(live, guard)?;
+        live.left_out
+            .splice(listed..listed, withheld.iter().map(report));
         if self.keep_unapplied(&outcome, live, appliers) {
-            outcome = self.plan_all(live, appliers)?;
-        }
-
-        // An explanation shows the live value, which may be a substituted secret.
-        let withheld = outcome.refusals().filter(|it| {
-            appliers.may_inject() || it.issue == Some(IssueKind::RenderDoesNotMatchLive)
-        });
-        let withheld: Vec<_> = withheld.filter_map(|it| it.object.clone()).collect();
-        for id in &withheld {
-            outcome.explanations.objects.remove(id);
+            (outcome, _) = self.plan_all(live, guard)?;
         }
         Ok(outcome)
     }
 
-    fn plan(&mut self, intents: &[Intent]) -> Result<Outcome> {
-        explained_plan(
-            &mut self.folder,
-            self.tree,
-            intents,
-            &self.policy,
-            Some(&self.encryption),
-        )
-    }
-
-    /// Restricts the objects of a shared folder to the fields that users changed.
-    fn reduce(&mut self, live: &mut Live, appliers: &Appliers) -> Result<()> {
-        if self.policy.sharing.is_none() {
-            return Ok(());
-        }
-        let target = TargetKey::new(Namespace::new("local")?, ObjectName::new("pull")?);
-        let mut reduced = users_changes(
-            &live.upserts(),
-            &target,
-            &mut self.folder,
-            self.tree,
-            &self.policy,
-            |owner| appliers.is_verified(owner),
-        )
-        .map_err(unread)?;
-        live.objects.clear();
-        for object in reduced.iter_mut().flat_map(Intent::objects_mut) {
-            if appliers.may_inject() && object.applier().is_some_and(|it| !appliers.is_verified(it))
-            {
-                distrust_lists(object);
-            }
-            live.objects.push(Arc::clone(object));
-        }
-        Ok(())
+    fn plan(
+        &mut self,
+        intents: &[Intent],
+        guard: &SecretGuard,
+        cluster: Option<&Cluster>,
+    ) -> Result<Plan<'_>> {
+        let mut lookups = cluster.map(|cluster| Lookups { cluster, guard });
+        let planner = Planner {
+            cluster: lookups.as_mut().map(|it| it as _),
+            guard: Some(guard),
+            ..Planner::new(&mut self.folder, self.tree)
+        };
+        plan_live_objects(planner, intents, &self.policy, Some(&self.encryption))
     }
 
     /// Leaves out the sensitive objects that cannot be encrypted, and those that every run would encrypt again.
-    fn skip_secrets_without_keys(&mut self, live: &mut Live) -> Result<()> {
+    fn skip_secrets_without_keys(&mut self, live: &mut Live, guard: &SecretGuard) -> Result<()> {
         let sensitive = live.objects.iter().filter(|object| object.is_sensitive());
         let intents: Vec<_> = sensitive.cloned().map(Intent::Upsert).collect();
-        let outcome = self.plan(&intents)?;
+        let outcome = self.plan(&intents, guard, None)?.outcome;
         let mut reasons = BTreeMap::new();
         let unproven = outcome
             .encrypted
@@ -127,48 +85,15 @@ impl Planning<'_> {
         Ok(())
     }
 
-    fn plan_all(&mut self, live: &Live, appliers: &Appliers) -> Result<Outcome> {
-        let cluster = self.cluster;
-        let Cluster {
-            connection,
-            settings,
-            ..
-        } = cluster;
-        let mut list = |served: &ServedType, namespace: Option<&Namespace>, name: Option<&str>| {
-            let mut objects =
-                cluster.block_on(connection.look_up(served, namespace, name, settings))?;
-            // An autoscaler counts whoever applied it.
-            objects.retain(|object| {
-                &*served.type_id.group == "autoscaling" || !appliers.is_of_other(object)
-            });
-            Ok::<_, String>(objects)
-        };
-        let mut intents = [live.upserts(), live.sweeps()].concat();
-        let mut outcome = self.plan(&intents)?;
-        if let Some(scaled) = with_manual_scaling(&intents, &outcome, &mut list) {
-            intents = scaled;
-            outcome = self.plan(&intents)?;
-        }
-        if let Some(policy) = with_live_generations(&self.folder, &self.policy, &outcome, &mut list)
-        {
-            self.policy = policy;
-            outcome = self.plan(&intents)?;
-        }
-        let mut others = in_other_versions(&self.folder, &intents, &outcome);
-        // A converted object is written whole, which would include the applier's values.
-        others.retain(|(object, _)| object.changed_fields().is_none());
-        if others.is_empty() {
-            return Ok(outcome);
-        }
-        for (object, version) in others {
-            let read = cluster.block_on(connection.read_as(&object, &version, settings));
-            intents.extend(
-                read.map_err(anyhow::Error::msg)?
-                    .map(Arc::new)
-                    .map(Intent::Upsert),
-            );
-        }
-        self.plan(&intents)
+    fn plan_all(&mut self, live: &Live, guard: &SecretGuard) -> Result<(Outcome, Vec<Withheld>)> {
+        let intents = [live.upserts(), live.sweeps()].concat();
+        let Plan {
+            outcome,
+            policy,
+            withheld,
+        } = self.plan(&intents, guard, Some(self.cluster))?;
+        self.policy = policy.into_owned();
+        Ok((outcome, withheld))
     }
 
     /// Protects the pruned documents whose objects no user deleted. Returns whether there are any.
@@ -196,4 +121,57 @@ impl Planning<'_> {
         }
         live.documented.len() > before
     }
+}
+
+/// Answers the planner's questions with the user's credentials.
+struct Lookups<'a> {
+    cluster: &'a Cluster,
+    guard: &'a SecretGuard,
+}
+
+impl planning::Cluster for Lookups<'_> {
+    fn list(
+        &mut self,
+        served: &ServedType,
+        namespace: Option<&Namespace>,
+        name: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        let Self { cluster, guard } = self;
+        let listing = cluster
+            .connection
+            .look_up(served, namespace, name, &cluster.settings);
+        let mut objects = cluster.block_on(listing)?;
+        // An autoscaler counts whoever applied it.
+        objects.retain(|it| &*served.type_id.group == "autoscaling" || !guard.is_of_other(it));
+        Ok(objects)
+    }
+
+    fn convert(
+        &mut self,
+        object: &DesiredObject,
+        version: &str,
+    ) -> Result<Option<DesiredObject>, String> {
+        let cluster = self.cluster;
+        cluster.block_on(
+            cluster
+                .connection
+                .read_as(object, version, &cluster.settings),
+        )
+    }
+}
+
+fn report(Withheld { object, reason }: &Withheld) -> LeftOutReport {
+    let reason = match reason {
+        WithheldReason::OtherApplier(owner) => format!("{owner} applies it"),
+        WithheldReason::Decrypted(owner) => format!(
+            "{owner} applies it, and may have decrypted it; --ignore-appliers writes it in plain text"
+        ),
+        WithheldReason::Substituted(owner) => {
+            format!("{owner} applies it, and may have substituted secret values")
+        }
+        WithheldReason::RepeatsSecret => {
+            "it repeats a value that an applier substitutes from a Secret".to_owned()
+        }
+    };
+    left_out(object.id(), &object.served().kind, reason)
 }

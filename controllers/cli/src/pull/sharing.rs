@@ -1,43 +1,31 @@
-//! Finds out which appliers share the folder, and which objects may contain values that an applier filled in.
+//! Finds out which appliers share the folder, and which of them may fill in secrets.
 
 use std::collections::BTreeMap;
 
 use anyhow::Result;
 use applier::observer::{Described, describe_marked};
 use crds::git_target::AppliedBy;
-use manifests::plan::RenderedFolder;
-use model::{
-    ApplierKind, ApplierOwner, DesiredObject, FolderPath, Layout, Namespace, RepositoryUrl,
-    ResourceId, Sharing,
-};
-use serde_json::Value;
+use model::{ApplierKind, ApplierOwner, FolderPath, Layout, RepositoryUrl, ResourceId, Sharing};
+use planning::{ApplierFacts, SecretGuard};
 
 use super::live::Live;
 use super::planning::Planning;
 use crate::checkout::Checkout;
 use crate::disk::unread;
 
-/// Shorter values of a Secret occur in other objects by chance.
-const MIN_SECRET_LENGTH: usize = 8;
-
 /// The appliers that the live objects name.
 #[derive(Default)]
 pub(super) struct Appliers {
-    found: BTreeMap<ApplierOwner, Found>,
-    secret_values: Vec<String>,
+    /// Those that apply the folder, or cannot be shown not to.
+    own: BTreeMap<ApplierOwner, Found>,
+    pub(super) guard: SecretGuard,
 }
 
 struct Found {
-    /// Whether it applies the folder, or cannot be shown not to.
-    is_own: bool,
     /// Its build that reads the folder.
     build: Option<Described>,
     /// Whether it substitutes `${…}` tokens, or cannot be shown not to.
     substitutes: bool,
-    /// Whether it may fill in secrets, in that or another way.
-    may_inject: bool,
-    /// Whether its objects may come from encrypted files.
-    decrypts: bool,
     /// Why a field that the cluster lacks need not be a user's removal.
     doubt: Option<&'static str>,
 }
@@ -70,9 +58,7 @@ impl Appliers {
                 .block_on(describe_marked(&cluster.client, owner))
                 .map_err(anyhow::Error::msg)?;
             let secrets = builds.iter().flat_map(|build| &build.secret_values);
-            appliers
-                .secret_values
-                .extend(secrets.filter(|it| it.len() >= MIN_SECRET_LENGTH).cloned());
+            let secrets = secrets.cloned().collect();
 
             let is_unread = builds.is_empty();
             let substitutes = builds.iter().any(|it| it.substitutes)
@@ -84,53 +70,39 @@ impl Appliers {
                 && !matches!(owner, ApplierOwner::HelmRelease { .. })
                 && (is_unread || (declared.is_some() && declared == owner.kind()));
             let build = own_build(builds, has_documents, planning, checkout)?;
-            let found = Found {
+            let doubt = doubt(build.as_ref(), planning, checkout);
+            let facts = ApplierFacts {
                 is_own: !is_ignored && (is_assumed || build.is_some()),
-                doubt: doubt(build.as_ref(), planning, checkout),
-                build,
-                substitutes,
+                is_verified: doubt.is_none(),
                 may_inject,
                 decrypts,
             };
-            appliers.found.insert(owner.clone(), found);
+            appliers.guard.add(owner.clone(), facts, secrets);
+            if facts.is_own {
+                let found = Found {
+                    build,
+                    substitutes,
+                    doubt,
+                };
+                appliers.own.insert(owner.clone(), found);
+            }
         }
         Ok(appliers)
     }
 
-    fn own(&self) -> impl Iterator<Item = (&ApplierOwner, &Found)> {
-        self.found.iter().filter(|(_, found)| found.is_own)
-    }
-
     fn builds(&self) -> impl Iterator<Item = &Described> {
-        self.own().filter_map(|(_, found)| found.build.as_ref())
+        self.own.values().filter_map(|found| found.build.as_ref())
     }
 
     /// Returns the planner's settings, if the folder is shared.
     pub(super) fn sharing(&self) -> Option<Sharing> {
-        self.own().next().map(|_| Sharing {
-            substitutes: self.own().any(|(_, found)| found.substitutes),
+        (!self.own.is_empty()).then(|| Sharing {
+            substitutes: self.own.values().any(|found| found.substitutes),
             paths: self
                 .builds()
                 .filter_map(|build| build.path.folder())
                 .collect(),
         })
-    }
-
-    pub(super) fn may_inject(&self) -> bool {
-        self.own().any(|(_, found)| found.may_inject)
-    }
-
-    /// Returns whether the applier has applied every field that the working copy has.
-    pub(super) fn is_verified(&self, owner: &ApplierOwner) -> bool {
-        self.found
-            .get(owner)
-            .is_some_and(|found| found.doubt.is_none())
-    }
-
-    /// Returns whether the folder is shared and another applier has the object.
-    pub(super) fn is_of_other(&self, object: &DesiredObject) -> bool {
-        let found = object.applier().and_then(|owner| self.found.get(owner));
-        found.is_some_and(|found| !found.is_own) && self.own().next().is_some()
     }
 
     /// Returns whether an applier of the folder has created the object.
@@ -144,64 +116,8 @@ impl Appliers {
             .any(|it| it.contains(id, kind))
     }
 
-    /// Returns why an object is not planned at all.
-    pub(super) fn exclusion(&self, object: &DesiredObject) -> Option<String> {
-        let (owner, found) = self.found.get_key_value(object.applier()?)?;
-        if self.is_of_other(object) {
-            return Some(format!("{owner} applies it"));
-        }
-        if found.decrypts && !found.is_own && !found.may_inject && !object.is_sensitive() {
-            return Some(format!(
-                "{owner} applies it, and may have decrypted it; --ignore-appliers writes it in plain text"
-            ));
-        }
-        // Without the applier's field manager, its values cannot be told from a user's.
-        let is_reducible = found.is_own && object.has_ownership();
-        (found.may_inject && !is_reducible)
-            .then(|| format!("{owner} applies it, and may have substituted secret values"))
-    }
-
-    /// Returns the values of substituted Secrets in the fields that would be written in plain text.
-    fn secrets_in(&self, object: &DesiredObject) -> Vec<&String> {
-        if self.secret_values.is_empty() || object.is_sensitive() {
-            return Vec::new();
-        }
-        let value = Value::Object(object.value());
-        let written: Vec<_> = match object.changed_fields() {
-            Some(fields) => fields
-                .iter()
-                .filter_map(|field| field.get(&value))
-                .collect(),
-            None => vec![&value],
-        };
-        let secrets = self.secret_values.iter();
-        secrets
-            .filter(|secret| written.iter().any(|it| contains(it, secret)))
-            .collect()
-    }
-
-    /// Returns whether writing the object would add such a value to its document.
-    pub(super) fn reveals_secret(
-        &self,
-        object: &DesiredObject,
-        folder: &mut RenderedFolder<'_>,
-    ) -> bool {
-        let secrets = self.secrets_in(object);
-        if secrets.is_empty() {
-            return false;
-        }
-        match folder.value(object.id()) {
-            Ok(Some(mut document)) => {
-                document["metadata"]["namespace"] =
-                    object.id().namespace.as_ref().map(Namespace::as_str).into();
-                !secrets.iter().all(|secret| contains(&document, secret))
-            }
-            Ok(None) | Err(_) => true,
-        }
-    }
-
     pub(super) fn names(&self) -> Vec<String> {
-        self.own().map(|(owner, _)| owner.to_string()).collect()
+        self.own.keys().map(ToString::to_string).collect()
     }
 
     pub(super) fn notes(&self) -> Vec<String> {
@@ -214,17 +130,7 @@ impl Appliers {
                 doubt.unwrap_or_default()
             )
         };
-        self.own().map(note).collect()
-    }
-}
-
-fn contains(value: &Value, secret: &str) -> bool {
-    match value {
-        Value::String(text) => text.contains(secret),
-        Value::Array(items) => items.iter().any(|item| contains(item, secret)),
-        Value::Object(map) => map.values().any(|item| contains(item, secret)),
-        Value::Number(number) => number.to_string() == secret,
-        Value::Null | Value::Bool(_) => false,
+        self.own.iter().map(note).collect()
     }
 }
 

@@ -12,15 +12,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{
-    Applier, ApplierOwner, ClaimKey, Collection, CommitId, Delivery, FieldPath, Millis, ResourceId,
-    Sharing, TargetKey,
+    Applier, ClaimKey, Collection, CommitId, Delivery, Millis, ResourceId, Sharing, TargetKey,
 };
+pub use planning::compare::{Findings, SnapshotBase};
 use serde::{Deserialize, Serialize};
 use status_store::Leftover;
 
 use crate::journal::DeliveryNumber;
 use crate::message::TargetConfig;
-use crate::observation::Inventory;
 
 /// How a target shares its folder with an applier.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -186,32 +185,6 @@ pub struct HistoryAnswers {
     pub documents: Vec<(TargetKey, ResourceId, bool)>,
 }
 
-/// How a snapshot of a shared folder is compared with Git.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct SnapshotBase {
-    /// The last tip that the cluster was known to match. While the branch is elsewhere, only what differs from this
-    /// commit is written.
-    pub commit: Option<CommitId>,
-    /// Fields that users changed since then. They are written even if they have their old values again.
-    pub edited: Vec<(ResourceId, FieldPath)>,
-    /// Edited fields that an apply may have reverted. They are not removed from Git.
-    pub overwritten: Vec<(ResourceId, FieldPath)>,
-    /// Known leftovers, which are not written.
-    pub leftovers: Vec<Leftover>,
-    /// Whether later commits were applied, so that what they removed and is still live is a new leftover.
-    pub finds_leftovers: bool,
-    /// The last of those commits. What it still has was removed later, and is no leftover.
-    pub next: Option<CommitId>,
-    /// Commits that an applier may have applied on its own. What one of them lacks is not removed from Git.
-    pub applied: Vec<CommitId>,
-    /// The appliers that apply every field of known commits. No field is removed from the document of another one's object.
-    pub verified: Vec<ApplierOwner>,
-    /// The objects of the appliers. No other document is swept, and none of them is a leftover.
-    pub inventories: Vec<Arc<Inventory>>,
-    /// Fields whose edits were refused.
-    pub refused: Vec<Leftover>,
-}
-
 /// What the Git job checks the edits of a shared folder against.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SharedFolder {
@@ -223,23 +196,6 @@ pub struct SharedFolder {
     #[serde(default)]
     pub backlog_base: Option<CommitId>,
     pub leftovers: Vec<Leftover>,
-    /// Edited fields that are refused because Git does not supply them or their object.
-    pub refused_fields: Vec<Leftover>,
-}
-
-/// What planning a draft of a shared folder found out.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Findings {
-    /// Refused objects that the folder has, so that an apply can revert their edits.
-    pub reappliable: Vec<ResourceId>,
-    /// Whether the snapshot was compared with an older commit.
-    pub was_stale: bool,
-    /// All leftovers in the snapshot's collection.
-    pub leftovers: Vec<Leftover>,
-    /// The snapshot's applied objects that have no document or belong to another applier.
-    pub left_out: Vec<(ResourceId, ApplierOwner)>,
-    /// Objects that are not live, and whose documents are not swept because no applier has them.
-    pub unswept: Vec<ResourceId>,
     /// Edited fields that are refused because Git does not supply them or their object.
     pub refused_fields: Vec<Leftover>,
 }

@@ -7,12 +7,10 @@
 
 pub mod applier;
 pub mod commit_message;
-pub mod compare;
 pub mod cycle;
 pub mod effect;
 pub mod journal;
 pub mod message;
-pub mod observation;
 pub mod pull_request;
 pub mod record;
 mod report;

@@ -83,7 +83,7 @@ pub enum BranchMessage {
     /// A report from the dispatcher of an applier claim.
     Applier(model::ClaimKey, crate::applier::ApplierReport),
     /// A report from the observer of a shared folder.
-    Observed(TargetKey, Box<crate::observation::Observation>),
+    Observed(TargetKey, Box<model::observation::Observation>),
     /// Read the remote's refs and scan the folders again.
     Refresh,
     /// The process will stop: publish the accepted changes now, and keep accepting new ones.

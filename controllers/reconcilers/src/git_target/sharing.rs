@@ -5,11 +5,11 @@ use crds::GitTarget;
 use crds::applier_claim::Leftover;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_target::{self as crd, AppliedBy, DetectedApplier, FolderApplier, GitTargetStatus};
+use model::observation::ApplierState;
 use model::{Applier, ApplierKind, ApplierOwner, CommitId, FolderPath, Sharing};
 use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
 use status_store::{SharedView, TargetView};
 use writer::applier::RecordedState;
-use writer::observation::ApplierState;
 
 use super::gates;
 use super::observe::Observed;

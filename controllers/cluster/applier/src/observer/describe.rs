@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use manifests::kustomize::AppliedPath;
+use model::observation::{Attempt, Inventory, Reading};
 use model::{Applier, ApplierKind, ApplierOwner};
 use serde_json::Value;
-use writer::observation::{Attempt, Inventory, Reading};
 
 use crate::client::{items, text};
 use crate::operation::commit_of;

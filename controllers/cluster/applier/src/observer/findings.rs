@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::observation::ApplierState;
 use model::{Applier, ApplierKind, ApplierOwner, ApplierRole, FolderPath};
-use writer::observation::ApplierState;
 
 /// The appliers that apply a folder, once did, or cannot be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

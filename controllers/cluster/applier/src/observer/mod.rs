@@ -15,10 +15,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use manifests::kustomize::AppliedPath;
+use model::observation::{ApplierState, Reading};
 use model::{ApplierOwner, CommitId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
-use writer::observation::{ApplierState, Reading};
 
 pub use self::findings::{Findings, Found};
 use self::handle::State;

@@ -3,9 +3,9 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use manifests::kustomize::AppliedPath;
+use model::observation::Reading;
 use model::{ApplierKind, ApplierOwner};
 use serde_json::{Map, Value};
-use writer::observation::Reading;
 
 use super::describe;
 use super::read::{candidates, source_of_kustomization};

@@ -1,9 +1,9 @@
 //! Reads one applier, and decides whether it applies the folder.
 
 use manifests::kustomize::AppliedPath;
+use model::observation::{ApplierState, Reading};
 use model::{Applier, ApplierKind, ApplierOwner, FileTree, FolderPath};
 use serde_json::Value;
-use writer::observation::{ApplierState, Reading};
 
 use super::describe::{self, Build};
 use super::{Found, Observer};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use model::observation::{Attempt, Observation, Reading};
 use model::{ApplierOwner, Namespace, TargetKey};
 use status_store::{BranchView, ReadRequest, Reader};
 use tokio::time::Instant;
-use writer::observation::{Attempt, Observation, Reading};
 use writer::{BranchHandle, BranchMessage};
 
 use super::Observer;

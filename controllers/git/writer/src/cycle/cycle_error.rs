@@ -103,3 +103,11 @@ pub(super) fn folder_refusal(error: &StoreError, folder: &FolderPath) -> Option<
         remedy: remedy.to_owned(),
     })
 }
+
+pub(super) fn from_plan(error: planning::Error) -> CycleError {
+    match error {
+        planning::Error::Read(error) => from_read(&error),
+        // `Lookups` leaves such an object refused instead of failing.
+        planning::Error::Unanswered(message) => store_error(message),
+    }
+}

@@ -6,16 +6,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use manifests::plan::Defaults;
-use manifests::{
-    Encryption, EncryptionContext, Folder, Intent, Mode, Outcome, Policy, TypeCatalog,
-};
+use manifests::{Encryption, Folder, Outcome, Policy, TypeCatalog};
 pub use model::Fence;
-use model::{CommitId, DesiredObject, FileTree, FolderPath, Now, ServedType, Signature, TargetKey};
-use rand::Rng as _;
+use model::{CommitId, DesiredObject, FileTree, FolderPath, ServedType, Signature, TargetKey};
+use planning::Planner;
 use repository::{Attempt, ObjectFormat, Remote, SigningKey, Store};
 
 use super::CycleError;
-use super::cycle_error::{from_read, from_remote, from_store, store_error, store_is_closed};
+use super::cycle_error::{from_plan, from_remote, from_store, store_error, store_is_closed};
 use super::inspection::Inspection;
 use super::keep::Kept;
 use super::pull_request::BranchCache;
@@ -136,39 +134,14 @@ pub struct GitContext {
 pub(super) struct Folders(BTreeMap<FolderPath, Folder>);
 
 impl Folders {
-    /// Plans against the files of a commit.
-    pub(super) fn plan(
-        &mut self,
-        tree: FileTree<'_>,
-        intents: &[Intent],
-        policy: &Policy,
-        keys: Option<Keys>,
-    ) -> Result<Outcome, CycleError> {
-        let folder = self.known(&policy.folder);
-        let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
-        let encryption_context = keys.as_ref().map(|keys| EncryptionContext {
-            encryption: &keys.encryption,
-            random: &mut random,
-            now: keys.encrypted_at.wall,
-        });
-        // A refused folder was explained when it was scanned; that is not repeated for each object.
-        let mode = match folder.accept() {
-            Ok(_) => Mode::Explain,
-            Err(_) => Mode::Apply,
-        };
-        manifests::plan(folder, tree, intents, policy, mode, encryption_context)
-            .map_err(|error| from_read(&error))
-    }
-
     /// Validates a folder in a commit and explains its issues, without planning.
     pub(super) fn inspect(
         &mut self,
         tree: FileTree<'_>,
         policy: &Policy,
     ) -> Result<Outcome, CycleError> {
-        let folder = self.known(&policy.folder);
-        manifests::plan(folder, tree, &[], policy, Mode::Explain, None)
-            .map_err(|error| from_read(&error))
+        let plan = Planner::new(self.known(&policy.folder), tree).plan(&[], policy);
+        Ok(plan.map_err(from_plan)?.outcome)
     }
 
     /// Returns the cached state of a folder.
@@ -182,13 +155,6 @@ impl Folders {
     pub(super) fn keep(&mut self, is_used: impl Fn(&FolderPath) -> bool) {
         self.0.retain(|path, _| is_used(path));
     }
-}
-
-/// Encryption inputs for the sensitive objects of one write.
-pub(super) struct Keys {
-    pub(super) encryption: Arc<Encryption>,
-    /// Time of the write, which encrypted files record as their last modification.
-    pub(super) encrypted_at: Now,
 }
 
 /// The base for new commits: the branch's tip, or its parent's while the branch does not exist on the remote.

@@ -13,6 +13,7 @@ mod inspection;
 mod keep;
 mod order;
 mod overwrite;
+mod plan;
 mod projection;
 mod publish;
 mod pull_request;

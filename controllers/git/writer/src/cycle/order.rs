@@ -37,7 +37,7 @@ pub(super) struct Cycle<'a> {
     /// Whether the remote's refs were read in this cycle.
     pub refs_read: bool,
     /// The types that the cluster of a target failed to convert in this cycle; they are not waited for again.
-    pub silent: BTreeSet<(TargetKey, TypeId)>,
+    pub unconvertible: BTreeSet<(TargetKey, TypeId)>,
     /// History depth requested so far.
     depth: NonZeroU32,
     /// The signing key, cached on first use.
@@ -68,7 +68,7 @@ impl GitContext {
             batch_limit: None,
             unscanned: BTreeSet::new(),
             refs_read: false,
-            silent: BTreeSet::new(),
+            unconvertible: BTreeSet::new(),
             depth: NonZeroU32::MIN,
             signing: None,
         };

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use manifests::object_diff::DiffBase;
-use manifests::plan::{in_other_versions, with_live_generations, with_manual_scaling};
-use manifests::{FileEdit, Intent, Outcome, Policy, PruneMode};
-use model::{Author, CommitId, FileTree, Files, Now, Refusal, RefusalScope, TargetKey};
+use manifests::{FileEdit, Intent, PruneMode};
+use model::{Author, CommitId, Now, Refusal, RefusalScope};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
 use super::cycle_error::{folder_refusal, from_store, store_error, unsigned};
-use super::git_context::{GitContext, Keys, MadeBy, Projection};
+use super::git_context::{MadeBy, Projection};
 use super::keep::{Earlier, Planned};
 use super::order::Cycle;
 use super::{CycleError, DraftResult, Replay};
@@ -232,95 +230,6 @@ impl Cycle<'_> {
         }
     }
 
-    /// Plans a write with the given timestamp on the attempt's last commit. If a differing document uses another API
-    /// version, the object is read in that version. For a hashed ConfigMap, the cluster says which generation is current,
-    /// and for a replica count without a field manager, whether it has an autoscaler.
-    pub(super) fn plan(
-        &mut self,
-        files: &Files,
-        intents: &[Intent],
-        policy: &Policy,
-        target: &TargetKey,
-        at: Now,
-    ) -> Result<Outcome, CycleError> {
-        let mut outcome = self.plan_as_read(files, intents, policy, target, at)?;
-        let scaled = with_manual_scaling(intents, &outcome, &mut |served, namespace, name| {
-            let listed = self.git.catalogs.list(target, served, namespace, name);
-            listed.inspect_err(|error| {
-                tracing::warn!(%target, "cannot list HorizontalPodAutoscalers, so replica counts without a field manager are not written: {error}");
-            })
-        });
-        let intents = scaled.as_deref().unwrap_or(intents);
-        if scaled.is_some() {
-            outcome = self.plan_as_read(files, intents, policy, target, at)?;
-        }
-        let (folder, catalogs) = (self.git.folders.known(&policy.folder), &self.git.catalogs);
-        let live =
-            with_live_generations(folder, policy, &outcome, &mut |served, namespace, name| {
-                catalogs.list(target, served, namespace, name)
-            });
-        let policy = live.as_ref().unwrap_or(policy);
-        if live.is_some() {
-            outcome = self.plan_as_read(files, intents, policy, target, at)?;
-        }
-        let folder = self.git.folders.known(&policy.folder);
-        let mut converted = Vec::new();
-        for (object, version) in in_other_versions(folder, intents, &outcome) {
-            let asked = (target.clone(), object.id().type_id.clone());
-            if self.silent.contains(&asked) {
-                continue;
-            }
-            match self.git.catalogs.read_as(target, &object, &version) {
-                // The changed fields have other paths in that version, so the whole object is written.
-                Ok(read) => converted.extend(read.map(|read| Intent::Upsert(Arc::new(read)))),
-                Err(why) => {
-                    tracing::warn!(%target, object = %object.id(), version, "cannot read the object in its document's API version: {why}");
-                    self.silent.insert(asked);
-                }
-            }
-        }
-        if converted.is_empty() {
-            return Ok(outcome);
-        }
-        // Of several upserts of one object the last counts.
-        self.plan_as_read(files, &[intents, &converted].concat(), policy, target, at)
-    }
-
-    fn plan_as_read(
-        &mut self,
-        files: &Files,
-        intents: &[Intent],
-        policy: &Policy,
-        target: &TargetKey,
-        at: Now,
-    ) -> Result<Outcome, CycleError> {
-        let GitContext {
-            projection,
-            folders,
-            keyring,
-            inspection,
-            ..
-        } = &mut *self.git;
-        let projection = projection.as_ref().ok_or_else(no_projection)?;
-        let tree = FileTree {
-            files,
-            contents: &projection.attempt,
-        };
-        let keys = keyring.encryption(target).map(|encryption| Keys {
-            encryption,
-            encrypted_at: at,
-        });
-        let outcome = folders.plan(tree, intents, policy, keys)?;
-        let folder = folders.known(&policy.folder);
-        let base = DiffBase {
-            tree,
-            folder,
-            policy,
-        };
-        inspection.record(target, projection.root.as_ref(), &outcome, base);
-        Ok(outcome)
-    }
-
     pub(super) fn attempt(&mut self) -> Result<&mut Attempt, CycleError> {
         let projection = self.git.projection.as_mut();
         projection
@@ -407,6 +316,6 @@ impl Cycle<'_> {
     }
 }
 
-fn no_projection() -> CycleError {
+pub(super) fn no_projection() -> CycleError {
     store_error("no projection".to_owned())
 }

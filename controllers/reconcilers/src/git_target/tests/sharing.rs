@@ -1,7 +1,7 @@
 use applier::observer::Found;
 use crds::git_target::DetectedApplier;
+use model::observation::ApplierState;
 use model::{Applier, ApplierOwner};
-use writer::observation::ApplierState;
 
 use super::*;
 use crate::git_target::sharing::{recorded_findings, warnings};

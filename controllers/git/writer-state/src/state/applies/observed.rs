@@ -16,8 +16,8 @@ use super::events::UNFENCED;
 use super::{Applier, Reasons, Tips};
 use crate::applier::{OperationFacts, RecordedState, SnapshotBase};
 use crate::cycle::CycleOutcome;
-use crate::observation::{ApplierState, Attempt, Observation, Reading};
 use crate::state::{BranchState, Targets};
+use model::observation::{ApplierState, Attempt, Observation, Reading};
 
 /// How many closed windows of one applier are kept for late events.
 const MAX_WINDOWS: usize = 8;

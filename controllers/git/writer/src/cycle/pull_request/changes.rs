@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use model::{CommitId, ResourceId, TargetKey};
-use writer_state::compare::{changed_objects, operation};
+use planning::compare::{changed_objects, operation};
 use writer_state::pull_request::description::Changes;
 use writer_state::pull_request::{Commits, Refs};
 

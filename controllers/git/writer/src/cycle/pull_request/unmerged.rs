@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::{DecidedActions, Intent, Policy};
 use model::{Actor, Refusal, RefusalCode, RefusalScope, ResourceId};
-use writer_state::compare::operation;
+use planning::compare::operation;
 use writer_state::pull_request::Commits;
 
 use super::Error;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use manifests::Policy;
 use manifests::plan::RenderedFolder;
 use model::{CommitId, FileTree, ReadError, ResourceId};
+use planning::compare::{explains_removal, range_explains, reduced_objects};
 use writer_state::applier::{HistoryAnswers, RangeQuery, RemovalAnswer, RemovalQuery};
-use writer_state::compare::{explains_removal, range_explains, reduced_objects};
 
 use crate::cycle::CycleError;
 use crate::cycle::cycle_error::{from_read, store_is_closed};

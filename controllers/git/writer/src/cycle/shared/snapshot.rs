@@ -6,8 +6,8 @@ use std::sync::Arc;
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Policy, PruneMode};
 use model::{DesiredObject, FileTree, Files, Namespace, Snapshot};
+use planning::compare::{Reduction, distrust_lists};
 use writer_state::applier::{Findings, SnapshotBase};
-use writer_state::compare::{Reduction, distrust_lists};
 
 use super::MAX_COMMITS;
 use crate::cycle::CycleError;

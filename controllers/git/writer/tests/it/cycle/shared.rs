@@ -1,10 +1,10 @@
 //! The Git job in a folder that is shared with an applier.
 
 use model::fields::Ownership;
+use model::observation::Inventory;
 use model::{Applier, ApplierKind, ClaimKey, DesiredObject, FieldPath, Snapshot};
 use serde_json::{Value, json};
 use writer::applier::{Coordination, HistoryQueries, RecordedState, SharedFolder, SnapshotBase};
-use writer::observation::Inventory;
 
 use super::*;
 

@@ -13,11 +13,11 @@ use status_store::ProvedBy;
 
 use super::cluster::{Data, Objects, served};
 use crate::applier::{Findings, RemovalAnswer, RemovalQuery};
-use crate::compare::{Reduction, explains_removal, range_explains, reduced_objects};
 use crate::cycle::{
     CycleOutcome, CycleRequest, DraftOutcome, DraftResult, ProvedBase, Published, Tally, Verdict,
 };
 use crate::state::{Draft, DraftKind, PendingWrite};
+use planning::compare::{Reduction, explains_removal, range_explains, reduced_objects};
 
 /// The commits of the branch, oldest first, each with whether it is ours.
 pub(super) struct Git(pub(super) Vec<(FilesInMemory, bool)>);

@@ -14,8 +14,8 @@ use crate::cycle::CycleRequest;
 use crate::effect::{Effect, Occurrence};
 use crate::journal::{DeliveryNumber, RecoveredDelivery};
 use crate::message::{Accepted, BranchMessage, Event};
-use crate::observation::{Attempt, Inventory, Observation, Reading};
 use crate::state::BranchState;
+use model::observation::{Attempt, Inventory, Observation, Reading};
 
 pub(super) struct Operation {
     commit: usize,

@@ -1,7 +1,7 @@
 //! A folder whose applier nobody controls: it fetches late, corrects drift and transforms what it applies.
 
 use super::*;
-use crate::observation::ApplierState;
+use model::observation::ApplierState;
 
 fn start_simulation() -> Simulation {
     let objects = ["app", "other"].map(|name| (name.to_owned(), data(&[("image", "1")])));
@@ -132,7 +132,7 @@ fn removals_are_not_attributed_to_a_user_after_the_applier_is_recreated() {
 #[test]
 fn with_an_unreadable_applier_a_restart_undoes_no_push_and_own_objects_are_deleted() {
     let mut sim = start_simulation();
-    sim.applier = crate::observation::Reading {
+    sim.applier = model::observation::Reading {
         state: ApplierState::Unreadable,
         ..Default::default()
     };

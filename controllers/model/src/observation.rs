@@ -1,13 +1,14 @@
 //! What a target's observer reports about the appliers of a shared folder.
 //!
-//! The observer reads what [`status_store::ReadRequest`] names, and afterwards answers with the request's number. It also
+//! The observer reads what the branch writer's `ReadRequest` names, and afterwards answers with the request's number. It also
 //! reports on its own while an apply runs, and from time to time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{ApplierOwner, Collection, CommitId, Namespace, ResourceId};
 use serde::{Deserialize, Serialize};
+
+use crate::{ApplierOwner, Collection, CommitId, Namespace, ResourceId};
 
 /// One round of reads.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -9,15 +9,23 @@ use std::sync::Arc;
 use manifests::Intent;
 use manifests::plan::RenderedFolder;
 use model::fields::{Ownership, Replaced, diff};
-use model::{ApplierOwner, DesiredObject, FieldPath, ReadError, ResourceId, Snapshot};
+use model::{
+    ApplierOwner, Collection, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot,
+};
 use serde_json::{Map, Value};
-use status_store::Leftover;
 
-use crate::applier::{Findings, SnapshotBase};
+use super::{Findings, SnapshotBase};
+
+/// The content of a snapshot.
+pub(super) struct Listing<'s> {
+    pub(super) collection: &'s Collection,
+    pub(super) objects: &'s [Arc<DesiredObject>],
+    pub(super) protected: &'s [ResourceId],
+}
 
 /// What to write of a snapshot.
 pub struct Reduction<'s> {
-    snapshot: &'s Snapshot,
+    snapshot: Listing<'s>,
     /// One for each of its objects.
     writes: BTreeMap<ResourceId, Write>,
     /// Objects that are not live and whose documents stay.
@@ -42,6 +50,20 @@ impl<'s> Reduction<'s> {
         tip: RenderedFolder<'a>,
         earlier: Option<RenderedFolder<'a>>,
     ) -> Result<Self, ReadError> {
+        let listing = Listing {
+            collection: &snapshot.collection,
+            objects: &snapshot.objects,
+            protected: &snapshot.protected,
+        };
+        Self::of_listing(listing, base, tip, earlier)
+    }
+
+    pub(super) fn of_listing<'a>(
+        snapshot: Listing<'s>,
+        base: &'a SnapshotBase,
+        tip: RenderedFolder<'a>,
+        earlier: Option<RenderedFolder<'a>>,
+    ) -> Result<Self, ReadError> {
         let mut comparison = Comparison {
             tip,
             earlier,
@@ -53,12 +75,12 @@ impl<'s> Reduction<'s> {
             unseen: Vec::new(),
         };
         let (mut writes, mut unseen) = (BTreeMap::new(), Vec::new());
-        for object in &snapshot.objects {
+        for object in snapshot.objects {
             writes.insert(object.id().clone(), comparison.write_of(object)?);
             unseen.extend(comparison.unseen.drain(..).map(|field| (&**object, field)));
         }
         let edited = base.edited.iter().map(|(id, _)| id);
-        let kept: BTreeSet<_> = edited.chain(&snapshot.protected).collect();
+        let kept: BTreeSet<_> = edited.chain(snapshot.protected).collect();
         let mut absent = comparison.tip.objects();
         absent.retain(|id| {
             snapshot.collection.holds(id) && !writes.contains_key(id) && !kept.contains(id)
@@ -214,7 +236,7 @@ impl<'s> Reduction<'s> {
                 .chain(&self.findings.unswept)
                 .cloned(),
         );
-        for object in &self.snapshot.objects {
+        for object in self.snapshot.objects {
             match self.writes.remove(object.id()) {
                 Some(Write::Fields(fields)) if !fields.is_empty() => {
                     objects.push(Arc::new(object.restricted_to(Some(fields))));

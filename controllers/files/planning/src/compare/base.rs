@@ -1,0 +1,50 @@
+//! The input and the result of reducing a snapshot.
+
+use std::sync::Arc;
+
+use model::observation::Inventory;
+use model::{ApplierOwner, CommitId, FieldPath, Leftover, ResourceId};
+use serde::{Deserialize, Serialize};
+
+/// How a snapshot of a shared folder is compared with Git.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct SnapshotBase {
+    /// The last tip that the cluster was known to match. While the branch is elsewhere, only what differs from this
+    /// commit is written.
+    pub commit: Option<CommitId>,
+    /// Fields that users changed since then. They are written even if they have their old values again.
+    pub edited: Vec<(ResourceId, FieldPath)>,
+    /// Edited fields that an apply may have reverted. They are not removed from Git.
+    pub overwritten: Vec<(ResourceId, FieldPath)>,
+    /// Known leftovers, which are not written.
+    pub leftovers: Vec<Leftover>,
+    /// Whether later commits were applied, so that what they removed and is still live is a new leftover.
+    pub finds_leftovers: bool,
+    /// The last of those commits. What it still has was removed later, and is no leftover.
+    pub next: Option<CommitId>,
+    /// Commits that an applier may have applied on its own. What one of them lacks is not removed from Git.
+    pub applied: Vec<CommitId>,
+    /// The appliers that apply every field of known commits. No field is removed from the document of another one's object.
+    pub verified: Vec<ApplierOwner>,
+    /// The objects of the appliers. No other document is swept, and none of them is a leftover.
+    pub inventories: Vec<Arc<Inventory>>,
+    /// Fields whose edits were refused.
+    pub refused: Vec<Leftover>,
+}
+
+/// What planning a draft of a shared folder found out.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Findings {
+    /// Refused objects that the folder has, so that an apply can revert their edits.
+    pub reappliable: Vec<ResourceId>,
+    /// Whether the snapshot was compared with an older commit.
+    pub was_stale: bool,
+    /// All leftovers in the snapshot's collection.
+    pub leftovers: Vec<Leftover>,
+    /// The snapshot's applied objects that have no document or belong to another applier.
+    pub left_out: Vec<(ResourceId, ApplierOwner)>,
+    /// Objects that are not live, and whose documents are not swept because no applier has them.
+    pub unswept: Vec<ResourceId>,
+    /// Edited fields that are refused because Git does not supply them or their object.
+    pub refused_fields: Vec<Leftover>,
+}

@@ -1,0 +1,16 @@
+//! Comparisons of a folder across commits, which the caller reads.
+//!
+//! [`Reduction`] reduces a snapshot to what users changed. The functions say what applying a commit removes, and which
+//! objects a pull request changes.
+
+mod base;
+mod history;
+mod objects;
+mod snapshot;
+mod tip;
+
+pub use base::{Findings, SnapshotBase};
+pub use history::{explains_removal, range_explains, reduced_objects};
+pub use objects::{changed_objects, operation};
+pub use snapshot::{Reduction, distrust_lists};
+pub(crate) use tip::keep_users_changes;

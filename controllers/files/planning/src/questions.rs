@@ -1,0 +1,122 @@
+//! The questions that a plan can leave open, and who answers them.
+//!
+//! A new kind of question is a variant of [`Question`], which stores its answer in the [`Inputs`]. If no cluster can
+//! answer it, it also gets a trait like [`Cluster`] and an optional field of the [`Planner`].
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use manifests::plan::{in_other_versions, with_live_generations, with_manual_scaling};
+use manifests::{Intent, Outcome, Policy};
+use model::{DesiredObject, Namespace, ServedType};
+
+use crate::planner::{Error, Planner};
+
+/// Answers questions about live objects. Every method may block, and its errors are safe to show.
+pub trait Cluster {
+    /// Lists the objects of a type in a namespace, or the one with a name.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be read. That affects only the objects that depend on the answer.
+    fn list(
+        &mut self,
+        served: &ServedType,
+        namespace: Option<&Namespace>,
+        name: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String>;
+
+    /// Lists the autoscalers of a namespace, whoever applied them.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be read. Replica counts without a field manager then stay unwritten.
+    fn autoscalers(
+        &mut self,
+        served: &ServedType,
+        namespace: Option<&Namespace>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        self.list(served, namespace, None)
+    }
+
+    /// Reads the same state of an object in another API version. With `None`, the object stays refused.
+    ///
+    /// # Errors
+    /// An error fails the whole plan.
+    fn convert(
+        &mut self,
+        object: &DesiredObject,
+        version: &str,
+    ) -> Result<Option<DesiredObject>, String>;
+}
+
+/// The inputs of a pass that answers can change.
+pub(crate) struct Inputs<'i, 'p> {
+    pub(crate) intents: Cow<'i, [Intent]>,
+    pub(crate) policy: Cow<'p, Policy>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Question {
+    /// Whether an autoscaler set a replica count that has no field manager.
+    Autoscalers,
+    /// Which generation of a hashed ConfigMap is current.
+    Generations,
+    /// How an object reads in the API version of its document.
+    ApiVersions,
+}
+
+impl Question {
+    /// Each is asked about the outcome that the earlier answers gave.
+    pub(crate) const IN_ORDER: [Self; 3] =
+        [Self::Autoscalers, Self::Generations, Self::ApiVersions];
+
+    /// Answers the question if the outcome raises it. Returns whether that changed the inputs.
+    pub(crate) fn answer(
+        self,
+        planner: &mut Planner<'_>,
+        outcome: &Outcome,
+        inputs: &mut Inputs<'_, '_>,
+    ) -> Result<bool, Error> {
+        let Inputs { intents, policy } = inputs;
+        Ok(match (self, &mut planner.cluster) {
+            (Self::Autoscalers, Some(cluster)) => {
+                let scaled = with_manual_scaling(intents, outcome, &mut |served, namespace, _| {
+                    cluster.autoscalers(served, namespace)
+                });
+                replace(intents, scaled)
+            }
+            (Self::Generations, Some(cluster)) => {
+                let live = with_live_generations(
+                    planner.folder,
+                    policy,
+                    outcome,
+                    &mut |served, namespace, name| cluster.list(served, namespace, name),
+                );
+                replace(policy, live)
+            }
+            (Self::ApiVersions, Some(cluster)) => {
+                let before = intents.len();
+                for (object, version) in in_other_versions(planner.folder, intents, outcome) {
+                    // The changed fields have other paths in that version, so the whole object is written. That
+                    // includes the applier's values, which a guard does not allow.
+                    if planner.guard.is_some() && object.changed_fields().is_some() {
+                        continue;
+                    }
+                    if let Some(converted) = cluster
+                        .convert(&object, &version)
+                        .map_err(Error::Unanswered)?
+                    {
+                        // Of several upserts of one object, the last counts.
+                        intents.to_mut().push(Intent::Upsert(Arc::new(converted)));
+                    }
+                }
+                intents.len() > before
+            }
+            (Self::Autoscalers | Self::Generations | Self::ApiVersions, None) => false,
+        })
+    }
+}
+
+/// Returns whether there is a new value.
+fn replace<T: ToOwned + ?Sized>(input: &mut Cow<'_, T>, new: Option<T::Owned>) -> bool {
+    new.map(|new| *input = Cow::Owned(new)).is_some()
+}

@@ -1,0 +1,161 @@
+use std::sync::Arc;
+
+use manifests::{FileContent, Folder, Intent, Policy, PruneMode, TypeCatalog};
+use model::sanitize::sanitize;
+use model::{
+    ApplierOwner, Collection, DesiredObject, FilesInMemory, FolderPath, LiveObject, Namespace,
+    RepoPath, Scope, Selector, ServedType, TypeId,
+};
+
+use super::*;
+
+const PASSWORD: &str = "correct-horse";
+
+fn deployment(name: &str, spec: &str) -> String {
+    format!(
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: {name}\n  namespace: shop\nspec:\n  {spec}\n"
+    )
+}
+
+fn served(version: &str) -> ServedType {
+    ServedType {
+        type_id: TypeId::new("apps", "deployments"),
+        version: version.to_owned(),
+        kind: "Deployment".to_owned(),
+        namespaced: true,
+        sensitive: false,
+    }
+}
+
+fn object(text: &str) -> DesiredObject {
+    let value = manifests::yaml::values(text).unwrap().remove(0);
+    let version = value["apiVersion"].as_str().unwrap().replace("apps/", "");
+    let live = LiveObject {
+        served: Arc::new(served(&version)),
+        value: value.as_object().unwrap().clone(),
+    };
+    sanitize(&live).unwrap()
+}
+
+/// Plans a snapshot into a folder with one file. Returns the file afterwards, and why objects were withheld.
+fn mirror(
+    file: &str,
+    objects: &[DesiredObject],
+    cluster: Option<&mut Answers>,
+    guard: Option<&SecretGuard>,
+) -> Result<(String, Vec<WithheldReason>), Error> {
+    let mut files = FilesInMemory::default();
+    files.put(&RepoPath::new("apps/all.yaml").unwrap(), file.as_bytes());
+    let catalog: TypeCatalog = [served("v1")].iter().collect();
+    let mut policy = Policy::new(FolderPath::new("apps").unwrap(), catalog);
+    policy.prune = PruneMode::Always;
+    let sweep = Intent::Sweep {
+        collection: Collection {
+            type_id: served("v1").type_id,
+            scope: Scope::Namespace(Namespace::new("shop").unwrap()),
+            selector: Selector::everything(),
+        },
+        objects: objects.iter().cloned().map(Arc::new).collect(),
+        protected: Vec::new(),
+    };
+    let mut folder = Folder::new(policy.folder.clone());
+    let planner = Planner {
+        cluster: cluster.map(|it| it as _),
+        guard,
+        ..Planner::new(&mut folder, files.tree())
+    };
+    let plan = planner.plan(&[sweep], &policy)?;
+    let file = match plan.outcome.edits.first().map(|edit| &edit.content) {
+        None => file.to_owned(),
+        Some(FileContent::Plain(bytes)) => String::from_utf8(bytes.clone()).unwrap(),
+        Some(FileContent::Encrypted(_) | FileContent::Removed) => String::new(),
+    };
+    Ok((
+        file,
+        plan.withheld.into_iter().map(|it| it.reason).collect(),
+    ))
+}
+
+/// A cluster without autoscalers, which records its questions.
+#[derive(Default)]
+struct Answers {
+    /// Without it, conversions fail.
+    converted: Option<DesiredObject>,
+    asked: Vec<String>,
+}
+
+impl Cluster for Answers {
+    fn list(
+        &mut self,
+        served: &ServedType,
+        _: Option<&Namespace>,
+        _: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        self.asked.push(served.kind.clone());
+        Ok(Vec::new())
+    }
+
+    fn convert(
+        &mut self,
+        _: &DesiredObject,
+        version: &str,
+    ) -> Result<Option<DesiredObject>, String> {
+        self.asked.push(version.to_owned());
+        self.converted.take().map(Some).ok_or("timeout".to_owned())
+    }
+}
+
+#[test]
+fn an_ordinary_edit_asks_nothing() {
+    let [old, new] = ["minReadySeconds: 1", "minReadySeconds: 2"].map(|it| deployment("web", it));
+    let mut cluster = Answers::default();
+    let (file, _) = mirror(&old, &[object(&new)], Some(&mut cluster), None).unwrap();
+    assert_eq!((file, cluster.asked), (new, Vec::new()));
+}
+
+#[test]
+fn the_last_pass_has_the_answers_to_all_questions() {
+    let web = |count: u8| deployment("web", &format!("replicas: {count}"));
+    let api = |seconds: u8| deployment("api", &format!("minReadySeconds: {seconds}"));
+    let in_v2 = |text: String| text.replace("apps/v1", "apps/v2");
+    let file = |value| format!("{}---\n{}", web(value), in_v2(api(value)));
+    let managers =
+        "  managedFields: [{manager: tool, fieldsV1: {'f:spec': {'f:paused': {}}}}]\nspec:";
+    let live = [object(&web(4).replace("spec:", managers)), object(&api(4))];
+    assert_eq!(mirror(&file(2), &live, None, None).unwrap().0, file(2));
+
+    let mut cluster = Answers {
+        converted: Some(object(&in_v2(api(4)))),
+        ..Answers::default()
+    };
+    let (written, _) = mirror(&file(2), &live, Some(&mut cluster), None).unwrap();
+    assert_eq!(written, file(4));
+    assert_eq!(cluster.asked, ["HorizontalPodAutoscaler", "v2"]);
+
+    let failed = mirror(&file(2), &live, Some(&mut Answers::default()), None);
+    assert!(matches!(failed, Err(Error::Unanswered(why)) if why == "timeout"));
+}
+
+#[test]
+fn a_guard_withholds_secrets_and_their_documents_are_not_swept() {
+    let flux = ApplierOwner::Flux {
+        namespace: "flux-system".to_owned(),
+        name: "apps".to_owned(),
+    };
+    let facts = ApplierFacts {
+        may_inject: true,
+        ..ApplierFacts::default()
+    };
+    let mut guard = SecretGuard::default();
+    guard.add(flux.clone(), facts, vec![PASSWORD.to_owned()]);
+    let [old, new] = ["none", PASSWORD].map(|it| deployment("web", &format!("note: {it}")));
+    for (applier, reason) in [
+        (None, WithheldReason::RepeatsSecret),
+        (Some(flux.clone()), WithheldReason::Substituted(flux)),
+    ] {
+        let live = [object(&new).with_applier(applier)];
+        let guarded = mirror(&old, &live, None, Some(&guard)).unwrap();
+        assert_eq!(guarded, (old.clone(), vec![reason]));
+        assert_eq!(mirror(&old, &live, None, None).unwrap().0, new);
+    }
+}

@@ -1,0 +1,108 @@
+//! Calls the planner with a target's keys and source cluster.
+
+use std::collections::BTreeSet;
+
+use manifests::object_diff::DiffBase;
+use manifests::{EncryptionContext, Intent, Mode, Outcome, Policy};
+use model::{DesiredObject, FileTree, Files, Namespace, Now, ServedType, TargetKey, TypeId};
+use planning::Planner;
+use rand::Rng as _;
+
+use super::cycle_error::from_plan;
+use super::order::Cycle;
+use super::projection::no_projection;
+use super::{Catalogs, CycleError};
+
+impl Cycle<'_> {
+    /// Plans a write on the attempt's last commit. Encrypted files record `at` as their last modification.
+    pub(super) fn plan(
+        &mut self,
+        files: &Files,
+        intents: &[Intent],
+        policy: &Policy,
+        target: &TargetKey,
+        at: Now,
+    ) -> Result<Outcome, CycleError> {
+        let git = &mut *self.git;
+        let projection = git.projection.as_ref().ok_or_else(no_projection)?;
+        let tree = FileTree {
+            files,
+            contents: &projection.attempt,
+        };
+        let folder = git.folders.known(&policy.folder);
+        let keys = git.keyring.encryption(target);
+        let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
+        let mut lookups = Lookups {
+            catalogs: git.catalogs.as_ref(),
+            target,
+            unconvertible: &mut self.unconvertible,
+        };
+        let planner = Planner {
+            // A refused folder was explained when it was scanned; that is not repeated for each object.
+            mode: |folder| folder.accept().map_or(Mode::Apply, |_| Mode::Explain),
+            encryption: keys.as_deref().map(|encryption| EncryptionContext {
+                encryption,
+                random: &mut random,
+                now: at.wall,
+            }),
+            cluster: Some(&mut lookups),
+            ..Planner::new(folder, tree)
+        };
+        let plan = planner.plan(intents, policy).map_err(from_plan)?;
+        let base = DiffBase {
+            tree,
+            folder,
+            policy: &plan.policy,
+        };
+        git.inspection
+            .record(target, projection.root.as_ref(), &plan.outcome, base);
+        Ok(plan.outcome)
+    }
+}
+
+/// Answers the planner's questions. A cluster that fails holds up neither other objects nor the branch.
+struct Lookups<'a> {
+    catalogs: &'a dyn Catalogs,
+    target: &'a TargetKey,
+    unconvertible: &'a mut BTreeSet<(TargetKey, TypeId)>,
+}
+
+impl planning::Cluster for Lookups<'_> {
+    fn list(
+        &mut self,
+        served: &ServedType,
+        namespace: Option<&Namespace>,
+        name: Option<&str>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        self.catalogs.list(self.target, served, namespace, name)
+    }
+
+    fn autoscalers(
+        &mut self,
+        served: &ServedType,
+        namespace: Option<&Namespace>,
+    ) -> Result<Vec<DesiredObject>, String> {
+        let target = self.target;
+        self.list(served, namespace, None).inspect_err(|error| {
+            tracing::warn!(%target, "cannot list HorizontalPodAutoscalers, so replica counts without a field manager are not written: {error}");
+        })
+    }
+
+    fn convert(
+        &mut self,
+        object: &DesiredObject,
+        version: &str,
+    ) -> Result<Option<DesiredObject>, String> {
+        let target = self.target;
+        let key = (target.clone(), object.id().type_id.clone());
+        if self.unconvertible.contains(&key) {
+            return Ok(None);
+        }
+        let converted = self.catalogs.read_as(target, object, version);
+        Ok(converted.unwrap_or_else(|why| {
+            tracing::warn!(%target, object = %object.id(), version, "cannot read the object in its document's API version: {why}");
+            self.unconvertible.insert(key);
+            None
+        }))
+    }
+}
