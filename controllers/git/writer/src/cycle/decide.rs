@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::object_diff::DiffBase;
-use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome};
+use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome, Policy};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
@@ -15,6 +15,8 @@ use super::git_context::GitContext;
 use super::keep::Planned;
 use super::order::Cycle;
 use super::projection::CommitError;
+use super::recovered::changed_by_others;
+use super::shared::{SharedEdits, SnapshotReducer};
 use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
 use crate::commit_message::{LiveCommit, Message, ReconcileCommit};
@@ -48,14 +50,16 @@ impl Cycle<'_> {
             return Ok(DraftResult::Suspended);
         }
         let policy = self.git.policy(&target, target.prune, &draft.types());
-        let kept = self.changed_by_others(draft, &policy)?;
+        let kept = changed_by_others(&mut self.history(), draft, &policy)?;
         let snapshot = match self.attempt()?.snapshot(&target.folder) {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
         };
         let reduced = match (&draft.kind, &draft.base) {
             (DraftKind::Resync(objects), Some(base)) => {
-                self.reduce_snapshot(objects, base, &snapshot.files, &policy)?
+                let catalogs = Arc::clone(&self.git.catalogs);
+                SnapshotReducer::new(self.history(), &*catalogs, base, &policy)
+                    .reduce(objects, &snapshot.files)?
             }
             _ => None,
         };
@@ -81,7 +85,7 @@ impl Cycle<'_> {
         if target.coordination.is_some() && !refused.is_empty() {
             let upserts = manifests::DecidedActions::capturing(&intents).upserts;
             let edited = upserts.iter().map(|object| object.id());
-            findings.reappliable = self.existing(
+            findings.reappliable = self.git.folders.existing(
                 &target.folder,
                 edited.filter(|id| refused.contains_key(*id)),
             );
@@ -118,6 +122,27 @@ impl Cycle<'_> {
         }
     }
 
+    /// Plans a draft of a shared folder, and adds its refused fields to the findings.
+    fn plan_shared(
+        &mut self,
+        draft: &Draft,
+        files: &Files,
+        intents: &mut [Intent],
+        policy: &Policy,
+        findings: &mut Findings,
+    ) -> Result<Outcome, CycleError> {
+        let key = draft.target_key();
+        let edits = SharedEdits::new(key, policy, &self.request, &self.outcome);
+        edits.recall_refusals(intents);
+        let mut outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+        if edits.clear_refusals(&mut self.history(), intents, &outcome)? {
+            outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+        }
+        let refused = SharedEdits::refused_fields(intents, &outcome);
+        findings.refused_fields.extend(refused);
+        Ok(outcome)
+    }
+
     /// Returns the target's current settings, unless the name now belongs to a different target: a draft must never be
     /// written into a folder that it was not meant for.
     fn planned_for(&self, draft: &Draft) -> Arc<TargetConfig> {
@@ -142,8 +167,7 @@ impl Cycle<'_> {
         proposals: Vec<OverwrittenCommit>,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
-        let save = self.save_of(draft.id).map(|save| &save.accepted.save);
-        let requested = save.and_then(|save| save.message.as_deref());
+        let requested = self.saves.message(draft.id);
         let mut message = message(draft, &target, &objects, requested);
         super::overwrite::note_in_message(&mut message.text, &proposals);
         super::overwrite::merge(&mut overwritten, proposals);

@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 use manifests::plan::Defaults;
 use manifests::{Encryption, Folder, Outcome, Policy, TypeCatalog};
 pub use model::Fence;
-use model::{CommitId, DesiredObject, FileTree, FolderPath, ServedType, Signature, TargetKey};
+use model::{
+    CommitId, DesiredObject, FileTree, FolderPath, ResourceId, ServedType, Signature, TargetKey,
+};
 use planning::Planner;
 use repository::{Attempt, ObjectFormat, Remote, SigningKey, Store};
 
@@ -149,6 +151,18 @@ impl Folders {
         self.0
             .entry(path.clone())
             .or_insert_with(|| Folder::new(path.clone()))
+    }
+
+    /// Returns those of the objects that have a document or are built in the folder as it was last planned.
+    pub(super) fn existing<'a>(
+        &mut self,
+        folder: &FolderPath,
+        objects: impl Iterator<Item = &'a ResourceId>,
+    ) -> Vec<ResourceId> {
+        let Ok(folder) = self.known(folder).accept() else {
+            return Vec::new();
+        };
+        objects.filter(|id| folder.contains(id)).cloned().collect()
     }
 
     /// Forgets the folders that no target has any more.

@@ -9,6 +9,7 @@ mod cycle_error;
 mod decide;
 mod eviction;
 mod git_context;
+mod history;
 mod inspection;
 mod keep;
 mod order;

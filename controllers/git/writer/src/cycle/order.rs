@@ -6,20 +6,19 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use model::{CommitId, TargetKey, TypeId};
-use repository::{Advertisement, History, HistoryEnd, SigningKey};
+use repository::{Advertisement, SigningKey};
 use status_store::{ProvedBy, PublicationErrorKind};
 
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::{BaseCommit, GitContext};
-use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, Unanswered, pull_request};
+use super::history::History;
+use super::saves::Saves;
+use super::shared::Queries;
+use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, pull_request};
 use crate::state::PendingWrite;
 
 /// Maximum number of consecutive lost races in one cycle.
 const ATTEMPTS: u32 = 5;
-/// Maximum number of external commits searched for one of ours.
-const SEARCHED: u32 = 1000;
-/// Factor by which each fetch of that search deepens the history.
-const DEEPER: NonZeroU32 = NonZeroU32::new(10).expect("because ten is not zero");
 
 /// One run of the job.
 pub(super) struct Cycle<'a> {
@@ -42,6 +41,7 @@ pub(super) struct Cycle<'a> {
     depth: NonZeroU32,
     /// The signing key, cached on first use.
     pub signing: Option<Option<Arc<SigningKey>>>,
+    pub saves: Saves,
     pub pull_request: pull_request::CycleState,
 }
 
@@ -56,10 +56,11 @@ pub(super) enum Pushed {
 
 impl GitContext {
     /// Runs one cycle. Blocks on network and disk I/O.
-    pub fn run(&mut self, request: CycleRequest) -> CycleOutcome {
+    pub fn run(&mut self, mut request: CycleRequest) -> CycleOutcome {
         let pending = request.pending.clone();
         let mut cycle = Cycle {
             pull_request: pull_request::CycleState::new(self.proposal.as_deref()),
+            saves: Saves::new(std::mem::take(&mut request.saves)),
             git: self,
             request,
             outcome: CycleOutcome::default(),
@@ -103,7 +104,8 @@ impl Cycle<'_> {
             || self.git.proposal.is_some()
             || !self.request.unanswered.is_empty()
             || !self.request.doubtful.is_empty()
-            || self.has_undecided_save()
+            // A save's "already present" must be true of the remote, not of the cache.
+            || self.saves.wait_for(self.request.drafts.iter().map(|it| it.id))
             || self.request.history != writer_state::applier::HistoryQueries::default()
             || self.git.base_commit.is_none();
         if needs_ls_remote {
@@ -114,7 +116,9 @@ impl Cycle<'_> {
             self.settle_unanswered()?;
             self.prepare_branch()?;
         }
-        self.answer_queries()?;
+        let queries = std::mem::take(&mut self.request.history);
+        let catalogs = Arc::clone(&self.git.catalogs);
+        self.outcome.history = Queries::new(self.history(), &*catalogs).answer(queries)?;
         let mut losses = 0;
         while losses < ATTEMPTS {
             if self.outcome.lost_races > 0 && Instant::now() >= deadline {
@@ -186,6 +190,15 @@ impl Cycle<'_> {
         )))
     }
 
+    pub(super) fn history(&mut self) -> History<'_> {
+        History::new(
+            self.git,
+            &self.request.committer,
+            &mut self.depth,
+            &mut self.outcome.fetches,
+        )
+    }
+
     fn forget_folders(&mut self) {
         let targets = &self.request.targets;
         let pending = &self.pending;
@@ -210,7 +223,7 @@ impl Cycle<'_> {
         };
         let mut through = None;
         for sent in self.request.unanswered.clone() {
-            if tip == sent.commit || self.history_holds(&tip, &sent)? {
+            if tip == sent.commit || self.history().contains(&tip, &sent)? {
                 through = through.max(sent.through);
             }
         }
@@ -235,58 +248,11 @@ impl Cycle<'_> {
             return Ok(false);
         };
         for sent in self.request.doubtful.clone() {
-            if tip == sent.commit || self.history_holds(&tip, &sent)? {
+            if tip == sent.commit || self.history().contains(&tip, &sent)? {
                 self.outcome.landed.insert(sent.commit);
             }
         }
         Ok(!self.outcome.landed.is_empty())
-    }
-
-    /// Returns whether a sent commit is in the tip's history, fetching more history if needed.
-    pub(super) fn history_holds(
-        &mut self,
-        tip: &CommitId,
-        sent: &Unanswered,
-    ) -> Result<bool, CycleError> {
-        let history = self.search_history(tip, sent.on.as_ref(), |history| {
-            history.contains(&sent.commit)
-        })?;
-        match history.end {
-            _ if history.contains(&sent.commit) => Ok(true),
-            // When in doubt, write twice rather than never.
-            HistoryEnd::Complete | HistoryEnd::Shallow => Ok(false),
-            // A store contains only fetched or accepted commits, so ours is in it if it landed further down.
-            HistoryEnd::Limit => self
-                .git
-                .opened_store()?
-                .has(&sent.commit)
-                .map_err(|error| from_store(&error)),
-        }
-    }
-
-    /// Returns the commits after `base`, deepening the history until it is enough, complete or at the limit.
-    pub(super) fn search_history(
-        &mut self,
-        tip: &CommitId,
-        base: Option<&CommitId>,
-        is_enough: impl Fn(&History) -> bool,
-    ) -> Result<History, CycleError> {
-        let GitContext { remote, store, .. } = &mut *self.git;
-        let store = store.as_mut().ok_or_else(store_is_closed)?;
-        loop {
-            let history = store.history_between(tip, base, SEARCHED as usize);
-            let history = history.map_err(|error| from_store(&error))?;
-            if history.end != HistoryEnd::Shallow
-                || self.depth.get() >= SEARCHED
-                || is_enough(&history)
-            {
-                return Ok(history);
-            }
-            self.depth = self.depth.saturating_mul(DEEPER);
-            let deepened = remote.deepen(store, tip, self.depth);
-            deepened.map_err(|error| from_remote(&error))?;
-            self.outcome.fetches.push(FetchReason::Unanswered);
-        }
     }
 
     /// Reads the remote's refs and fetches what is missing. Returns whether the base commit changed.

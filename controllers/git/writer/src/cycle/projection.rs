@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use manifests::{FileEdit, Intent, PruneMode};
+use manifests::{Intent, Outcome, PruneMode};
 use model::{Author, CommitId, Now, Refusal, RefusalScope};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
@@ -237,19 +237,25 @@ impl Cycle<'_> {
             .ok_or_else(no_projection)
     }
 
-    /// Makes one commit. Its bytes follow from the arguments and the tree alone.
-    pub(super) fn commit(
+    /// Commits a plan. If it changes nothing, the write's save may ask for an empty commit.
+    pub(super) fn commit_plan(
         &mut self,
+        write: WriteId,
         message: &str,
         author: &Author,
         closed_at: Now,
-        edits: &[FileEdit],
+        plan: &Outcome,
     ) -> Result<Option<CommitId>, CommitError> {
-        let edits: Vec<_> = edits.iter().map(super::decide::tree_edit).collect();
-        self.commit_edits(message, author, closed_at, &edits)
+        let edits: Vec<_> = plan.edits.iter().map(super::decide::tree_edit).collect();
+        match self.commit_edits(message, author, closed_at, &edits)? {
+            None if self.saves.want_empty_commit(write, plan) => {
+                self.add_commit(message, author, closed_at, None)
+            }
+            commit => Ok(commit),
+        }
     }
 
-    /// Makes one commit of edits of files.
+    /// Makes one commit of edits of files. Its bytes follow from the arguments and the tree alone.
     pub(super) fn commit_edits(
         &mut self,
         message: &str,

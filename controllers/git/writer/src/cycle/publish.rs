@@ -197,7 +197,9 @@ impl Cycle<'_> {
         for write in &self.pending {
             numbers.extend(&write.numbers);
         }
-        let saves = self.sent_saves(&mut numbers);
+        let saves = self
+            .saves
+            .sent_with(&self.pending, &self.outcome, &mut numbers);
         let Some(ledger) = self.git.ledger.as_ref().filter(|_| !numbers.is_empty()) else {
             return Ok(());
         };

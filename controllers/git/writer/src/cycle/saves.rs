@@ -1,57 +1,54 @@
-//! The part of a cycle that concerns saves: their empty commits and their record in the journal.
+//! The saves of a cycle: their messages, their empty commits and their record in the journal.
+
+use std::sync::Arc;
 
 use manifests::Outcome;
-use model::{Author, CommitId, Now};
 use writer_state::save::{SaveWrite, SentSave};
 
-use super::order::Cycle;
-use super::projection::CommitError;
+use super::CycleOutcome;
 use crate::journal::Numbers;
-use crate::state::WriteId;
+use crate::state::{PendingWrite, WriteId};
 
-impl Cycle<'_> {
-    /// Returns the save that a write carries.
-    pub(super) fn save_of(&self, write: WriteId) -> Option<&SaveWrite> {
-        self.request.saves.iter().find(|save| save.write == write)
+/// The saves that the writes of one cycle carry.
+pub(super) struct Saves(Vec<SaveWrite>);
+
+impl Saves {
+    pub(super) fn new(saves: Vec<SaveWrite>) -> Self {
+        Self(saves)
     }
 
-    /// Returns whether a save waits to be decided. "Already present" must be true of the remote, not of the cache.
-    pub(super) fn has_undecided_save(&self) -> bool {
-        let mut drafts = self.request.drafts.iter();
-        drafts.any(|draft| self.save_of(draft.id).is_some())
+    /// Returns whether one of the writes carries a save.
+    pub(super) fn wait_for(&self, mut writes: impl Iterator<Item = WriteId>) -> bool {
+        writes.any(|write| self.of(write).is_some())
     }
 
-    /// Commits a plan. If it changes nothing and refuses nothing, the write's save may ask for an empty commit.
-    pub(super) fn commit_plan(
-        &mut self,
-        write: WriteId,
-        message: &str,
-        author: &Author,
-        closed_at: Now,
-        plan: &Outcome,
-    ) -> Result<Option<CommitId>, CommitError> {
-        let commit = self.commit(message, author, closed_at, &plan.edits)?;
-        let asks_for_empty =
-            |save: &SaveWrite| save.accepted.save.commit_empty && save.failure.is_none();
-        if commit.is_some()
-            || !self.save_of(write).is_some_and(asks_for_empty)
-            || !plan.folder.is_accepted()
-            || plan.refusals().next().is_some()
-        {
-            return Ok(commit);
-        }
-        self.add_commit(message, author, closed_at, None)
+    /// Returns the commit message that the write's save asks for.
+    pub(super) fn message(&self, write: WriteId) -> Option<&str> {
+        self.of(write)?.accepted.save.message.as_deref()
     }
 
-    /// Returns the saves of the push that is about to be sent, and adds their numbers to the push's.
-    pub(super) fn sent_saves(&self, numbers: &mut Numbers) -> Vec<SentSave> {
+    /// Returns whether a plan that changes nothing gets an empty commit: its save asks for one, and nothing is refused.
+    pub(super) fn want_empty_commit(&self, write: WriteId, plan: &Outcome) -> bool {
+        self.of(write)
+            .is_some_and(|save| save.accepted.save.commit_empty && save.failure.is_none())
+            && plan.folder.is_accepted()
+            && plan.refusals().next().is_none()
+    }
+
+    /// Returns the saves of the writes that are about to be pushed, and adds their numbers to the push's.
+    pub(super) fn sent_with(
+        &self,
+        writes: &[Arc<PendingWrite>],
+        so_far: &CycleOutcome,
+        numbers: &mut Numbers,
+    ) -> Vec<SentSave> {
         let mut sent = Vec::new();
-        for save in &self.request.saves {
-            let Some(write) = self.pending.iter().find(|write| write.id == save.write) else {
+        for save in &self.0 {
+            let Some(write) = writes.iter().find(|write| write.id == save.write) else {
                 continue;
             };
             let mut save = save.clone();
-            save.note_refusals(&self.outcome);
+            save.note_refusals(so_far);
             numbers.insert(save.accepted.number);
             sent.push(SentSave {
                 uid: save.accepted.save.uid.clone(),
@@ -59,5 +56,9 @@ impl Cycle<'_> {
             });
         }
         sent
+    }
+
+    fn of(&self, write: WriteId) -> Option<&SaveWrite> {
+        self.0.iter().find(|save| save.write == write)
     }
 }

@@ -32,10 +32,10 @@ impl Cycle<'_> {
         }
         let fetch = Fetch {
             sequence: 0,
-            from: self.parent_tip_after(None)?,
+            from: self.git.branch_cache.parent_tip_after(None)?,
             to: self.git.projection.as_ref()?.root.clone()?,
         };
-        let blind = self.read_at(&fetch.from, policy, |parent| {
+        let blind = self.history().read_at(&fetch.from, policy, |parent| {
             let mut blind = Vec::new();
             for object in &outcome.decided.upserts {
                 if is_blind_write(draft, object, outcome, parent)? {

@@ -87,7 +87,7 @@ impl Cycle<'_> {
             }
             if !authors.is_empty() {
                 let policy = self.git.policy(target, target.prune, &[]);
-                self.compare_at(&policy, &base, tip, |old, new| {
+                self.history().compare_at(&policy, &base, tip, |old, new| {
                     for (id, authors) in authors {
                         changes.extend(operation(old, new, &id)?.map(|it| (id, (it, authors))));
                     }
@@ -133,12 +133,15 @@ impl Cycle<'_> {
         }
         let (parent, files) = (summary.parent.clone(), summary.files.clone());
         let policy = self.git.policy(target, target.prune, &[]);
-        let objects =
-            match parent.filter(|_| self.git.folders.known(&target.folder).reads_any(&files)) {
-                None => Vec::new(),
-                Some(_) if Instant::now() > deadline => return Ok(None),
-                Some(parent) => self.compare_at(&policy, &parent, commit, changed_objects)?,
-            };
+        let objects = match parent
+            .filter(|_| self.git.folders.known(&target.folder).reads_any(&files))
+        {
+            None => Vec::new(),
+            Some(_) if Instant::now() > deadline => return Ok(None),
+            Some(parent) => self
+                .history()
+                .compare_at(&policy, &parent, commit, changed_objects)?,
+        };
         self.summary(commit)?
             .objects
             .insert(target.key.clone(), objects.clone());

@@ -117,7 +117,7 @@ impl Commits for Cycle<'_> {
     type Error = Error;
 
     fn has(&mut self, commit: &CommitId) -> Result<bool, Error> {
-        Ok(self.fetch_if_there(commit)?)
+        Ok(self.history().fetch_if_there(commit)?)
     }
 
     fn divergence(

@@ -61,6 +61,22 @@ pub(super) enum Error {
     Permanent(String),
 }
 
+impl BranchCache {
+    /// Returns the tip of the pull request's base, unless only the branch has the commit.
+    pub(super) fn parent_tip_after(&self, commit: Option<&CommitId>) -> Option<CommitId> {
+        let is_own = commit.is_some_and(|commit| self.commits.contains_key(commit));
+        self.fetched.clone().filter(|_| !is_own)
+    }
+
+    /// Returns what others have committed to a pull request's branch, and our reverts of closed changes.
+    pub(super) fn reviewers_commits(&self) -> Vec<super::history::Step> {
+        let commits = self.commits.iter().filter(|(_, it)| !it.is_mirrored);
+        commits
+            .map(|(commit, it)| (commit.clone(), it.parent.clone()))
+            .collect()
+    }
+}
+
 impl CycleState {
     pub(super) fn new(proposal: Option<&Proposal>) -> Self {
         Self {
@@ -86,26 +102,6 @@ impl Cycle<'_> {
             .and_then(|name| advertisement.branch(name).cloned());
         self.outcome.parent.clone_from(&tip);
         git.branch_cache.parent = name.zip(tip);
-    }
-
-    /// Returns the tip of the pull request's base, unless only the branch has the commit.
-    pub(super) fn parent_tip_after(&self, commit: Option<&CommitId>) -> Option<CommitId> {
-        let cache = &self.git.branch_cache;
-        let is_own = commit.is_some_and(|commit| cache.commits.contains_key(commit));
-        cache.fetched.clone().filter(|_| !is_own)
-    }
-
-    /// Returns what others have committed to a pull request's branch, and our reverts of closed changes.
-    pub(super) fn reviewers_commits(&self) -> Vec<super::recovered::Step> {
-        let commits = self
-            .git
-            .branch_cache
-            .commits
-            .iter()
-            .filter(|(_, it)| !it.is_mirrored);
-        commits
-            .map(|(commit, it)| (commit.clone(), it.parent.clone()))
-            .collect()
     }
 
     /// Records that the pending writes were pushed.

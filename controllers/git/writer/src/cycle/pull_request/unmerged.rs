@@ -74,13 +74,15 @@ impl Cycle<'_> {
             {
                 continue;
             }
-            let differing = self.compare_at(policy, &parent, commit, |parent, other| {
-                let mut differing = BTreeSet::new();
-                for id in &objects {
-                    differing.extend(operation(parent, other, id)?.map(|_| id.clone()));
-                }
-                Ok(Some(differing))
-            })?;
+            let differing =
+                self.history()
+                    .compare_at(policy, &parent, commit, |parent, other| {
+                        let mut differing = BTreeSet::new();
+                        for id in &objects {
+                            differing.extend(operation(parent, other, id)?.map(|_| id.clone()));
+                        }
+                        Ok(Some(differing))
+                    })?;
             // In a folder that cannot be read, any object may differ.
             objects = differing.unwrap_or(objects);
         }

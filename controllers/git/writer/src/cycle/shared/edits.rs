@@ -1,4 +1,4 @@
-//! Plans the edits of a shared folder, which the planner may refuse only because it sees nothing but the tip.
+//! Checks the edits of a shared folder, which the planner may refuse only because it sees nothing but the tip.
 //!
 //! A value that the tip lacks may be that of the applied commit, and a document that it lacks may have been removed a
 //! moment ago. Earlier commits are read only after such a refusal.
@@ -9,13 +9,12 @@ use std::sync::Arc;
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Outcome, Policy, has_token_at};
 use model::fields::Replaced;
-use model::{DesiredObject, Files, ReadError, RefusalCode, ResourceId};
+use model::{DesiredObject, ReadError, RefusalCode, ResourceId, TargetKey};
 use status_store::Leftover;
-use writer_state::applier::{Findings, SharedFolder};
+use writer_state::applier::SharedFolder;
 
-use crate::cycle::order::Cycle;
-use crate::cycle::{CycleError, DraftResult};
-use crate::state::Draft;
+use crate::cycle::history::History;
+use crate::cycle::{CycleError, CycleOutcome, CycleRequest, DraftResult};
 
 /// How many commits are read if none is known to be applied.
 const RECENT_COMMITS: usize = 50;
@@ -25,82 +24,97 @@ const MAX_READ: usize = 250;
 /// The refused objects that an earlier commit may clear.
 type Refused = BTreeMap<ResourceId, DesiredObject>;
 
-impl Cycle<'_> {
-    /// Plans a draft of a shared folder, and adds its refused fields to the findings.
-    pub(in crate::cycle) fn plan_shared(
-        &mut self,
-        draft: &Draft,
-        files: &Files,
-        intents: &mut [Intent],
-        policy: &Policy,
-        findings: &mut Findings,
-    ) -> Result<Outcome, CycleError> {
-        let key = draft.target_key();
-        let folder = self.request.shared.get(key).cloned().unwrap_or_default();
-        let decided = self
-            .outcome
-            .drafts
-            .iter()
-            .filter_map(|one| match &one.result {
-                DraftResult::Classified(verdict)
-                    if self
-                        .request
-                        .drafts
-                        .iter()
-                        .any(|it| it.id == one.id && it.target_key() == key) =>
-                {
-                    Some(&verdict.findings.refused_fields)
-                }
-                _ => None,
-            });
-        let known: Vec<&Leftover> = decided.flatten().chain(&folder.refused_fields).collect();
-        if !known.is_empty() {
-            upserts(intents).for_each(|object| recall_refused_fields(object, &known));
+/// The earlier commits and refusals that the edits of one draft are checked against.
+pub(in crate::cycle) struct SharedEdits<'a> {
+    folder: SharedFolder,
+    policy: &'a Policy,
+}
+
+impl<'a> SharedEdits<'a> {
+    /// Takes what the state machine knows of the target, and the fields that this cycle has refused since.
+    pub(in crate::cycle) fn new(
+        target: &TargetKey,
+        policy: &'a Policy,
+        request: &CycleRequest,
+        so_far: &CycleOutcome,
+    ) -> Self {
+        let mut folder = request.shared.get(target).cloned().unwrap_or_default();
+        for decided in &so_far.drafts {
+            let mut drafts = request.drafts.iter();
+            if let DraftResult::Classified(verdict) = &decided.result
+                && drafts.any(|it| it.id == decided.id && it.target_key() == target)
+            {
+                let fields = &verdict.findings.refused_fields;
+                folder.refused_fields.extend_from_slice(fields);
+            }
         }
-        let mut outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+        Self { folder, policy }
+    }
+
+    /// Has the edits of fields that were refused before refused again.
+    pub(in crate::cycle) fn recall_refusals(&self, intents: &mut [Intent]) {
+        let known = &self.folder.refused_fields;
+        if !known.is_empty() {
+            upserts(intents).for_each(|object| recall_refused_fields(object, known));
+        }
+    }
+
+    /// Clears the refused edits that an earlier commit explains. Returns whether to plan again.
+    pub(in crate::cycle) fn clear_refusals(
+        &self,
+        history: &mut History<'_>,
+        intents: &mut [Intent],
+        outcome: &Outcome,
+    ) -> Result<bool, CycleError> {
         let mut refused: Refused = upserts(intents)
-            .filter(|object| may_be_cleared(object, &outcome))
+            .filter(|object| may_be_cleared(object, outcome))
             .map(|object| (object.id().clone(), DesiredObject::clone(object)))
             .collect();
-        if !refused.is_empty() {
-            self.clear(&mut refused, &outcome, &folder, policy)?;
-            let mut is_changed = false;
-            for object in upserts(intents) {
-                if let Some(cleared) = refused.remove(object.id()).filter(|it| it != &**object) {
-                    (*object, is_changed) = (Arc::new(cleared), true);
-                }
-            }
-            if is_changed {
-                outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+        if refused.is_empty() {
+            return Ok(false);
+        }
+        self.clear(history, &mut refused, outcome)?;
+        let mut is_changed = false;
+        for object in upserts(intents) {
+            if let Some(cleared) = refused.remove(object.id()).filter(|it| it != &**object) {
+                (*object, is_changed) = (Arc::new(cleared), true);
             }
         }
+        Ok(is_changed)
+    }
+
+    /// Returns the edited fields that are refused because Git does not supply them or their object.
+    pub(in crate::cycle) fn refused_fields(
+        intents: &mut [Intent],
+        outcome: &Outcome,
+    ) -> Vec<Leftover> {
         let mut fields = outcome.supplied.clone();
         for object in upserts(intents)
-            .filter(|it| refusal_code(it, &outcome) == Some(RefusalCode::AppliedElsewhere))
+            .filter(|it| refusal_code(it, outcome) == Some(RefusalCode::AppliedElsewhere))
         {
             let changed = object.changed_fields().unwrap_or_default().iter();
             fields.extend(changed.map(|field| (object.id().clone(), field.clone())));
         }
-        findings
-            .refused_fields
-            .extend(fields.iter().map(|(id, field)| Leftover {
+        fields
+            .iter()
+            .map(|(id, field)| Leftover {
                 object: id.to_string(),
                 field: field.to_string(),
                 manager: String::new(),
-            }));
-        Ok(outcome)
+            })
+            .collect()
     }
 
     /// Returns whether a removed document had a reference to a secret, whose value the object has in its place.
     fn had_reference(
-        &mut self,
+        &self,
+        history: &mut History<'_>,
         object: &DesiredObject,
-        folder: &SharedFolder,
-        policy: &Policy,
     ) -> Result<bool, CycleError> {
-        let (live, recent) = (object.value().into(), self.recent_commits(folder)?);
+        let Self { folder, policy } = self;
+        let (live, recent) = (object.value().into(), self.recent_commits(history)?);
         for commit in folder.applied.iter().chain(&folder.earlier).chain(&recent) {
-            let document = self.read_at(commit, policy, |earlier| earlier.value(object.id()))?;
+            let document = history.read_at(commit, policy, |earlier| earlier.value(object.id()))?;
             if let Some(document) = document.flatten() {
                 return Ok(manifests::has_reference(&document, &live));
             }
@@ -109,12 +123,12 @@ impl Cycle<'_> {
     }
 
     fn clear(
-        &mut self,
+        &self,
+        history: &mut History<'_>,
         refused: &mut Refused,
         outcome: &Outcome,
-        folder: &SharedFolder,
-        policy: &Policy,
     ) -> Result<(), CycleError> {
+        let Self { folder, policy } = self;
         let substitutes = policy.sharing.as_ref().is_some_and(|it| it.substitutes);
         let has_no_document = |id: &ResourceId| outcome.supplied.iter().all(|(of, _)| of != id);
         let (mut missing, mut edited): (Vec<_>, Vec<_>) = refused
@@ -130,10 +144,11 @@ impl Cycle<'_> {
                 .any(|left| left.object == name && left.field.is_empty());
             for commit in &folder.applied {
                 is_removed = is_removed
-                    || self.read_at(commit, policy, |applied| Ok(applied.contains(object.id())))?
+                    || history
+                        .read_at(commit, policy, |applied| Ok(applied.contains(object.id())))?
                         == Some(true);
             }
-            if is_removed && !self.had_reference(object, folder, policy)? {
+            if is_removed && !self.had_reference(history, object)? {
                 **object = object.clone().with_applier(None);
             }
         }
@@ -144,14 +159,14 @@ impl Cycle<'_> {
         };
         for commit in folder.applied.iter().chain(&folder.earlier) {
             if is_open(&edited) {
-                self.read_at(commit, policy, |applied| {
+                history.read_at(commit, policy, |applied| {
                     keep_supplied(&mut edited, applied)
                 })?;
             }
         }
         if is_open(&edited) {
-            for commit in self.recent_commits(folder)? {
-                self.read_at(&commit, policy, |applied| {
+            for commit in self.recent_commits(history)? {
+                history.read_at(&commit, policy, |applied| {
                     keep_supplied(&mut edited, applied)
                 })?;
             }
@@ -161,19 +176,23 @@ impl Cycle<'_> {
 
     /// Returns the commits that may have been applied unseen.
     fn recent_commits(
-        &mut self,
-        folder: &SharedFolder,
+        &self,
+        history: &mut History<'_>,
     ) -> Result<Vec<model::CommitId>, CycleError> {
+        let folder = &self.folder;
         let mut commits = Vec::new();
         for base in folder.backlog_base.iter().chain(folder.applied.first()) {
             // There are none after a base that a forced push has removed.
             if commits.is_empty() {
-                commits = self.commits_since(base)?;
+                commits = history.commits_since(base)?;
             }
         }
-        if let Some(tip) = self.tip_after(None).filter(|_| folder.applied.is_empty()) {
-            let history = self.search_history(&tip, None, |it| it.commits.len() >= RECENT_COMMITS);
-            commits = history?.commits;
+        if let Some(tip) = history
+            .tip_after(None)
+            .filter(|_| folder.applied.is_empty())
+        {
+            let recent = history.search(&tip, None, |it| it.commits.len() >= RECENT_COMMITS);
+            commits = recent?.commits;
             commits.truncate(RECENT_COMMITS);
         }
         commits.truncate(MAX_READ);
@@ -187,7 +206,7 @@ fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<DesiredObjec
 }
 
 /// The user owns a refused field afterwards, so the next edit or snapshot does not show that it is not Git's.
-fn recall_refused_fields(object: &mut Arc<DesiredObject>, known: &[&Leftover]) {
+fn recall_refused_fields(object: &mut Arc<DesiredObject>, known: &[Leftover]) {
     let name = object.id().to_string();
     let changed = object.changed_fields().unwrap_or_default().iter();
     let recalled = changed

@@ -3,78 +3,60 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::plan::RenderedFolder;
 use manifests::{Intent, Policy, PruneMode};
-use model::{DesiredObject, FileTree, Files, Namespace, Snapshot};
+use model::{DesiredObject, Files, Namespace, Snapshot};
 use planning::compare::{Reduction, distrust_lists};
 use writer_state::applier::{Findings, SnapshotBase};
 
-use super::MAX_COMMITS;
-use crate::cycle::CycleError;
-use crate::cycle::cycle_error::{from_read, store_is_closed};
-use crate::cycle::git_context::GitContext;
-use crate::cycle::order::Cycle;
+use crate::cycle::history::{History, MAX_COMMITS};
+use crate::cycle::{Catalogs, CycleError};
 
-impl Cycle<'_> {
+/// Reduces one snapshot to what users changed.
+pub(in crate::cycle) struct SnapshotReducer<'a> {
+    history: History<'a>,
+    catalogs: &'a dyn Catalogs,
+    base: &'a SnapshotBase,
+    policy: &'a Policy,
+}
+
+impl<'a> SnapshotReducer<'a> {
+    pub(in crate::cycle) fn new(
+        history: History<'a>,
+        catalogs: &'a dyn Catalogs,
+        base: &'a SnapshotBase,
+        policy: &'a Policy,
+    ) -> Self {
+        Self {
+            history,
+            catalogs,
+            base,
+            policy,
+        }
+    }
+
     /// Returns the intent to plan on `files`, or `None` if the folder is refused.
-    pub(in crate::cycle) fn reduce_snapshot(
-        &mut self,
+    pub(in crate::cycle) fn reduce(
+        mut self,
         snapshot: &Snapshot,
-        base: &SnapshotBase,
         files: &Files,
-        policy: &Policy,
     ) -> Result<Option<(Intent, Findings)>, CycleError> {
-        let root = self
-            .git
-            .base_commit
-            .as_ref()
-            .and_then(|base| base.root.as_ref());
-        let earlier = match base.commit.as_ref().filter(|commit| Some(*commit) != root) {
-            Some(commit) => self.files_at(commit, &policy.folder)?,
-            None => None,
-        };
-        let GitContext {
-            store,
-            projection,
-            folders,
-            earlier_folders,
-            ..
-        } = &mut *self.git;
-        let (store, projection) = store
-            .as_ref()
-            .zip(projection.as_ref())
-            .ok_or_else(store_is_closed)?;
-        let mut reduce = || {
-            let tree = FileTree {
-                files,
-                contents: &projection.attempt,
-            };
-            let Some(tip) = RenderedFolder::read(folders.known(&policy.folder), tree, policy)?
-            else {
-                return Ok(None);
-            };
-            let earlier = match &earlier {
-                Some(files) => {
-                    let tree = FileTree {
-                        files,
-                        contents: store,
-                    };
-                    RenderedFolder::read(earlier_folders.known(&policy.folder), tree, policy)?
-                }
-                None => None,
-            };
-            Reduction::of(snapshot, base, tip, earlier).map(Some)
-        };
-        let Some(mut reduction) = reduce().map_err(|error| from_read(&error))? else {
+        let (base, policy) = (self.base, self.policy);
+        let compared =
+            self.history
+                .compare_pending(policy, files, base.commit.as_ref(), |tip, earlier| {
+                    Reduction::of(snapshot, base, tip, earlier)
+                });
+        let Some(mut reduction) = compared? else {
             return Ok(None);
         };
         if policy.prune == PruneMode::Always {
-            self.limit_sweep(&mut reduction, snapshot, base);
+            self.limit_sweep(&mut reduction, snapshot);
         }
-        self.excuse_removals(&mut reduction, base, policy)?;
-        self.excuse_reverts(&mut reduction, base, policy)?;
+        self.excuse_removals(&mut reduction)?;
+        self.excuse_reverts(&mut reduction)?;
         if let Some(applied) = base.next.as_ref().filter(|_| base.finds_leftovers) {
-            self.read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
+            self.history
+                .read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
         }
         let (mut intent, findings) = reduction.finish();
         if policy.sharing.as_ref().is_some_and(|it| it.substitutes) {
@@ -93,8 +75,8 @@ impl Cycle<'_> {
     }
 
     /// Sweeps only what an applier has and the cluster still lacks, outside of namespaces that are being deleted.
-    fn limit_sweep(&self, reduction: &mut Reduction<'_>, snapshot: &Snapshot, base: &SnapshotBase) {
-        let (catalogs, target, served) = (&self.git.catalogs, &snapshot.target, &snapshot.served);
+    fn limit_sweep(&self, reduction: &mut Reduction<'_>, snapshot: &Snapshot) {
+        let (catalogs, target, served) = (self.catalogs, &snapshot.target, &snapshot.served);
         // The inventories were read after the snapshot, so they can have objects that were created since.
         let read_live = |namespace: Option<&Namespace>| {
             if namespace.is_some_and(|it| catalogs.is_terminating(target, it)) {
@@ -105,7 +87,7 @@ impl Cycle<'_> {
         };
         let mut live: BTreeMap<_, Option<BTreeSet<_>>> = BTreeMap::new();
         reduction.limit_sweep(|id| {
-            let mut inventories = base.inventories.iter();
+            let mut inventories = self.base.inventories.iter();
             inventories.any(|it| it.contains(id, &served.kind))
                 && (live.entry(id.namespace.clone()))
                     .or_insert_with(|| read_live(id.namespace.as_ref()))
@@ -115,16 +97,13 @@ impl Cycle<'_> {
     }
 
     /// Keeps what any commit that may have been applied lacks.
-    fn excuse_removals(
-        &mut self,
-        reduction: &mut Reduction<'_>,
-        base: &SnapshotBase,
-        policy: &Policy,
-    ) -> Result<(), CycleError> {
+    fn excuse_removals(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
+        let (base, policy) = (self.base, self.policy);
         let mut read = BTreeSet::new();
         for applied in &base.applied {
             if reduction.has_doubtful_removals()
                 && self
+                    .history
                     .read_at(applied, policy, |folder| reduction.excuse_removals(folder))?
                     .is_none()
             {
@@ -135,13 +114,14 @@ impl Cycle<'_> {
             if !reduction.has_doubtful_removals() {
                 break;
             }
-            let commits = self.commits_since(start)?;
+            let commits = self.history.commits_since(start)?;
             if commits.len() >= MAX_COMMITS {
                 reduction.excuse_all_removals();
             }
             for commit in commits {
                 if reduction.has_doubtful_removals() && read.insert(commit.clone()) {
-                    self.read_at(&commit, policy, |folder| reduction.excuse_removals(folder))?;
+                    self.history
+                        .read_at(&commit, policy, |folder| reduction.excuse_removals(folder))?;
                 }
             }
         }
@@ -149,28 +129,29 @@ impl Cycle<'_> {
     }
 
     /// Leaves out what was mirrored after the base commit, and reverted by somebody else.
-    fn excuse_reverts(
-        &mut self,
-        reduction: &mut Reduction<'_>,
-        base: &SnapshotBase,
-        policy: &Policy,
-    ) -> Result<(), CycleError> {
+    fn excuse_reverts(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
+        let (base, policy) = (self.base, self.policy);
         let (Some(since), Some(tip), true) = (
             &base.commit,
-            self.tip_after(base.commit.as_ref()),
+            self.history.tip_after(base.commit.as_ref()),
             reduction.has_unseen_edits(),
         ) else {
             return Ok(());
         };
-        let mut foreign = self.foreign_commits(tip, Some(since))?.unwrap_or_default();
-        foreign.extend(self.reviewers_commits());
+        let mut foreign = self
+            .history
+            .foreign_commits(tip, Some(since))?
+            .unwrap_or_default();
+        foreign.extend(self.history.reviewers_commits());
         for (commit, parent) in foreign {
             if let Some(parent) =
                 parent.filter(|parent| parent != since && reduction.has_unseen_edits())
-                && let Some(before) =
-                    self.read_at(&parent, policy, |folder| reduction.has_live_values(folder))?
-                && let Some(after) =
-                    self.read_at(&commit, policy, |folder| reduction.has_live_values(folder))?
+                && let Some(before) = self
+                    .history
+                    .read_at(&parent, policy, |folder| reduction.has_live_values(folder))?
+                && let Some(after) = self
+                    .history
+                    .read_at(&commit, policy, |folder| reduction.has_live_values(folder))?
             {
                 reduction.excuse_reverted(&before, &after);
             }

@@ -1,0 +1,156 @@
+//! Reads a folder as it is in earlier commits.
+
+use manifests::Policy;
+use manifests::plan::RenderedFolder;
+use model::{CommitId, FileTree, Files, FolderPath, ReadError};
+
+use super::History;
+use crate::cycle::CycleError;
+use crate::cycle::cycle_error::{from_read, from_remote, from_store, store_is_closed};
+use crate::cycle::git_context::GitContext;
+
+impl History<'_> {
+    /// Returns the files of a commit, which is fetched if the store lacks it. Returns `None` if the server does not
+    /// send it, or if something else is at the folder's path.
+    fn files_at(
+        &mut self,
+        commit: &CommitId,
+        folder: &FolderPath,
+    ) -> Result<Option<Files>, CycleError> {
+        if !self.fetch_if_there(commit)? {
+            return Ok(None);
+        }
+        let snapshot = self.git.opened_store()?.snapshot(commit, folder);
+        Ok(snapshot.ok().map(|snapshot| snapshot.files))
+    }
+
+    /// Fetches a commit that may be gone from the remote. Returns whether the store has it now.
+    pub(in crate::cycle) fn fetch_if_there(
+        &mut self,
+        commit: &CommitId,
+    ) -> Result<bool, CycleError> {
+        let GitContext {
+            remote,
+            store,
+            identity,
+            ..
+        } = &mut *self.git;
+        let store = store.as_mut().ok_or_else(store_is_closed)?;
+        let has = store.has(commit).map_err(|error| from_store(&error))?;
+        if !has && let Err(error) = remote.fetch(store, commit, None) {
+            // An outage must not pass for a commit that is gone.
+            remote.ls_remote().map_err(|error| from_remote(&error))?;
+            if remote.fetch(store, commit, None).is_err() {
+                tracing::warn!(branch = %identity.key, %commit, %error, "cannot fetch an earlier commit");
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Reads the folder at a commit. Returns `None` if the commit is gone or the folder is refused there.
+    pub(in crate::cycle) fn read_at<T>(
+        &mut self,
+        commit: &CommitId,
+        policy: &Policy,
+        read: impl FnOnce(&mut RenderedFolder<'_>) -> Result<T, ReadError>,
+    ) -> Result<Option<T>, CycleError> {
+        let Some(files) = self.files_at(commit, &policy.folder)? else {
+            return Ok(None);
+        };
+        let GitContext {
+            store,
+            earlier_folders,
+            ..
+        } = &mut *self.git;
+        let tree = FileTree {
+            files: &files,
+            contents: store.as_ref().ok_or_else(store_is_closed)?,
+        };
+        let folder = RenderedFolder::read(earlier_folders.known(&policy.folder), tree, policy);
+        let read = folder.and_then(|folder| folder.map(|mut folder| read(&mut folder)).transpose());
+        read.map_err(|error| from_read(&error))
+    }
+
+    /// Compares a folder in two commits. Returns the default if it cannot be read in both.
+    pub(in crate::cycle) fn compare_at<T: Default>(
+        &mut self,
+        policy: &Policy,
+        from: &CommitId,
+        to: &CommitId,
+        compare: impl FnOnce(&mut RenderedFolder<'_>, &mut RenderedFolder<'_>) -> Result<T, ReadError>,
+    ) -> Result<T, CycleError> {
+        let path = &policy.folder;
+        let (Some(old), Some(new)) = (self.files_at(from, path)?, self.files_at(to, path)?) else {
+            return Ok(T::default());
+        };
+        let GitContext {
+            store,
+            folders,
+            earlier_folders,
+            ..
+        } = &mut *self.git;
+        let contents = store.as_ref().ok_or_else(store_is_closed)?;
+        let tree = |files| FileTree { files, contents };
+        let read = || {
+            let old = RenderedFolder::read(earlier_folders.known(path), tree(&old), policy)?;
+            let new = RenderedFolder::read(folders.known(path), tree(&new), policy)?;
+            match (old, new) {
+                (Some(mut old), Some(mut new)) => compare(&mut old, &mut new),
+                _ => Ok(T::default()),
+            }
+        };
+        read().map_err(|error| from_read(&error))
+    }
+
+    /// Compares `files`, which include the pending writes, with the folder at an earlier commit. That folder is absent
+    /// if the commit is the root or cannot be read. Returns `None` if the folder is refused in `files`.
+    pub(in crate::cycle) fn compare_pending<T>(
+        &mut self,
+        policy: &Policy,
+        files: &Files,
+        earlier: Option<&CommitId>,
+        compare: impl for<'f> FnOnce(
+            RenderedFolder<'f>,
+            Option<RenderedFolder<'f>>,
+        ) -> Result<T, ReadError>,
+    ) -> Result<Option<T>, CycleError> {
+        let earlier = match earlier.filter(|commit| Some(*commit) != self.root()) {
+            Some(commit) => self.files_at(commit, &policy.folder)?,
+            None => None,
+        };
+        let GitContext {
+            store,
+            projection,
+            folders,
+            earlier_folders,
+            ..
+        } = &mut *self.git;
+        let (store, projection) = store
+            .as_ref()
+            .zip(projection.as_ref())
+            .ok_or_else(store_is_closed)?;
+        let read = || {
+            let tree = FileTree {
+                files,
+                contents: &projection.attempt,
+            };
+            let Some(tip) = RenderedFolder::read(folders.known(&policy.folder), tree, policy)?
+            else {
+                return Ok(None);
+            };
+            let earlier = match &earlier {
+                Some(files) => {
+                    let tree = FileTree {
+                        files,
+                        contents: store,
+                    };
+                    RenderedFolder::read(earlier_folders.known(&policy.folder), tree, policy)?
+                }
+                None => None,
+            };
+            compare(tip, earlier).map(Some)
+        };
+        read().map_err(|error| from_read(&error))
+    }
+}
