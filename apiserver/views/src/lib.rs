@@ -30,7 +30,7 @@ pub use planner::Planner;
 pub use projector::{Projector, Views};
 
 /// The API group of the views.
-pub const GROUP: &str = "views.configbutler.ai";
+pub const GROUP: &str = model::VIEWS_GROUP;
 /// The version of the views.
 pub const VERSION: &str = "v1alpha1";
 

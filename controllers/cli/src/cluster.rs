@@ -66,7 +66,7 @@ impl ClusterFlags {
             .map_err(|error| format!("cannot use the kubeconfig: {error}"))?;
         let settings = Settings {
             answer_limit: DISCOVERY_TIMEOUT,
-            ..Settings::documented(sensitivity, vec![views::GROUP.to_owned()])
+            ..Settings::documented(sensitivity, vec![model::VIEWS_GROUP.to_owned()])
         };
         let connection = Connection::new(client.clone());
         let discovery = runtime.block_on(connection.discover(&settings));

@@ -273,7 +273,7 @@ fn own_type(kind: ::crds::Kind, sensitivity: &Sensitivity) -> ServedType {
 
 /// Says whether a type is never mirrored, as the operator does.
 pub(super) fn is_never_mirrored(type_id: &TypeId) -> bool {
-    is_excluded(type_id, &[views::GROUP.to_owned()])
+    is_excluded(type_id, &[model::VIEWS_GROUP.to_owned()])
 }
 
 /// Names an object for a message.

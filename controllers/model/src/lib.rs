@@ -12,6 +12,7 @@ mod fence;
 pub mod fields;
 pub mod files;
 pub mod fsck;
+pub mod git_host;
 pub mod ignore;
 mod layout;
 pub mod name;
@@ -55,3 +56,6 @@ pub use resource::{Collection, ResourceId, Scope, Sensitivity, ServedType, TypeI
 pub use secret::Secret;
 pub use selector::Selector;
 pub use time::{Millis, Now};
+
+/// The API group of the views, which is never mirrored.
+pub const VIEWS_GROUP: &str = "views.configbutler.ai";

@@ -49,7 +49,6 @@ mod watch_rule;
 mod fixtures;
 mod run;
 
-pub use convert::grants::{admits_target, granted_sources};
 pub use git_receiver::ReceiverBackend;
 pub use run::{Reconcilers, Stop, describe_metrics};
 pub use settings::{KubeConfigPolicy, Settings};

@@ -1,77 +1,12 @@
-//! Converts the settings of a GitTarget to those of the planner and the branch writer, for the operator and for `plan`.
+//! Converts the settings and grants of our kinds to those of the planner and of `policy`, for the operator and the commands.
 
-use std::collections::BTreeSet;
+pub mod grants;
+pub mod selectors;
 
 use crds::GitTarget;
 use crds::git_target::PruneMode;
 use manifests::Placement;
-use model::{FolderPath, Millis, Sensitivity, TargetKey};
-use writer_state::commit_message::{MessageTemplates, Sources};
-use writer_state::message::{CommitWindow, TargetConfig};
-
-/// Default idle timeout of a commit window.
-const DEFAULT_IDLE: Millis = 5_000;
-/// Default maximum duration of a commit window.
-const DEFAULT_MAX_DURATION: Millis = 60_000;
-
-/// Parses the settings, or returns every error. Placement is validated against the sensitive types; recipients and
-/// rules are not known here.
-pub fn read(
-    key: &TargetKey,
-    target: &GitTarget,
-    sensitivity: &Sensitivity,
-) -> Result<TargetConfig, Vec<String>> {
-    let mut problems = Vec::new();
-    let wording = MessageTemplates::read(&templates(target)).unwrap_or_else(|found| {
-        problems.extend(found.iter().map(ToString::to_string));
-        MessageTemplates::default()
-    });
-    let placement = placement(target, sensitivity).unwrap_or_else(|found| {
-        problems.extend(found.iter().map(ToString::to_string));
-        Placement::default()
-    });
-    let folder = FolderPath::new(&target.spec.path).map_err(|error| error.to_string());
-    let window = window(target);
-    if window.idle > window.longest {
-        problems.push(
-            "spec.commit.window.idleTimeout is longer than maxDuration; shorten it".to_owned(),
-        );
-    }
-    match folder {
-        Ok(folder) if problems.is_empty() => Ok(TargetConfig {
-            coordination: None,
-            key: key.clone(),
-            folder,
-            window,
-            prune: prune(target),
-            kustomize: kustomize(target),
-            serialize_namespace: target.spec.serialize_namespace,
-            source_namespaces: BTreeSet::new(),
-            placement,
-            wording,
-            encryption: None,
-            suspended: target.spec.suspend.unwrap_or(false),
-        }),
-        Ok(_) => Err(problems),
-        Err(problem) => {
-            problems.insert(0, format!("spec.path: {problem}"));
-            Err(problems)
-        }
-    }
-}
-
-fn window(target: &GitTarget) -> CommitWindow {
-    let window = target
-        .spec
-        .commit
-        .as_ref()
-        .and_then(|commit| commit.window.as_ref());
-    let longest = window.and_then(|window| window.max_duration.as_ref());
-    let longest = longest.map_or(DEFAULT_MAX_DURATION, crds::GoDuration::millis);
-    let idle = window.and_then(|window| window.idle_timeout.as_ref());
-    let idle = idle.map_or(DEFAULT_IDLE.min(longest), crds::GoDuration::millis);
-    CommitWindow { idle, longest }
-}
+use model::Sensitivity;
 
 /// Returns the prune mode.
 pub fn prune(target: &GitTarget) -> manifests::PruneMode {
@@ -118,18 +53,4 @@ pub fn placement(
         declared.use_kustomize,
         sensitivity,
     )
-}
-
-/// Returns the templates as they are written.
-fn templates(target: &GitTarget) -> Sources {
-    let message = target
-        .spec
-        .commit
-        .as_ref()
-        .and_then(|commit| commit.message.as_ref());
-    message.map_or_else(Sources::default, |message| Sources {
-        live: message.live_template.clone(),
-        reconcile: message.reconcile_template.clone(),
-        request: message.request_template.clone(),
-    })
 }

@@ -16,7 +16,7 @@ pub(super) fn remove_granted(
     sources: &mut BTreeSet<&str>,
     provider: &KubeProvider,
 ) {
-    let granted = reconcilers::granted_sources(provider, consumer)
+    let granted = target_config::grants::granted_sources(provider, consumer)
         .unwrap_or_default()
         .namespaces;
     sources.retain(|source| match Namespace::new(*source) {

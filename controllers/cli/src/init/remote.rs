@@ -84,7 +84,7 @@ pub(super) fn pull_requests(
     let mut settings = json!({});
     if let Some(kind) = &arguments.git_host {
         settings["host"] = json!(kind);
-    } else if pull_requests::detect(url).is_none() {
+    } else if model::git_host::detect(url).is_none() {
         return Err(format!(
             "cannot detect the pull request API of {}; pass --git-host, such as --git-host=GitLab",
             url.host()

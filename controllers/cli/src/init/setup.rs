@@ -116,7 +116,7 @@ fn share_branch(owner: &GitBranch, consumer: &Consumer, script: &mut Script) {
         "GitBranch {}/{} writes this branch already, so the target uses it.",
         holder.namespace, holder.name
     ));
-    if !reconcilers::admits_target(owner, consumer) {
+    if !target_config::grants::admits_target(owner, consumer) {
         script.comment("Its owner has to allow that:");
         add_grant(consumer, "gitbranch", &holder, json!({}), script);
     }

@@ -185,7 +185,8 @@ impl Selection {
         }));
         let mut stale: BTreeSet<_> = cluster.discovery.stale_groups().collect();
         stale.retain(|group| {
-            *group != views::GROUP && (reads_all_types || unknown.iter().any(|it| it.0 == *group))
+            *group != model::VIEWS_GROUP
+                && (reads_all_types || unknown.iter().any(|it| it.0 == *group))
         });
         if collections.is_empty() && stale.is_empty() {
             let problem = match only {

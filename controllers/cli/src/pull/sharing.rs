@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use applier::observer::{Described, describe_marked};
+use applier_api::source::Source;
+use applier_api::{Described, describe_marked};
 use crds::git_target::AppliedBy;
 use model::{ApplierKind, ApplierOwner, FolderPath, Layout, RepositoryUrl, ResourceId, Sharing};
 use planning::{ApplierFacts, SecretGuard};
@@ -142,7 +143,7 @@ fn own_build(
     planning: &Planning<'_>,
     checkout: &Checkout,
 ) -> Result<Option<Described>> {
-    let parse = |url: &str| RepositoryUrl::new(&applier::Source::new(url, "").url).ok();
+    let parse = |url: &str| RepositoryUrl::new(&Source::new(url, "").url).ok();
     let is_remote = |url: RepositoryUrl| {
         let remotes = checkout.remote_urls();
         remotes

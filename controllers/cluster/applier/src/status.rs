@@ -1,5 +1,6 @@
 //! The fields of a claim's status that the dispatcher writes. The reconciler writes the others.
 
+use applier_api::operation::commit_of;
 use crds::applier_claim::{Leftover, Operation, OperationPhase};
 use model::CommitId;
 use serde::Deserialize;
@@ -7,7 +8,6 @@ use serde_json::{Value, json};
 use writer::applier::RecordedState;
 
 use crate::leftover::{leftover_for_status, leftover_from_status};
-use crate::operation::commit_of;
 
 /// The dispatcher's part of a claim's status.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]

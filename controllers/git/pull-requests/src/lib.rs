@@ -14,6 +14,7 @@ mod location;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+pub use model::git_host::HostKind;
 use model::{BranchName, PullRequest};
 use repository::Endpoint;
 
@@ -21,18 +22,6 @@ use crate::adapter::Adapter;
 pub use crate::error::{HostError, HostErrorKind};
 use crate::hosts::{AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
 use crate::location::Location;
-pub use crate::location::detect;
-
-/// The API that a host speaks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum HostKind {
-    GitHub,
-    GitLab,
-    /// Also Forgejo.
-    Gitea,
-    AzureDevOps,
-    BitbucketCloud,
-}
 
 /// A GitProvider's `spec.pullRequests`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]

@@ -2,5 +2,5 @@
 
 pub(crate) mod conditions;
 pub(crate) mod grants;
-pub(crate) mod selectors;
+pub(crate) mod target;
 pub(crate) mod times;

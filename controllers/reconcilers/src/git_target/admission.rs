@@ -47,7 +47,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
             holder,
         });
     }
-    let mut config = target_config::read(
+    let mut config = crate::convert::target::read(
         &observed.key,
         &observed.subject.object,
         &observed.sensitivity,

@@ -613,7 +613,7 @@ fn commit_windows_have_defaults() {
             "apps",
             json!({"spec": {"commit": {"window": commit}}}),
         );
-        target_config::read(&key(), &object, &Sensitivity::default())
+        crate::convert::target::read(&key(), &object, &Sensitivity::default())
             .map(|config| (config.window.idle, config.window.longest))
     };
     assert_eq!(window(json!({})).unwrap(), (5_000, 60_000));

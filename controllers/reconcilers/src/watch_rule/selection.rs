@@ -9,7 +9,8 @@ use source::plan::grant_refusal;
 use source::{ClusterGrant, ItemDeclaration, RuleDeclaration};
 
 use super::Rule;
-use crate::convert::selectors;
+use target_config::selectors;
+
 use crate::place::created_at;
 
 /// Why a rule is refused.

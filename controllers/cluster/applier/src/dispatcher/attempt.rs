@@ -2,6 +2,12 @@
 
 use std::time::Duration;
 
+use applier_api::client::{ApiError, Reference};
+use applier_api::hold::HoldStep;
+use applier_api::inspection::Problem;
+use applier_api::operation::{Outcome, new_operation, new_token};
+use applier_api::source::Source;
+use applier_api::{argocd, flux};
 use crds::applier_claim::{Operation, OperationPhase};
 use model::{ApplierKind, CommitId};
 use serde_json::Value;
@@ -11,13 +17,7 @@ use writer::applier::ApplierReport;
 
 use super::follow::Running;
 use super::{Dispatcher, Goal, poll_interval};
-use crate::client::{ApiError, Reference};
-use crate::hold::HoldStep;
-use crate::inspection::Problem;
 use crate::metrics::RequestResult;
-use crate::operation::{Outcome, new_operation, new_token};
-use crate::source::Source;
-use crate::{argocd, flux};
 
 /// How long a GitRepository may take to fetch, or an Application to refresh.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(120);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use applier_api::operation::now;
 use status_store::{ApplierView, Publication};
 use tokio::time::{Instant, sleep};
 use writer::applier::ApplierReport;
@@ -9,7 +10,6 @@ use writer::applier::ApplierReport;
 use super::link::{Link, Reported, watch_problem};
 use super::{Dispatcher, Goal, Stage};
 use crate::applied::Situation;
-use crate::operation::now;
 
 /// How often the status store is read while something is awaited that sends no signal, such as a writer or a watch.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);

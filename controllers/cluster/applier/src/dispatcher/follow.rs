@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use applier_api::client::ApiError;
+use applier_api::inspection::Problem;
+use applier_api::operation::{Outcome, commit_of, new_token, now};
+use applier_api::{argocd, flux, hold};
 use crds::applier_claim::{Operation, OperationPhase};
 use futures::future::join_all;
 use model::{ApplierKind, CommitId};
@@ -10,11 +14,7 @@ use tokio::time::Instant;
 use writer::applier::{AppliedRevision, ApplierReport, OperationFacts};
 
 use super::{Dispatcher, Goal, Stage, poll_interval};
-use crate::client::ApiError;
-use crate::inspection::Problem;
 use crate::metrics::RequestResult;
-use crate::operation::{Outcome, commit_of, new_token, now};
-use crate::{argocd, flux, hold};
 
 const UNRESOLVED_AFTER_SECONDS: i64 = 300;
 const UNRESOLVED_POLL_INTERVAL: Duration = Duration::from_secs(5);

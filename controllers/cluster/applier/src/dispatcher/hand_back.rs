@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use applier_api::client::ApiError;
+use applier_api::{argocd, flux};
 use model::{ApplierKind, CommitId};
 use serde_json::Value;
 use status_store::{ApplyPhase, BranchView};
@@ -10,9 +12,7 @@ use tokio::time::{Instant, timeout};
 use super::attempt::describe;
 use super::link::branch_view;
 use super::{Dispatcher, FINAL_WRITE_TIMEOUT, Goal, RETRY_INTERVAL, Stage, Target, poll_interval};
-use crate::client::ApiError;
 use crate::status::ApplyStatus;
-use crate::{argocd, flux};
 
 /// How long a target that is not mirrored gets to start, as after a restart of the process.
 const START_TIMEOUT: Duration = Duration::from_secs(30);

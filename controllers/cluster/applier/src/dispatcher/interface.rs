@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use applier_api::inputs::Inputs;
+use applier_api::inspection::Problem;
 use futures::future::BoxFuture;
 use model::{ClaimKey, Collection, GitBranchKey, KubeProviderKey, TargetKey};
 use status_store::Directory;
@@ -9,8 +11,6 @@ use tokio::sync::watch;
 use writer::BranchHandle;
 
 use crate::applied::Applied;
-use crate::inputs::Inputs;
-use crate::inspection::Problem;
 
 /// The rest of the operator, as dispatchers and observers need it.
 pub trait Host: Send + Sync {

@@ -16,6 +16,11 @@ mod triggers;
 use std::sync::Arc;
 use std::time::Duration;
 
+use applier_api::client::{Api, Reference};
+use applier_api::hold::{Hold, HoldStep};
+use applier_api::inspection::Problem;
+use applier_api::operation::{new_operation, new_token};
+use applier_api::{argocd, flux};
 use crds::applier_claim::{Operation, OperationPhase};
 use crds::conditions::Reason;
 use model::{Applier, ApplierKind, ClaimKey};
@@ -28,12 +33,7 @@ use self::follow::Running;
 pub use self::interface::{Event, Goal, Handle, Host, Order, Progress, Stage, Target};
 use self::link::Link;
 use self::record::Record;
-use crate::client::{Api, Reference};
-use crate::hold::{Hold, HoldStep};
-use crate::inspection::Problem;
 use crate::metrics::Metrics;
-use crate::operation::{new_operation, new_token};
-use crate::{argocd, flux};
 
 const HAND_BACK_TIMEOUT: Duration = Duration::from_secs(600);
 /// The limit for each of the last writes of a dispatcher.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use applier_api::client::{Api, ApiError, Reference};
 use model::ClaimKey;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::client::{Api, ApiError, Reference};
 use crate::status::ApplyStatus;
 
 /// The pause after a write before one that only moves `baseCommit` or `leftovers`, and before any retry.

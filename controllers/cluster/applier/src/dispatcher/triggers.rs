@@ -1,9 +1,9 @@
 //! Tells the branch writer what a held applier would have reacted to on its own.
 
+use applier_api::operation::now;
 use writer::applier::{ApplierReport, Trigger};
 
 use super::{Dispatcher, Goal, Stage};
-use crate::operation::now;
 
 impl Dispatcher {
     pub(super) async fn report_triggers(&mut self) {

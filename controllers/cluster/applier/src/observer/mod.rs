@@ -3,10 +3,8 @@
 //! Watches ask it about each mark that they meet (`handle`). The branch writer of a shared folder asks it for a read
 //! after every removal and snapshot (`report`). The reconciler turns its [`Findings`] into the order and the status.
 
-mod describe;
 mod findings;
 mod handle;
-mod once;
 mod read;
 mod report;
 
@@ -23,7 +21,6 @@ use tokio::time::{Instant, sleep_until};
 pub use self::findings::{Findings, Found};
 use self::handle::State;
 pub use self::handle::{Clients, Handle, Subject};
-pub use self::once::{Described, describe_marked};
 use self::read::Unread;
 use self::report::Link;
 use crate::Host;

@@ -1,18 +1,15 @@
 //! Reads one applier, and decides whether it applies the folder.
 
+use applier_api::client::{Api, ApiError, Reference};
+use applier_api::describe::{self, Build};
+use applier_api::locate::{candidates, source_of_kustomization};
+use applier_api::source::Source;
 use manifests::kustomize::AppliedPath;
 use model::observation::{ApplierState, Reading};
 use model::{Applier, ApplierKind, ApplierOwner, FileTree, FolderPath};
 use serde_json::Value;
 
-use super::describe::{self, Build};
 use super::{Found, Observer};
-use crate::client::{APPLICATION, Api, ApiError, Reference, text};
-use crate::flux;
-use crate::source::Source;
-
-/// Where Argo CD is looked for if Applications cannot be listed.
-const ARGOCD_NAMESPACES: [&str; 3] = ["argocd", "openshift-gitops", "argo-cd"];
 
 /// Why a read has no result.
 pub(super) enum Unread {
@@ -201,59 +198,6 @@ impl Observer {
         let reads = reads.await.ok().flatten().ok_or(Unread::NoCommit)?;
         self.builds.1.push((path.clone(), reads));
         Ok(reads)
-    }
-}
-
-/// Returns the appliers that a mark may name.
-pub(super) async fn candidates(api: &Api, owner: &ApplierOwner) -> Result<Vec<Applier>, ApiError> {
-    let named = |kind, namespace: &str, name: &str| Applier {
-        kind,
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-    };
-    match owner {
-        ApplierOwner::Flux { namespace, name } => {
-            Ok(vec![named(ApplierKind::Flux, namespace, name)])
-        }
-        ApplierOwner::ArgoCd { instance } => match instance.split_once('_') {
-            Some((namespace, name)) => Ok(vec![named(ApplierKind::ArgoCd, namespace, name)]),
-            None => {
-                let namespaces = namespaces_of_application(api, instance).await;
-                namespaces.map(|all| {
-                    all.iter()
-                        .map(|at| named(ApplierKind::ArgoCd, at, instance))
-                        .collect()
-                })
-            }
-        },
-        ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. } => Ok(Vec::new()),
-    }
-}
-
-/// A tracking annotation does not name the namespace of an Application in Argo CD's own.
-async fn namespaces_of_application(api: &Api, name: &str) -> Result<Vec<String>, ApiError> {
-    match api.find(APPLICATION, name).await {
-        Ok(found) => Ok(found
-            .iter()
-            .filter_map(|it| Some(text(&it["metadata"]["namespace"])?.to_owned()))
-            .collect()),
-        Err(ApiError::Forbidden(..)) => Ok(ARGOCD_NAMESPACES.map(str::to_owned).into()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Returns the branch and the GitRepository of a Kustomization, if it has them.
-pub(super) async fn source_of_kustomization(
-    api: &Api,
-    kustomization: &Value,
-) -> Result<(Option<Source>, Value), ApiError> {
-    let Ok(reference) = flux::source_of(kustomization) else {
-        return Ok((None, Value::Null));
-    };
-    match api.get(&reference).await {
-        Ok(repository) => Ok((flux::source(&reference, &repository).ok(), repository)),
-        Err(ApiError::NotFound(_)) => Ok((None, Value::Null)),
-        Err(error) => Err(error),
     }
 }
 

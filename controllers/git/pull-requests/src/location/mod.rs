@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use model::git_host::{detect, web_host};
 use model::{RepositoryUrl, Scheme};
 use percent_encoding::percent_decode_str;
 use repository::api::Url;
@@ -79,32 +80,6 @@ fn segments(path: &str) -> Vec<String> {
         .filter(|segment| !segment.is_empty())
         .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned())
         .collect()
-}
-
-fn web_host(host: &str) -> &str {
-    match host {
-        "ssh.github.com" | "www.github.com" => "github.com",
-        "altssh.gitlab.com" => "gitlab.com",
-        "ssh.bitbucket.org" | "altssh.bitbucket.org" => "bitbucket.org",
-        "ssh.dev.azure.com" | "vs-ssh.visualstudio.com" => "dev.azure.com",
-        _ => host,
-    }
-}
-
-/// Returns the API of a public host.
-pub fn detect(url: &RepositoryUrl) -> Option<HostKind> {
-    let host = url.host().to_lowercase();
-    let host = web_host(&host);
-    match host {
-        "github.com" => Some(HostKind::GitHub),
-        "gitlab.com" => Some(HostKind::GitLab),
-        "gitea.com" | "codeberg.org" => Some(HostKind::Gitea),
-        "dev.azure.com" => Some(HostKind::AzureDevOps),
-        "bitbucket.org" => Some(HostKind::BitbucketCloud),
-        _ if host.ends_with(".ghe.com") => Some(HostKind::GitHub),
-        _ if host.ends_with(".visualstudio.com") => Some(HostKind::AzureDevOps),
-        _ => None,
-    }
 }
 
 /// The error does not quote the URL, which may contain a token.

@@ -8,7 +8,7 @@ use model::selector::{InvalidSelector, Requirement};
 use policy::NamespaceSelector;
 
 /// Reads the selector of a rule's item; an absent one selects everything.
-pub(crate) fn objects(selector: Option<&LabelSelector>) -> Result<Selector, InvalidSelector> {
+pub fn objects(selector: Option<&LabelSelector>) -> Result<Selector, InvalidSelector> {
     match selector {
         None => Ok(Selector::everything()),
         Some(selector) => {

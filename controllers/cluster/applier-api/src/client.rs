@@ -15,8 +15,8 @@ const PAGE_SIZE: u32 = 250;
 
 /// A namespaced resource type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Resource {
-    pub(crate) kind: &'static str,
+pub struct Resource {
+    pub kind: &'static str,
     api_version: &'static str,
     plural: &'static str,
 }
@@ -64,14 +64,14 @@ const ARGOCD_CLAIM: Resource = Resource {
 
 /// Names one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Reference {
-    pub(crate) resource: Resource,
-    pub(crate) namespace: String,
-    pub(crate) name: String,
+pub struct Reference {
+    pub resource: Resource,
+    pub namespace: String,
+    pub name: String,
 }
 
 impl Reference {
-    pub(crate) fn of_applier(applier: &Applier) -> Self {
+    pub fn of_applier(applier: &Applier) -> Self {
         Self {
             resource: match applier.kind {
                 ApplierKind::Flux => KUSTOMIZATION,
@@ -82,7 +82,7 @@ impl Reference {
         }
     }
 
-    pub(crate) fn of_claim(claim: &ClaimKey) -> Self {
+    pub fn of_claim(claim: &ClaimKey) -> Self {
         Self {
             resource: match claim.kind {
                 ApplierKind::Flux => FLUX_CLAIM,
@@ -117,7 +117,7 @@ impl fmt::Display for Reference {
 
 /// A failed request. The first field names the object.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ApiError {
+pub enum ApiError {
     #[error("{0} does not exist, or its CRD is not installed")]
     NotFound(String),
     #[error("access to {0} is forbidden: {1}")]
@@ -150,10 +150,10 @@ impl ApiError {
 
 /// The client of one cluster; `None` while its KubeProvider is unusable.
 #[derive(Clone)]
-pub(crate) struct Api(pub(crate) Option<kube::Client>);
+pub struct Api(pub Option<kube::Client>);
 
 impl Api {
-    pub(crate) async fn get(&self, object: &Reference) -> Result<Value, ApiError> {
+    pub async fn get(&self, object: &Reference) -> Result<Value, ApiError> {
         let request = object.request()?.get(&object.name, &GetParams::default());
         self.send(object, request).await
     }
@@ -166,7 +166,7 @@ impl Api {
     }
 
     /// Sends a JSON merge patch and returns the patched object.
-    pub(crate) async fn patch(&self, object: &Reference, patch: Value) -> Result<Value, ApiError> {
+    pub async fn patch(&self, object: &Reference, patch: Value) -> Result<Value, ApiError> {
         let request = object.request()?;
         let request = request.patch(&object.name, &params(), &Patch::Merge(patch));
         self.send(object, request).await
@@ -183,11 +183,7 @@ impl Api {
         self.send(object, request).await
     }
 
-    pub(crate) async fn patch_status(
-        &self,
-        object: &Reference,
-        patch: Value,
-    ) -> Result<Value, ApiError> {
+    pub async fn patch_status(&self, object: &Reference, patch: Value) -> Result<Value, ApiError> {
         let patch = Patch::Merge(patch);
         let request = object.request()?;
         let request = request.patch_subresource("status", &object.name, &params(), &patch);
@@ -196,7 +192,7 @@ impl Api {
 
     /// Reads the object and sends the patch that `decide` returns for it, guarded by its resourceVersion. Returns the
     /// resulting object and whether it was patched.
-    pub(crate) async fn update(
+    pub async fn update(
         &self,
         object: &Reference,
         mut decide: impl FnMut(&Value) -> Option<Value> + Send,
@@ -216,11 +212,7 @@ impl Api {
     }
 
     /// Lists the objects of one name in all namespaces.
-    pub(crate) async fn find(
-        &self,
-        resource: Resource,
-        name: &str,
-    ) -> Result<Vec<Value>, ApiError> {
+    pub async fn find(&self, resource: Resource, name: &str) -> Result<Vec<Value>, ApiError> {
         let subject = format!("{} {name}", resource.kind);
         if !is_valid(name) {
             return Err(ApiError::NotFound(subject));
@@ -286,7 +278,7 @@ fn params() -> PatchParams {
 }
 
 /// Returns a string that is present and not empty.
-pub(crate) fn text(value: &Value) -> Option<&str> {
+pub fn text(value: &Value) -> Option<&str> {
     value.as_str().filter(|text| !text.is_empty())
 }
 

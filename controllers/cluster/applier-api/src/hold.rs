@@ -17,9 +17,9 @@ const DECLARATIVE_MANAGERS: [&str; 2] = ["argocd-controller", "helm"];
 
 /// The value of the annotation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HeldBy {
+pub struct HeldBy {
     claim: String,
-    pub(crate) uid: String,
+    pub uid: String,
     /// The switch before the first hold; `None` if it was absent.
     previous: Option<bool>,
     /// The command that hands the applier back without the operator.
@@ -27,22 +27,22 @@ pub(crate) struct HeldBy {
 }
 
 impl HeldBy {
-    pub(crate) fn of(object: &Value) -> Option<Self> {
+    pub fn of(object: &Value) -> Option<Self> {
         serde_json::from_str(object["metadata"]["annotations"][HELD_BY_ANNOTATION].as_str()?).ok()
     }
 }
 
 /// One claim's hold on one applier.
 #[derive(Debug, Clone)]
-pub(crate) struct Hold {
-    pub(crate) claim: ClaimKey,
-    pub(crate) uid: String,
-    pub(crate) applier: Applier,
+pub struct Hold {
+    pub claim: ClaimKey,
+    pub uid: String,
+    pub applier: Applier,
 }
 
 /// What a claim that should hold its applier has to do.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum HoldStep {
+pub enum HoldStep {
     /// The applier is held, although somebody may have resumed a Kustomization.
     Held,
     Patch(Value),
@@ -51,12 +51,12 @@ pub(crate) enum HoldStep {
 
 impl Hold {
     /// Returns whether the annotation names this claim.
-    pub(crate) fn is_named_on(&self, object: &Value) -> bool {
+    pub fn is_named_on(&self, object: &Value) -> bool {
         HeldBy::of(object).is_some_and(|held| held.uid == self.uid)
     }
 
     /// Decides how to hold the applier. `replaces` is the UID of a holder that may be succeeded.
-    pub(crate) fn take(&self, object: &Value, replaces: Option<&str>, token: &str) -> HoldStep {
+    pub fn take(&self, object: &Value, replaces: Option<&str>, token: &str) -> HoldStep {
         if let Some(problem) = obstacle(&self.applier, object) {
             return HoldStep::Refused(problem);
         }
@@ -102,19 +102,19 @@ impl Hold {
     }
 
     /// Returns the patch that hands the applier back; `None` if this claim does not hold it.
-    pub(crate) fn release(&self, object: &Value) -> Option<Value> {
+    pub fn release(&self, object: &Value) -> Option<Value> {
         let held = HeldBy::of(object).filter(|held| held.uid == self.uid)?;
         Some(self.restoring(object, held.previous))
     }
 
     /// Returns the patch that ends the hold and leaves the applier stopped; `None` if this claim does not hold it.
-    pub(crate) fn release_stopped(&self, object: &Value) -> Option<Value> {
+    pub fn release_stopped(&self, object: &Value) -> Option<Value> {
         self.is_named_on(object)
             .then(|| json!({"metadata": {"annotations": {HELD_BY_ANNOTATION: null}}}))
     }
 
     /// Returns whether the applier applies on its own again after [`Self::release`].
-    pub(crate) fn release_resumes(&self, object: &Value) -> bool {
+    pub fn release_resumes(&self, object: &Value) -> bool {
         let patch = self.release(object).unwrap_or_default();
         !patch["spec"].is_null() && !is_stopped(self.applier.kind, &patch)
     }
@@ -147,7 +147,7 @@ pub(crate) fn is_stopped(kind: ApplierKind, object: &Value) -> bool {
 }
 
 /// Returns why the switch must not be patched: its owner would set it back, or a person has stopped the applier.
-pub(crate) fn obstacle(applier: &Applier, object: &Value) -> Option<Problem> {
+pub fn obstacle(applier: &Applier, object: &Value) -> Option<Problem> {
     let owner = foreign_owner(applier.kind, object);
     let (reason, message) = match applier.kind {
         kind if owner.is_none() && is_stopped_by_person(kind, object) => {

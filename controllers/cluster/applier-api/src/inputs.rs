@@ -27,7 +27,7 @@ pub struct Inputs {
 
 impl Inputs {
     /// Reads the inputs of this applier. Of a `substituteFrom` source only the metadata is requested.
-    pub(crate) async fn read(
+    pub async fn read(
         api: &Api,
         kind: ApplierKind,
         object: &Value,

@@ -23,7 +23,7 @@ const REQUEST_INFO: &str = "gitops-reverser request";
 const NO_MIGRATION: &str = "ClientSideApplyMigration=false";
 
 /// Returns the branch that an Application follows.
-pub(crate) fn source(application: &Value) -> Result<Source, Problem> {
+pub fn source(application: &Value) -> Result<Source, Problem> {
     let spec = &application["spec"];
     let revision = text(&spec["source"]["targetRevision"]).unwrap_or("HEAD");
     let branch = revision.strip_prefix("refs/heads/").unwrap_or(revision);
@@ -59,12 +59,12 @@ fn is_state_unfinished(application: &Value) -> bool {
 }
 
 /// Returns whether an operation is set or unfinished.
-pub(crate) fn is_busy(application: &Value) -> bool {
+pub fn is_busy(application: &Value) -> bool {
     !application["operation"].is_null() || is_state_unfinished(application)
 }
 
 /// Identifies the last sync that Argo CD started: by our token, or else by its start time.
-pub(crate) fn last_sync(application: &Value) -> Option<&str> {
+pub fn last_sync(application: &Value) -> Option<&str> {
     let state = state(application);
     let mut info = items(&state["operation"]["info"]);
     let token = info.find(|entry| entry["name"] == REQUEST_INFO);
@@ -72,7 +72,7 @@ pub(crate) fn last_sync(application: &Value) -> Option<&str> {
 }
 
 /// Returns the record for a sync that runs, or that ran after the one that `known` identifies.
-pub(crate) fn discover(application: &Value, known: Option<&str>) -> Option<Operation> {
+pub fn discover(application: &Value, known: Option<&str>) -> Option<Operation> {
     let last = last_sync(application);
     if !is_busy(application) && last.is_none_or(|last| Some(last) == known) {
         return None;
@@ -88,17 +88,17 @@ pub(crate) fn discover(application: &Value, known: Option<&str>) -> Option<Opera
 
 /// Returns the patch for the refresh that has to precede a sync, if one has to. A restarted controller can keep a false
 /// error until a hard refresh, and only a fresh comparison shows whether pruning would remove everything.
-pub(crate) fn refresh_before_sync(application: &Value) -> Option<Value> {
+pub fn refresh_before_sync(application: &Value) -> Option<Value> {
     let is_hard = state(application)["phase"] == "Error";
     (is_hard || guards_pruning(application)).then(|| refresh_patch(is_hard))
 }
 
-pub(crate) fn refresh_patch(is_hard: bool) -> Value {
+pub fn refresh_patch(is_hard: bool) -> Value {
     json!({"metadata": {"annotations": {REFRESH: if is_hard { "hard" } else { "normal" }}}})
 }
 
 /// Argo CD removes the annotation in the patch that stores the comparison.
-pub(crate) fn is_refreshing(application: &Value) -> bool {
+pub fn is_refreshing(application: &Value) -> bool {
     !application["metadata"]["annotations"][REFRESH].is_null()
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn compared(application: &Value) -> Option<CommitId> {
 }
 
 /// Returns the commit to sync, and whether to prune. The Application must have had [`refresh_before_sync`].
-pub(crate) fn plan_sync(application: &Value, wanted: &CommitId) -> (CommitId, bool) {
+pub fn plan_sync(application: &Value, wanted: &CommitId) -> (CommitId, bool) {
     if !guards_pruning(application) {
         return (wanted.clone(), prunes(application));
     }
@@ -135,12 +135,7 @@ pub(crate) fn plan_sync(application: &Value, wanted: &CommitId) -> (CommitId, bo
 }
 
 /// Returns the patch that starts a sync. The old state is removed, because Argo CD would merge it into the new one.
-pub(crate) fn sync_patch(
-    application: &Value,
-    commit: &CommitId,
-    prune: bool,
-    token: &str,
-) -> Value {
+pub fn sync_patch(application: &Value, commit: &CommitId, prune: bool, token: &str) -> Value {
     let options = items(&application["spec"]["syncPolicy"]["syncOptions"]).filter_map(text);
     let options = options.filter(|option| !option.starts_with("ClientSideApplyMigration="));
     json!({
@@ -166,7 +161,7 @@ fn sync(application: &Value) -> &Value {
 }
 
 /// Returns the commits that the current or last sync attempts.
-pub(crate) fn attempted(application: &Value) -> Vec<CommitId> {
+pub fn attempted(application: &Value) -> Vec<CommitId> {
     let is_started = application["operation"].is_null() || is_state_unfinished(application);
     let resolved = text(&state(application)["syncResult"]["revision"]).filter(|_| is_started);
     let revisions = text(&sync(application)["revision"]).into_iter();
@@ -174,7 +169,7 @@ pub(crate) fn attempted(application: &Value) -> Vec<CommitId> {
 }
 
 /// Returns whether the current or last sync may delete and recreate any object.
-pub(crate) fn is_forced(application: &Value) -> bool {
+pub fn is_forced(application: &Value) -> bool {
     let sync = sync(application);
     let strategy = &sync["syncStrategy"];
     items(&sync["syncOptions"]).any(|option| option == "Force=true")
@@ -182,18 +177,18 @@ pub(crate) fn is_forced(application: &Value) -> bool {
         || strategy["apply"]["force"] == true
 }
 
-pub(crate) fn message(application: &Value) -> Option<String> {
+pub fn message(application: &Value) -> Option<String> {
     text(&state(application)["message"]).map(shortened)
 }
 
 /// The next step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Wait { is_running: bool },
     Done(Outcome),
 }
 
-pub(crate) fn next_step(operation: &Operation, application: &Value) -> Step {
+pub fn next_step(operation: &Operation, application: &Value) -> Step {
     let is_last = operation.token.is_some() && operation.token.as_deref() == last_sync(application);
     let is_own = operation.reason.is_some();
     let is_running = is_state_unfinished(application);
@@ -206,7 +201,7 @@ pub(crate) fn next_step(operation: &Operation, application: &Value) -> Step {
     })
 }
 
-pub(crate) fn outcome(application: &Value, is_own: bool) -> Outcome {
+pub fn outcome(application: &Value, is_own: bool) -> Outcome {
     let state = state(application);
     let sync = &state["operation"]["sync"];
     let revision = text(&state["syncResult"]["revision"]);

@@ -13,7 +13,7 @@ const MAX_MESSAGE_BYTES: usize = 1024;
 
 /// How an operation ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// The revision, as the applier spells it.
     Applied(String),
     /// Somebody else's sync succeeded without applying the whole folder.
@@ -24,7 +24,7 @@ pub(crate) enum Outcome {
 }
 
 /// Returns an operation that begins now. Somebody else's has no reason.
-pub(crate) fn new_operation(phase: OperationPhase, reason: Option<ApplyReason>) -> Operation {
+pub fn new_operation(phase: OperationPhase, reason: Option<ApplyReason>) -> Operation {
     Operation {
         phase,
         reason: reason.and_then(|reason| OperationReason::from_word(reason.as_str())),
@@ -39,13 +39,13 @@ pub(crate) fn new_operation(phase: OperationPhase, reason: Option<ApplyReason>) 
 }
 
 /// Returns the time in whole seconds, as a status keeps it.
-pub(crate) fn now() -> Time {
+pub fn now() -> Time {
     let now = Timestamp::now();
     Time(Timestamp::from_second(now.as_second()).unwrap_or(now))
 }
 
 /// Returns a timestamp in nanoseconds that this process has not returned before.
-pub(crate) fn new_token() -> String {
+pub fn new_token() -> String {
     static LAST: AtomicI64 = AtomicI64::new(0);
     let now = Timestamp::now();
     LAST.fetch_max(
@@ -58,7 +58,7 @@ pub(crate) fn new_token() -> String {
 }
 
 /// Returns the commit of a revision such as `main@sha1:4f2c…` or `4f2c…`.
-pub(crate) fn commit_of(revision: &str) -> Option<CommitId> {
+pub fn commit_of(revision: &str) -> Option<CommitId> {
     CommitId::new(revision.rsplit(':').next()?).ok()
 }
 

@@ -7,10 +7,10 @@ use model::observation::Reading;
 use model::{ApplierKind, ApplierOwner};
 use serde_json::{Map, Value};
 
-use super::describe;
-use super::read::{candidates, source_of_kustomization};
 use crate::client::{Api, ApiError, Reference, SECRET, items};
+use crate::describe;
 use crate::inputs::variable_sources;
+use crate::locate::{candidates, source_of_kustomization};
 
 /// One build of an applier. Not `Debug`, because it has values of Secrets.
 pub struct Described {

@@ -14,12 +14,12 @@ use crate::{argocd, flux, hold};
 
 /// One path that an applier builds.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Build {
+pub struct Build {
     /// `None` unless it follows a branch. The branch `HEAD` is the default one.
-    pub(super) source: Option<Source>,
-    pub(super) path: AppliedPath,
+    pub source: Option<Source>,
+    pub path: AppliedPath,
     /// The index among an Application's `spec.sources`.
-    pub(super) index: Option<usize>,
+    pub index: Option<usize>,
 }
 
 fn strings(list: &Value) -> Vec<String> {
@@ -32,11 +32,7 @@ fn has_any(object: &Value, keys: &[&str]) -> bool {
 }
 
 /// `repository` is its GitRepository, or null.
-pub(super) fn flux_build(
-    kustomization: &Value,
-    source: Option<Source>,
-    repository: &Value,
-) -> Build {
+pub fn flux_build(kustomization: &Value, source: Option<Source>, repository: &Value) -> Build {
     let spec = &kustomization["spec"];
     Build {
         source,
@@ -53,7 +49,7 @@ pub(super) fn flux_build(
     }
 }
 
-pub(super) fn argocd_builds(application: &Value) -> Vec<Build> {
+pub fn argocd_builds(application: &Value) -> Vec<Build> {
     let spec = &application["spec"];
     let build = |source: &Value, url: &Value, revision: &Value, index| {
         let revision = text(revision).unwrap_or("HEAD");
@@ -113,7 +109,7 @@ pub(super) fn argocd_builds(application: &Value) -> Vec<Build> {
 
 /// Returns the mark of an applier's objects. Only an Application in Argo CD's own namespace is tracked by its name
 /// alone.
-pub(super) fn mark(applier: &Applier, object: &Value) -> ApplierOwner {
+pub fn mark(applier: &Applier, object: &Value) -> ApplierOwner {
     let Applier {
         namespace, name, ..
     } = applier.clone();
@@ -128,15 +124,15 @@ pub(super) fn mark(applier: &Applier, object: &Value) -> ApplierOwner {
     }
 }
 
-pub(super) fn is_terminating(object: &Value) -> bool {
+pub fn is_terminating(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }
 
-pub(super) fn substitutes(applier: &Value) -> bool {
+pub fn substitutes(applier: &Value) -> bool {
     !applier["spec"]["postBuild"].is_null()
 }
 
-pub(super) fn flux_reading(kustomization: &Value) -> Reading {
+pub fn flux_reading(kustomization: &Value) -> Reading {
     let status = &kustomization["status"];
     let is_unknown = |type_: &str| {
         items(&status["conditions"]).any(|it| it["type"] == type_ && it["status"] == "Unknown")
@@ -210,7 +206,7 @@ fn argocd_entry(resource: &Value) -> String {
     Inventory::entry(part("group"), part("kind"), part("namespace"), part("name"))
 }
 
-pub(super) fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
+pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
     let (status, state) = (
         &application["status"],
         &application["status"]["operationState"],

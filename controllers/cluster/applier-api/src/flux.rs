@@ -17,23 +17,23 @@ use crate::source::Source;
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 
 /// Asks for a reconcile.
-pub(crate) fn request_patch(token: &str) -> Value {
+pub fn request_patch(token: &str) -> Value {
     json!({"metadata": {"annotations": {REQUESTED_AT: token}}})
 }
 
 /// Suspends or resumes, and asks for a reconcile that acknowledges it.
-pub(crate) fn suspend_patch(suspend: bool, token: &str) -> Value {
+pub fn suspend_patch(suspend: bool, token: &str) -> Value {
     let mut patch = request_patch(token);
     patch["spec"] = json!({"suspend": suspend});
     patch
 }
 
-pub(crate) fn is_suspended(object: &Value) -> bool {
+pub fn is_suspended(object: &Value) -> bool {
     object["spec"]["suspend"] == true
 }
 
 /// Returns whether the latest request is handled, whoever made it.
-pub(crate) fn is_handled(object: &Value) -> bool {
+pub fn is_handled(object: &Value) -> bool {
     requested(object).is_none_or(|token| object["status"]["lastHandledReconcileAt"] == token)
 }
 
@@ -54,7 +54,7 @@ fn ready(object: &Value) -> Option<&Value> {
     items(&object["status"]["conditions"]).find(|condition| condition["type"] == "Ready")
 }
 
-pub(crate) fn ready_message(object: &Value) -> Option<String> {
+pub fn ready_message(object: &Value) -> Option<String> {
     let ready = ready(object)?;
     let part = |key: &str| ready[key].as_str().unwrap_or_default();
     Some(shortened(&format!(
@@ -76,7 +76,7 @@ pub(crate) fn git_repository(object: &Value, source_ref: &Value) -> Option<Refer
 }
 
 /// Returns the GitRepository of a Kustomization.
-pub(crate) fn source_of(kustomization: &Value) -> Result<Reference, Problem> {
+pub fn source_of(kustomization: &Value) -> Result<Reference, Problem> {
     let source_ref = &kustomization["spec"]["sourceRef"];
     git_repository(kustomization, source_ref).ok_or_else(|| {
         let message = format!(
@@ -88,7 +88,7 @@ pub(crate) fn source_of(kustomization: &Value) -> Result<Reference, Problem> {
 }
 
 /// Returns the branch that a GitRepository follows. The fields are checked in Flux's order of precedence.
-pub(crate) fn source(reference: &Reference, repository: &Value) -> Result<Source, Problem> {
+pub fn source(reference: &Reference, repository: &Value) -> Result<Source, Problem> {
     let git_ref = &repository["spec"]["ref"];
     let mut fields = ["commit", "name", "semver", "tag", "branch"].into_iter();
     let branch = match fields.find_map(|field| Some((field, text(&git_ref[field])?))) {
@@ -115,12 +115,12 @@ pub(crate) fn source(reference: &Reference, repository: &Value) -> Result<Source
 }
 
 /// Returns the commit of a GitRepository's artifact.
-pub(crate) fn artifact(repository: &Value) -> Option<CommitId> {
+pub fn artifact(repository: &Value) -> Option<CommitId> {
     commit_of(repository["status"]["artifact"]["revision"].as_str()?)
 }
 
 /// Returns the result of a requested fetch; `None` while it runs.
-pub(crate) fn fetched(repository: &Value) -> Option<Result<CommitId, String>> {
+pub fn fetched(repository: &Value) -> Option<Result<CommitId, String>> {
     if is_suspended(repository) {
         return Some(Err("it is suspended; resume it".to_owned()));
     }
@@ -128,13 +128,13 @@ pub(crate) fn fetched(repository: &Value) -> Option<Result<CommitId, String>> {
     Some(result.and_then(|()| artifact(repository).ok_or_else(|| "it has no artifact".to_owned())))
 }
 
-pub(crate) fn last_attempted(kustomization: &Value) -> Option<CommitId> {
+pub fn last_attempted(kustomization: &Value) -> Option<CommitId> {
     commit_of(kustomization["status"]["lastAttemptedRevision"].as_str()?)
 }
 
 /// The next step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     Wait {
         is_running: bool,
     },
@@ -146,7 +146,7 @@ pub(crate) enum Step {
 }
 
 /// Decides the next step. `has_suspended` is whether this process knows that the suspend was stored.
-pub(crate) fn next_step(operation: &Operation, kustomization: &Value, has_suspended: bool) -> Step {
+pub fn next_step(operation: &Operation, kustomization: &Value, has_suspended: bool) -> Step {
     if operation.reason.is_some() && operation.suspend_token.is_none() {
         return while_resumed(kustomization);
     }

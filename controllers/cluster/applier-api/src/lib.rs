@@ -1,0 +1,19 @@
+//! The objects of Flux and Argo CD, without any knowledge of a branch writer.
+//!
+//! [`flux`], [`argocd`], [`describe`] and [`hold`] are pure: they read an applier's JSON, decide the next step and build
+//! patches. [`client`] sends the requests, and [`locate`] finds an applier. [`inspection`] reads one for a claim, and
+//! [`describe_marked`] for a command. The actors that follow and hold appliers are in the crate `applier`.
+
+pub mod argocd;
+pub mod client;
+pub mod describe;
+pub mod flux;
+pub mod hold;
+pub mod inputs;
+pub mod inspection;
+pub mod locate;
+mod once;
+pub mod operation;
+pub mod source;
+
+pub use once::{Described, describe_marked};
