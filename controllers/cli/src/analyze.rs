@@ -1,4 +1,4 @@
-//! `gitops-reverser analyze`: reports whether a directory, and which of its subdirectories, can be a target's folder.
+//! `analyze`: reports whether a directory, and which of its subdirectories, can be a target's folder.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;

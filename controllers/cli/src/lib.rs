@@ -3,17 +3,20 @@
 //! `analyze` checks a folder and its subfolders, and `plan` shows what mirroring the given objects would change; neither
 //! needs a cluster. `diff`, `pull` and `init` use the user's kubeconfig (`cluster`) and working copy (`checkout`).
 //!
-//! Reading order: `arguments`, `disk` and `write` (files), `objects` (input objects), `question` (validated options),
-//! `plan`, `analyze`, `report` and `explained` (JSON), then `pull` (also `diff`) and `init`.
+//! Reading order: `commands`, `arguments`, `disk` and `write` (files), `objects` (input objects), `question`
+//! (validated options), `plan`, `analyze`, `report` and `explained` (JSON), then `pull` (also `diff`) and `init`.
 
 mod analyze;
 pub mod arguments;
 mod checkout;
 mod cluster;
+pub mod commands;
+mod completion;
 mod disk;
 mod explained;
 mod init;
 mod objects;
+pub mod panic_hook;
 mod plan;
 mod pull;
 mod question;
@@ -24,14 +27,11 @@ mod write;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-pub use arguments::{Analyze, Diff, Plan, Pull};
-pub use init::Arguments as Init;
-
 /// Exit code for a runtime failure.
 pub const FAILED: u8 = 1;
 
 /// Exit code for an invalid command line or environment.
-pub const WRONG_INPUT: u8 = 2;
+const WRONG_INPUT: u8 = 2;
 
 /// Something is refused; the rest is done.
 const REFUSED: u8 = 3;
@@ -75,31 +75,6 @@ impl From<String> for Problem {
     }
 }
 
-/// Runs `analyze`.
-pub fn analyze(arguments: &Analyze) -> ExitCode {
-    exit(analyze::run(arguments))
-}
-
-/// Runs `plan`.
-pub fn plan(arguments: &Plan) -> ExitCode {
-    exit(plan::run(arguments))
-}
-
-/// Runs `diff`.
-pub fn diff(arguments: &Diff) -> ExitCode {
-    exit_with(pull::diff(arguments), COMPARISON_FAILED)
-}
-
-/// Runs `pull`.
-pub fn pull(arguments: &Pull) -> ExitCode {
-    exit_with(pull::run(arguments), COMPARISON_FAILED)
-}
-
-/// Runs `init`.
-pub fn init(arguments: &Init) -> ExitCode {
-    exit(init::run(arguments))
-}
-
 /// Returns the JSON schema of each command's report.
 pub fn report_schemas() -> [(&'static str, serde_json::Value); 4] {
     let mut generator = schemars::generate::SchemaSettings::default()
@@ -126,11 +101,7 @@ pub fn report_schemas() -> [(&'static str, serde_json::Value); 4] {
     ]
 }
 
-fn exit(result: Result<Verdict, Problem>) -> ExitCode {
-    exit_with(result, FAILED)
-}
-
-fn exit_with(result: Result<Verdict, Problem>, failed: u8) -> ExitCode {
+fn exit(result: Result<Verdict, Problem>, failed: u8) -> ExitCode {
     let code = match result {
         Ok(Verdict::Fine) => return ExitCode::SUCCESS,
         Ok(Verdict::Different) => DIFFERENT,

@@ -1,4 +1,4 @@
-//! `gitops-reverser plan`: shows what mirroring the given objects would change in a directory.
+//! `plan`: shows what mirroring the given objects would change in a directory.
 
 use std::collections::BTreeMap;
 

@@ -1,24 +1,19 @@
 //! Process lifecycle, from arguments to exit code.
 
-use std::io::Write as _;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Subcommand as _;
-use clap::error::ErrorKind;
+use cli::commands::{self, ClusterCommand, print, wrong_input};
+use cli::{FAILED, complain};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::environment::Environment;
-use crate::flags::local::{self, ClusterCommand, LocalCommand, OfflineCommand};
-use crate::flags::{
-    Command, PROGRAM, Page, Parsed, Problem, ValidationError, parse, unknown_command,
-};
+use crate::flags::{Command, PROGRAM, Page, Parsed, Problem, ValidationError, parse};
 use crate::settings::Settings;
 use crate::{build_info, completion, docs, logging, wiring};
-use cli::{FAILED, WRONG_INPUT, complain};
 
 /// The maximum number of async worker threads; half of the cores are used. Long jobs run on blocking threads, so more
 /// workers would only cost memory and wakeups.
@@ -29,51 +24,32 @@ const BLOCKING_JOBS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Does what the command line asks for and returns how it ended. `program` is the path that the binary was called by.
 pub fn run(program: &str, words: Vec<String>, environment: &Environment) -> ExitCode {
-    let name = Path::new(program)
-        .file_name()
-        .unwrap_or_default()
-        .to_string_lossy();
-    if name.starts_with("kubectl_complete-") {
-        print(&completion::for_kubectl(&words))
-    } else if name.starts_with("kubectl-") {
-        run_local("kubectl reverser", &words)
+    if commands::is_plugin(program) {
+        commands::run_plugin(program, &words)
     } else if words
         .first()
         .is_some_and(|word| ClusterCommand::has_subcommand(word))
     {
-        run_local(PROGRAM, &words)
+        commands::run(PROGRAM, &words)
     } else {
         run_with_operator_flags(words, environment)
     }
 }
 
-fn run_local(program: &str, words: &[String]) -> ExitCode {
-    match local::parse(program, words) {
-        Ok(LocalCommand::Cluster(command)) => match command {
-            ClusterCommand::Diff(arguments) => cli::diff(&arguments),
-            ClusterCommand::Pull(arguments) => cli::pull(&arguments),
-            ClusterCommand::Init(arguments) => cli::init(&arguments),
-        },
-        Ok(LocalCommand::Offline(command)) => run_offline(&command),
-        Err(error) if error.kind() == ErrorKind::InvalidSubcommand => {
-            wrong_input(&unknown_command(&error, program))
-        }
-        Err(error) if error.use_stderr() => wrong_input(error.to_string().trim_end()),
-        Err(help) => print(&help.to_string()),
-    }
-}
-
-fn run_offline(command: &OfflineCommand) -> ExitCode {
-    match command {
-        OfflineCommand::Analyze(arguments) => cli::analyze(arguments),
-        OfflineCommand::Plan(arguments) => cli::plan(arguments),
-    }
-}
-
 fn run_with_operator_flags(words: Vec<String>, environment: &Environment) -> ExitCode {
+    let is_bare = words.is_empty() && environment.pod_namespace.is_none();
     match parse(words, environment) {
         Parsed::Print(text) => print(&text),
-        Parsed::Refuse(problems) => refuse(&problems),
+        Parsed::Refuse(problems) => {
+            let code = refuse(&problems);
+            if is_bare {
+                complain(&format!(
+                    "without a command, {PROGRAM} runs the operator; the commands are {}",
+                    command_names().join(", ")
+                ));
+            }
+            code
+        }
         Parsed::Act(line) => match line.command {
             Some(Command::Docs { page: Page::Flags }) => print(&docs::flags()),
             Some(Command::Docs {
@@ -86,7 +62,7 @@ fn run_with_operator_flags(words: Vec<String>, environment: &Environment) -> Exi
             Some(Command::Cluster(_)) => {
                 wrong_input("flags before the command are the operator's; put the command first")
             }
-            Some(Command::Offline(command)) => run_offline(&command),
+            Some(Command::Offline(command)) => command.run(),
             Some(Command::Completion { shell }) => print(&completion::script(shell)),
             Some(Command::UpgradeCrds) => {
                 let upgraded = crate::upgrade_crds::run(line.flags.source.kubeconfig.as_deref());
@@ -172,14 +148,6 @@ async fn listen_for_signals(shutdown: CancellationToken) {
     std::process::exit(i32::from(FAILED));
 }
 
-fn print(text: &str) -> ExitCode {
-    let mut out = std::io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(_) => ExitCode::from(FAILED),
-    }
-}
-
 fn refuse(problems: &[ValidationError]) -> ExitCode {
     if let [only] = problems
         && let Problem::UnknownCommand(message) = &only.problem
@@ -192,9 +160,10 @@ fn refuse(problems: &[ValidationError]) -> ExitCode {
     wrong_input("nothing was started; see gitops-reverser --help")
 }
 
-fn wrong_input(message: &str) -> ExitCode {
-    complain(message);
-    ExitCode::from(WRONG_INPUT)
+fn command_names() -> Vec<String> {
+    let program = crate::flags::command();
+    let visible = program.get_subcommands().filter(|it| !it.is_hide_set());
+    visible.map(|it| it.get_name().to_owned()).collect()
 }
 
 fn fail(error: &anyhow::Error) -> ExitCode {

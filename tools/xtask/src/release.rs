@@ -2,7 +2,6 @@
 
 use std::env::consts::{ARCH, OS};
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
@@ -16,15 +15,18 @@ use crate::image;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const CHART: &str = "charts/gitops-reverser";
+const OPERATOR: &str = "gitops-reverser";
+const PLUGIN: &str = "kubectl-reverser";
+const LICENSE: &str = "LICENSE";
 const CHECKSUMS: &str = "SHA256SUMS";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Step {
     /// Check that a Git tag, the workspace and the chart have the same version.
     Check { tag: String },
-    /// Build and archive the binary for this machine's platform.
+    /// Build and archive the operator and the plugin for this machine's platform.
     Binary {
-        /// Package this binary instead of making a release build.
+        /// Package this operator, and the kubectl-reverser beside it, instead of making a release build.
         #[arg(long, value_name = "FILE")]
         binary: Option<PathBuf>,
     },
@@ -50,7 +52,10 @@ pub(crate) fn run(step: &Step) -> Result<ExitCode> {
     fs::create_dir_all(&dist).with_context(|| format!("cannot create {}", dist.display()))?;
     match step {
         Step::Check { tag } => check_versions(tag, &chart_file("Chart.yaml")?),
-        Step::Binary { binary } => archive(&build::binary_or_release(binary.as_deref())?, &dist),
+        Step::Binary { binary } => match binary {
+            Some(binary) => archive(binary, &dist),
+            None => archive(&build_binaries()?, &dist),
+        },
         Step::Chart { repository } => package_chart(repository, &dist),
         Step::Checksums => write_checksums(&dist),
         Step::PushImage {
@@ -81,7 +86,21 @@ fn check_versions(tag: &str, chart: &str) -> Result<()> {
     Ok(())
 }
 
-fn archive(binary: &Path, dist: &Path) -> Result<()> {
+/// Builds both binaries at once, so that they share their dependencies. Returns the operator's path.
+fn build_binaries() -> Result<PathBuf> {
+    build::cargo_succeeds(&[
+        "build",
+        "--locked",
+        "--release",
+        "-p",
+        OPERATOR,
+        "-p",
+        PLUGIN,
+    ])?;
+    Ok(build::target_directory()?.join("release").join(OPERATOR))
+}
+
+fn archive(operator: &Path, dist: &Path) -> Result<()> {
     let architecture = match ARCH {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
@@ -91,18 +110,21 @@ fn archive(binary: &Path, dist: &Path) -> Result<()> {
         "gitops-reverser-{VERSION}-{OS}-{architecture}.tar.gz"
     ));
     build::with_scratch("archive", |scratch| {
-        let [program, plugin, license] = ["gitops-reverser", "kubectl-reverser", "LICENSE"];
-        fs::copy(binary, scratch.join(program))
-            .with_context(|| format!("cannot copy {}", binary.display()))?;
-        symlink(program, scratch.join(plugin))?;
-        fs::copy(root().join(license), scratch.join(license))?;
-        // The tests run on one platform only; this shows that the binary at least starts on the others.
-        succeeds(Command::new(scratch.join(program)).arg("--version"))?;
+        for (name, binary) in [
+            (OPERATOR, operator),
+            (PLUGIN, &operator.with_file_name(PLUGIN)),
+        ] {
+            fs::copy(binary, scratch.join(name))
+                .with_context(|| format!("cannot copy {}", binary.display()))?;
+            // The tests run on one platform only; this shows that the binary at least starts on the others.
+            succeeds(Command::new(scratch.join(name)).arg("--version"))?;
+        }
+        fs::copy(root().join(LICENSE), scratch.join(LICENSE))?;
         succeeds(
             Command::new("tar")
                 .arg("-czf")
                 .arg(&output)
-                .args([program, plugin, license])
+                .args([OPERATOR, PLUGIN, LICENSE])
                 // Keeps the tar of macOS from adding `._` files.
                 .env("COPYFILE_DISABLE", "1")
                 .current_dir(scratch),

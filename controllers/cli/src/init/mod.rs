@@ -1,4 +1,4 @@
-//! `gitops-reverser init`: prints the objects that mirror a cluster into a folder of a checkout.
+//! `init`: prints the objects that mirror a cluster into a folder of a checkout.
 //!
 //! `remote` and `folder` read the checkout, `mirror` and `rules` build the objects, and `setup` reads the cluster to
 //! list the remaining steps in a `script`.

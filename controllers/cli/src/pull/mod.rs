@@ -1,4 +1,4 @@
-//! `gitops-reverser diff` and `pull`: plan the live objects into a folder, then show or write the edits.
+//! `diff` and `pull`: plan the live objects into a folder, then show or write the edits.
 //!
 //! `scope` chooses the collections, `live` lists them, `sharing` finds the appliers, `keys` reads the age keys, and
 //! `planning` runs the planner. `output`, `progress` and `interrupt` deal with the terminal.

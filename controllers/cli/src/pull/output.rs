@@ -42,9 +42,10 @@ pub(super) fn pull(report: &PullReport, counts: Counts) -> Result<(), Problem> {
 fn summarize(report: &DiffReport, counts: Counts, verb: &str) {
     print_remarks(&report.plan);
     if !report.plan.folder.accepted {
-        complain(
-            "the folder is refused; gitops-reverser analyze lists the subfolders that can be used",
-        );
+        complain(&format!(
+            "the folder is refused; {} analyze lists the subfolders that can be used",
+            crate::commands::own_name()
+        ));
         return;
     }
     for unlisted in &report.unlisted {

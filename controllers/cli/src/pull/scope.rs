@@ -194,8 +194,8 @@ impl Selection {
                     format!("the folder has no object in namespace {only}; pass --new to add them")
                 }
                 None => {
-                    "the folder has no object that can be compared; see gitops-reverser analyze"
-                        .to_owned()
+                    let program = crate::commands::own_name();
+                    format!("the folder has no object that can be compared; see {program} analyze")
                 }
             };
             return Err(Problem::Input(

@@ -9,7 +9,6 @@ mod check;
 pub mod git;
 pub mod ingress;
 pub mod leader_election;
-pub mod local;
 pub mod logging;
 mod parse;
 pub mod redis;
@@ -22,11 +21,8 @@ use std::fmt;
 
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 
-pub(crate) use parse::unknown_command;
+pub(crate) use cli::commands::PROGRAM;
 pub use parse::{Parsed, parse};
-
-/// The name of the binary.
-pub(crate) const PROGRAM: &str = "gitops-reverser";
 
 /// The exit codes, as listed by `--help`.
 const EXIT_CODES: &str = "Exit codes:
@@ -60,9 +56,9 @@ pub struct CommandLine {
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
     #[command(flatten)]
-    Cluster(local::ClusterCommand),
+    Cluster(cli::commands::ClusterCommand),
     #[command(flatten)]
-    Offline(local::OfflineCommand),
+    Offline(cli::commands::OfflineCommand),
     /// Print the completion script for a shell.
     Completion {
         /// The shell that will load the script.

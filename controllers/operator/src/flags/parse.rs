@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
+use cli::commands::{flag_name, unknown_command};
 
 use super::value::byte_size;
 use super::{CommandLine, PROGRAM, Problem, ValidationError, attribution, check, command};
@@ -156,22 +157,6 @@ fn problem_of(error: &clap::Error) -> ValidationError {
     }
 }
 
-/// Describes a mistyped subcommand in one line.
-pub(crate) fn unknown_command(error: &clap::Error, program: &str) -> String {
-    let word = error.get(ContextKind::InvalidSubcommand);
-    let word = word.map(ToString::to_string).unwrap_or_default();
-    // What follows an `=` may be a secret.
-    let name = flag_name(&word);
-    let closest = match error.get(ContextKind::SuggestedSubcommand) {
-        Some(ContextValue::Strings(by_similarity)) => by_similarity.last(),
-        _ => None,
-    };
-    match closest {
-        Some(closest) => format!("unknown command {name:?}; did you mean {closest:?}?"),
-        None => format!("unknown command {name:?}; see {program} --help"),
-    }
-}
-
 /// Joins clap's message and its tips into one line.
 fn without_usage(rendered: &str) -> String {
     let lines = rendered.lines().map(str::trim);
@@ -180,11 +165,6 @@ fn without_usage(rendered: &str) -> String {
         line.strip_prefix("error: ").or(tip)
     });
     kept.collect::<Vec<_>>().join("; ")
-}
-
-/// Returns the flag alone from a form such as `--redis-db <NUMBER>`.
-fn flag_name(argument: &str) -> &str {
-    argument.split([' ', '=', '[']).next().unwrap_or(argument)
 }
 
 /// Removes the arguments that caused the error. Returns `false` if they are not found.

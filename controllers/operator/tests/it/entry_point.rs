@@ -34,6 +34,14 @@ fn a_mistyped_command_gets_one_line_and_a_suggestion() {
 }
 
 #[test]
+fn outside_of_a_pod_the_error_names_the_commands() {
+    let (code, printed) = run("gitops-reverser");
+    assert_eq!(code, 2, "{printed}");
+    assert!(printed.contains("POD_NAMESPACE"), "{printed}");
+    assert!(printed.contains("diff, pull, init"), "{printed}");
+}
+
+#[test]
 fn the_plugin_never_starts_the_operator() {
     for arguments in ["", " --kubeconfig=missing", " upgrade-crds"] {
         let (code, printed) = run(&format!("bin/kubectl-reverser{arguments}"));

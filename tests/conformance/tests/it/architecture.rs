@@ -11,7 +11,8 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package, Package
 /// not exist.
 const SPEAK_KUBERNETES: &[&str] = &[
     "applier",
-    "cli",
+    "applier-api",
+    "kubectl-reverser",
     "client",
     "source",
     "reconcilers",
@@ -27,6 +28,7 @@ const PURE: &[&str] = &[
     "policy",
     "sops",
     "manifests",
+    "planning",
     "kustomize",
     "label-selector",
     "yaml",
@@ -76,6 +78,25 @@ const IMPURE_CALLS: &[&str] = &[
     "SystemTime::now",
     "Instant::now",
     "std::io::stdin",
+];
+
+/// The operator's parts, which nobody who installs the plugin should have to compile.
+const OPERATOR_ONLY: &[&str] = &[
+    "aggregation",
+    "applier",
+    "gix",
+    "pull-requests",
+    "reconcilers",
+    "redis",
+    "repository",
+    "reqwest",
+    "russh",
+    "serving",
+    "supervisor",
+    "tikv-jemalloc-sys",
+    "views",
+    "writer",
+    "writer-state",
 ];
 
 /// Words of our domain that the generic API server must not know.
@@ -164,53 +185,47 @@ fn crates_depend_on_each_other_as_the_architecture_page_draws() {
 #[test]
 fn pure_crates_reach_no_runtime_client_network_or_clock() {
     let metadata = metadata();
-    let resolve = metadata.resolve.as_ref().unwrap();
-    let nodes: BTreeMap<&PackageId, Vec<&PackageId>> = resolve
-        .nodes
-        .iter()
-        .map(|node| {
-            let normal = |dependency: &&cargo_metadata::NodeDep| {
-                dependency
-                    .dep_kinds
-                    .iter()
-                    .any(|kind| kind.kind == DependencyKind::Normal)
-            };
-            (
-                &node.id,
-                node.deps
-                    .iter()
-                    .filter(normal)
-                    .map(|dependency| &dependency.pkg)
-                    .collect(),
-            )
-        })
-        .collect();
     for pure in PURE {
-        let start = metadata
-            .packages
-            .iter()
-            .find(|package| package.name.as_str() == *pure)
-            .unwrap();
-        let mut reached = BTreeSet::new();
-        let mut open = vec![&start.id];
-        while let Some(id) = open.pop() {
-            let name = metadata[id].name.as_str();
-            let is_passed = OFFERS_RANDOMNESS.contains(&name)
-                || DRAWS_ITSELF.iter().any(|(library, _)| *library == name);
-            if reached.insert(id) && !is_passed {
-                open.extend(nodes[id].iter().copied());
-            }
-        }
-        let names: BTreeSet<&str> = reached
-            .iter()
-            .map(|id| metadata[*id].name.as_str())
-            .collect();
+        let names = reached(&metadata, pure, |name| {
+            OFFERS_RANDOMNESS.contains(&name)
+                || DRAWS_ITSELF.iter().any(|(library, _)| *library == name)
+        });
         let wrong: Vec<_> = IMPURE
             .iter()
             .filter(|name| names.contains(**name))
             .collect();
         assert!(wrong.is_empty(), "{pure} reaches {wrong:?}");
     }
+}
+
+#[test]
+fn the_plugin_has_nothing_of_the_operator() {
+    let metadata = metadata();
+    let [plugin, operator] =
+        ["kubectl-reverser", "gitops-reverser"].map(|it| reached(&metadata, it, |_| false));
+    for name in OPERATOR_ONLY {
+        assert!(operator.contains(name), "there is no {name} any more");
+        assert!(!plugin.contains(name), "the plugin reaches {name}");
+    }
+}
+
+#[test]
+fn only_planning_calls_the_planner() {
+    let metadata = metadata();
+    let mut callers = product_crates(&metadata);
+    callers.retain(|package| {
+        let mut sources = sources(package.manifest_path.with_file_name("src").as_str());
+        sources.retain(|(path, _)| {
+            !path
+                .strip_prefix(root())
+                .unwrap()
+                .iter()
+                .any(|it| it == "tests")
+        });
+        sources.iter().any(|it| it.1.contains("manifests::plan("))
+    });
+    let names: Vec<_> = callers.iter().map(|it| it.name.as_str()).collect();
+    assert_eq!(names, ["planning"]);
 }
 
 #[test]
@@ -272,6 +287,47 @@ fn the_generic_api_server_has_no_product_specific_terms() {
             assert!(!text.contains(word), "{} says {word:?}", path.display());
         }
     }
+}
+
+/// Returns the packages that one depends on, also through others, except through those that are opaque.
+fn reached<'m>(
+    metadata: &'m Metadata,
+    start: &str,
+    is_opaque: impl Fn(&str) -> bool,
+) -> BTreeSet<&'m str> {
+    let resolve = metadata.resolve.as_ref().unwrap();
+    let nodes: BTreeMap<&PackageId, Vec<&PackageId>> = resolve
+        .nodes
+        .iter()
+        .map(|node| {
+            let normal = |dependency: &&cargo_metadata::NodeDep| {
+                dependency
+                    .dep_kinds
+                    .iter()
+                    .any(|kind| kind.kind == DependencyKind::Normal)
+            };
+            (
+                &node.id,
+                node.deps
+                    .iter()
+                    .filter(normal)
+                    .map(|dependency| &dependency.pkg)
+                    .collect(),
+            )
+        })
+        .collect();
+    let mut packages = metadata.packages.iter();
+    let mut open = vec![&packages.find(|it| it.name.as_str() == start).unwrap().id];
+    let mut reached = BTreeSet::new();
+    while let Some(id) = open.pop() {
+        if reached.insert(id) && !is_opaque(metadata[id].name.as_str()) {
+            open.extend(nodes[id].iter().copied());
+        }
+    }
+    reached
+        .iter()
+        .map(|id| metadata[*id].name.as_str())
+        .collect()
 }
 
 /// Reads every Rust source below a folder of the repository.

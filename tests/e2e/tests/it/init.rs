@@ -89,7 +89,7 @@ fn set_up_three_teams(env: &TestEnv) -> Result<()> {
     let path = Tools::ensure(&[Tool::Kubectl])?.search_path()?;
     let terminal = &Terminal::new(path, env.control_plane.admin())?;
     symlink(
-        e2e::operator::program()?,
+        e2e::operator::program()?.with_file_name("kubectl-reverser"),
         terminal.home.path("kubectl-reverser"),
     )?;
     let github = Stub::start(Service::GITHUB, &FILES)?;

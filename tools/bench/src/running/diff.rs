@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const BUDGET: Duration = Duration::from_secs(30);
 
 pub(crate) fn run(sizes: &[usize], program: Option<&Path>) -> Result<()> {
-    let program = program_or_build(program, "gitops-reverser")?;
+    let program = program_or_build(program, "kubectl-reverser")?;
     let sizes = if sizes.is_empty() { &SIZES } else { sizes };
     sizes
         .iter()
@@ -56,14 +56,14 @@ fn measure(program: &Path, objects: usize) -> Result<()> {
 
     let mut baseline = None;
     for (name, mut command, code) in [
-        ("gitops-reverser diff", diff, 1),
+        ("kubectl reverser diff", diff, 1),
         ("kubectl get -o yaml", get, 0),
         ("kubectl diff", kubectl_diff, 1),
     ] {
         let (taken, method) = time(&mut command, code).context(name)?;
         let seconds = taken.as_secs_f64();
         let ratio = seconds / *baseline.get_or_insert(seconds);
-        println!("  {name:<20} {seconds:>8.2} s, ratio {ratio:>5.1} ({method})");
+        println!("  {name:<21} {seconds:>8.2} s, ratio {ratio:>5.1} ({method})");
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use std::{env, fs};
 use serde_json::{Value, json};
 use testkit::{ControlPlane, Kubeconfig, Kubectl, Workbench};
 
-/// The binary, installed in a home directory outside of the source tree.
+/// The plugin, installed in a home directory outside of the source tree.
 pub(crate) struct Cli {
     home: Workbench,
     directory: PathBuf,
@@ -24,7 +24,11 @@ impl Cli {
         // Not `fs::copy`: a process that another test starts meanwhile would keep the file busy.
         run(
             Command::new("cp")
-                .arg(e2e::operator::program().unwrap())
+                .arg(
+                    e2e::operator::program()
+                        .unwrap()
+                        .with_file_name("kubectl-reverser"),
+                )
                 .arg(home.folder()),
             0,
         );
@@ -48,7 +52,7 @@ impl Cli {
     }
 
     fn command(&self, arguments: &str) -> Command {
-        self.program(&self.home.path("gitops-reverser"), arguments)
+        self.program(&self.home.path("kubectl-reverser"), arguments)
     }
 
     /// Asserts the exit code, and returns standard output and standard error.

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::panic::PanicHookInfo;
 
 /// Prints where a panic happened, and a backtrace if `RUST_BACKTRACE` asks for one.
-pub(crate) fn report(info: &PanicHookInfo<'_>) {
+pub fn report(info: &PanicHookInfo<'_>) {
     let location = info.location().map(ToString::to_string).unwrap_or_default();
     // Each panic of the YAML parser is caught and reported as an error with file and line.
     if location.contains("libyaml-safer") {

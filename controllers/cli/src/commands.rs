@@ -1,0 +1,163 @@
+//! The commands for a person's own machine, which are all that the kubectl plugin has.
+//!
+//! They are parsed as kubectl's are: `-nshop` is a short flag with its value, where the operator would read `--nshop`.
+
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{FromArgMatches as _, Subcommand};
+
+use crate::arguments::{Analyze, Diff, Plan, Pull};
+use crate::{
+    COMPARISON_FAILED, FAILED, WRONG_INPUT, analyze, complain, completion, exit, init, plan, pull,
+};
+
+/// The name of the product, and of the operator's binary.
+pub const PROGRAM: &str = "gitops-reverser";
+/// How users call the plugin.
+const PLUGIN: &str = "kubectl reverser";
+/// kubectl runs a program with this prefix to complete a plugin's arguments.
+const COMPLETER_PREFIX: &str = "kubectl_complete-";
+
+// These enums have no doc comments, which clap could take for the description of the binary.
+
+#[derive(Debug, Clone, Subcommand)]
+enum LocalCommand {
+    #[command(flatten)]
+    Cluster(ClusterCommand),
+    #[command(flatten)]
+    Offline(OfflineCommand),
+}
+
+#[derive(Debug, Clone, Subcommand)]
+pub enum ClusterCommand {
+    /// Show what the cluster has that a folder lacks, as edits of its files.
+    Diff(Box<Diff>),
+    /// Write those edits into the working copy.
+    Pull(Box<Pull>),
+    /// Print the objects that make the operator mirror the cluster into a folder of this checkout.
+    Init(Box<init::Arguments>),
+}
+
+#[derive(Debug, Clone, Subcommand)]
+pub enum OfflineCommand {
+    /// Check whether a local directory can be mirrored into, and report what would have to change.
+    Analyze(Analyze),
+    /// Show what mirroring the given objects would change in a local directory.
+    Plan(Box<Plan>),
+}
+
+impl ClusterCommand {
+    fn run(&self) -> ExitCode {
+        match self {
+            Self::Diff(arguments) => exit(pull::diff(arguments), COMPARISON_FAILED),
+            Self::Pull(arguments) => exit(pull::run(arguments), COMPARISON_FAILED),
+            Self::Init(arguments) => exit(init::run(arguments), FAILED),
+        }
+    }
+}
+
+impl OfflineCommand {
+    /// Runs the command.
+    pub fn run(&self) -> ExitCode {
+        match self {
+            Self::Analyze(arguments) => exit(analyze::run(arguments), FAILED),
+            Self::Plan(arguments) => exit(plan::run(arguments), FAILED),
+        }
+    }
+}
+
+/// Returns whether kubectl takes a binary at this path for a plugin, or for a plugin's completer.
+pub fn is_plugin(path: &str) -> bool {
+    has_prefix(path, "kubectl-") || has_prefix(path, COMPLETER_PREFIX)
+}
+
+/// Runs the plugin, or completes its arguments. `path` is the one that the binary was called by.
+pub fn run_plugin(path: &str, words: &[String]) -> ExitCode {
+    if has_prefix(path, COMPLETER_PREFIX) {
+        print(&completion::for_kubectl(words))
+    } else {
+        run(PLUGIN, words)
+    }
+}
+
+/// Runs the command in the words after the program's name.
+pub fn run(program: &str, words: &[String]) -> ExitCode {
+    match parse(program, words) {
+        Ok(LocalCommand::Cluster(command)) => command.run(),
+        Ok(LocalCommand::Offline(command)) => command.run(),
+        Err(error) if error.kind() == ErrorKind::InvalidSubcommand => {
+            wrong_input(&unknown_command(&error, program))
+        }
+        Err(error) if error.use_stderr() => wrong_input(error.to_string().trim_end()),
+        Err(help) => print(&help.to_string()),
+    }
+}
+
+/// Returns how the user calls this process, for hints. Whoever has the plugin may lack the operator's binary.
+pub(crate) fn own_name() -> &'static str {
+    let path = std::env::args_os().next().unwrap_or_default();
+    match is_plugin(&path.to_string_lossy()) {
+        true => PLUGIN,
+        false => PROGRAM,
+    }
+}
+
+fn has_prefix(path: &str, prefix: &str) -> bool {
+    let name = Path::new(path).file_name().unwrap_or_default();
+    name.to_string_lossy().starts_with(prefix)
+}
+
+/// Returns the definition of these commands.
+pub(crate) fn command() -> clap::Command {
+    LocalCommand::augment_subcommands(clap::Command::new(PROGRAM))
+        .about("Brings changes from a Kubernetes cluster into the files of a Git checkout")
+        .version(env!("CARGO_PKG_VERSION"))
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+        .args_override_self(true)
+}
+
+/// Reads the words after the program's name. The help shows `program` as that name.
+fn parse(program: &str, words: &[String]) -> Result<LocalCommand, clap::Error> {
+    let command = command().bin_name(program).no_binary_name(true);
+    LocalCommand::from_arg_matches(&command.try_get_matches_from(words)?)
+}
+
+/// Describes a mistyped subcommand in one line.
+pub fn unknown_command(error: &clap::Error, program: &str) -> String {
+    let word = error.get(ContextKind::InvalidSubcommand);
+    let word = word.map(ToString::to_string).unwrap_or_default();
+    // What follows an `=` may be a secret.
+    let name = flag_name(&word);
+    let closest = match error.get(ContextKind::SuggestedSubcommand) {
+        Some(ContextValue::Strings(by_similarity)) => by_similarity.last(),
+        _ => None,
+    };
+    match closest {
+        Some(closest) => format!("unknown command {name:?}; did you mean {closest:?}?"),
+        None => format!("unknown command {name:?}; see {program} --help"),
+    }
+}
+
+/// Returns the flag alone from a form such as `--redis-db <NUMBER>`.
+pub fn flag_name(argument: &str) -> &str {
+    argument.split([' ', '=', '[']).next().unwrap_or(argument)
+}
+
+/// Prints the whole output of a command.
+pub fn print(text: &str) -> ExitCode {
+    let mut out = std::io::stdout().lock();
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(_) => ExitCode::from(FAILED),
+    }
+}
+
+/// Reports an invalid command line.
+pub fn wrong_input(message: &str) -> ExitCode {
+    complain(message);
+    ExitCode::from(WRONG_INPUT)
+}
