@@ -24,8 +24,8 @@ pub(super) struct Evictions {
 
 impl BranchState {
     pub(super) fn evict(&mut self, now: Now, target: &TargetKey) {
-        let pending = self.pending.iter().map(|it| (it.id, &it.target.key));
-        let drafts = self.drafts.iter().map(|it| (it.id, it.target_key()));
+        let pending = self.writes.pending.iter().map(|it| (it.id, &it.target.key));
+        let drafts = self.writes.drafts.iter().map(|it| (it.id, it.target_key()));
         for (id, _) in pending.chain(drafts).filter(|(_, key)| *key == target) {
             self.evictions.has_new |= self.evictions.writes.insert(id);
         }
@@ -42,9 +42,7 @@ impl BranchState {
 
     /// Returns the marked writes for the cycle that begins.
     pub(super) fn evicted_writes(&mut self) -> BTreeSet<WriteId> {
-        let first_pending = self.pending.front().map(|write| write.id);
-        let oldest = first_pending.or(self.drafts.front().map(|draft| draft.id));
-        let oldest = oldest.unwrap_or(self.next_id);
+        let oldest = self.writes.oldest_id();
         self.evictions.writes.retain(|id| *id >= oldest);
         self.evictions.has_new = false;
         self.evictions.writes.clone()
@@ -53,8 +51,8 @@ impl BranchState {
     /// Drops the writes that a cycle has left out.
     pub(super) fn drop_evicted(&mut self, dropped: &[WriteId]) {
         for &id in dropped {
-            let position = self.pending.iter().position(|write| write.id == id);
-            let Some(write) = position.and_then(|at| self.pending.remove(at)) else {
+            let position = self.writes.pending.iter().position(|write| write.id == id);
+            let Some(write) = position.and_then(|at| self.writes.pending.remove(at)) else {
                 continue;
             };
             let key = &write.target.key;
@@ -67,7 +65,7 @@ impl BranchState {
             self.note_write_settled(id, false);
             self.targets.resync_overlapping(&write.target.folder);
             // A later save without a commit of its own has found its content in the dropped one.
-            let has_commit = |save| self.pending.iter().any(|write| write.id == save);
+            let has_commit = |save| self.writes.pending.iter().any(|write| write.id == save);
             let is_lost = |save| save >= id && !has_commit(save);
             self.saves.fail_writes(key, is_lost, SAVE_DROPPED);
         }

@@ -45,6 +45,7 @@ pub use shutdown::FINAL_PUSH_TIMEOUT;
 use shutdown::{Drain, Stopping};
 pub use targets::{TargetState, Targets};
 pub use window::OpenWindow;
+use writes::WriteQueue;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
 
 /// The branch that a writer serves. Fixed for the writer's lifetime.
@@ -100,11 +101,7 @@ pub struct BranchState {
     committer: Signature,
     targets: Targets,
     window: Option<OpenWindow>,
-    /// Closed windows and snapshots that no cycle has decided yet, oldest first.
-    drafts: VecDeque<Arc<Draft>>,
-    /// Decided writes that are not on the remote yet, oldest first.
-    pending: VecDeque<Arc<PendingWrite>>,
-    next_id: WriteId,
+    writes: WriteQueue,
     base: Option<Base>,
     /// The tip of the parent, if the branch is proposed in pull requests.
     parent: Option<CommitId>,
@@ -152,9 +149,7 @@ impl BranchState {
             committer,
             targets: Targets::default(),
             window: None,
-            drafts: VecDeque::new(),
-            pending: VecDeque::new(),
-            next_id: WriteId::FIRST,
+            writes: WriteQueue::new(),
             base: None,
             parent: None,
             foreign: None,
@@ -374,8 +369,8 @@ impl BranchState {
             (Some(base), Some(interval)) => Some(base.proved_at.monotonic.saturating_add(interval)),
             _ => None,
         };
-        let publish = (!self.pending.is_empty()).then(|| self.publish_at());
-        let at_once = (!self.drafts.is_empty()
+        let publish = (!self.writes.pending.is_empty()).then(|| self.publish_at());
+        let at_once = (!self.writes.drafts.is_empty()
             || self.ls_remote_wanted
             || self.applies.has_queries()
             || !self.unanswered.is_empty()
@@ -393,8 +388,8 @@ impl BranchState {
     /// before it is pushed.
     fn publish_at(&self) -> Millis {
         let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
-        let is_first =
-            self.pending.iter().any(is_snapshot) && self.targets.awaits_first_snapshot_push();
+        let is_first = self.writes.pending.iter().any(is_snapshot)
+            && self.targets.awaits_first_snapshot_push();
         if is_first || self.applies.is_flushing() || self.has_writes_to_drain() {
             return 0;
         }
@@ -426,11 +421,11 @@ impl BranchState {
             started_at: now.wall,
             budget: self.settings.cycle_budget,
             publish: self.publish_at() <= now.monotonic,
-            ls_remote: self.ls_remote_wanted || (self.drafts.is_empty() && self.pending.is_empty()),
+            ls_remote: self.ls_remote_wanted || self.writes.is_empty(),
             committer: self.committer.clone(),
             targets: self.targets.configs(),
-            pending: self.pending.iter().cloned().collect(),
-            drafts: self.drafts.iter().cloned().collect(),
+            pending: self.writes.pending.iter().cloned().collect(),
+            drafts: self.writes.drafts.iter().cloned().collect(),
             saves: self.saves.writes(),
             history: self.history_queries(),
             shared: self.shared_folders(),
@@ -460,8 +455,8 @@ impl BranchState {
             .window
             .as_ref()
             .map_or(0, |window| window.bytes(self.settings.item_charge));
-        let drafts: usize = self.drafts.iter().map(|draft| draft.bytes).sum();
-        let pending: usize = self.pending.iter().map(|write| write.bytes).sum();
+        let drafts: usize = self.writes.drafts.iter().map(|draft| draft.bytes).sum();
+        let pending: usize = self.writes.pending.iter().map(|write| write.bytes).sum();
         let parked = self.applies.parked_bytes(self.settings.item_charge);
         window + drafts + pending + parked + self.recovery.held_bytes(self.settings.item_charge)
     }
@@ -486,11 +481,11 @@ impl BranchState {
     }
 
     pub(crate) fn pending(&self) -> &VecDeque<Arc<PendingWrite>> {
-        &self.pending
+        &self.writes.pending
     }
 
     pub(crate) fn drafts(&self) -> &VecDeque<Arc<Draft>> {
-        &self.drafts
+        &self.writes.drafts
     }
 
     pub(crate) fn targets(&self) -> &Targets {

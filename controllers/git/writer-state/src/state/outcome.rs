@@ -169,10 +169,15 @@ impl BranchState {
     }
 
     fn take_draft(&mut self, now: Now, outcome: DraftOutcome, effects: &mut Vec<Effect>) {
-        let Some(position) = self.drafts.iter().position(|draft| draft.id == outcome.id) else {
+        let Some(position) = self
+            .writes
+            .drafts
+            .iter()
+            .position(|draft| draft.id == outcome.id)
+        else {
             return;
         };
-        let Some(draft) = self.drafts.remove(position) else {
+        let Some(draft) = self.writes.drafts.remove(position) else {
             return;
         };
         match outcome.result {
@@ -229,7 +234,7 @@ impl BranchState {
         let is_refused = !verdict.refused.is_empty();
         self.note_refusals(draft, verdict.refused, effects);
         match verdict.write {
-            Some(write) => self.pending.push_back(Arc::new(write)),
+            Some(write) => self.writes.pending.push_back(Arc::new(write)),
             None if is_refused => self.settle(draft.numbers.clone(), Settlement::Refused),
             None => self.settle(draft.numbers.clone(), Settlement::Unneeded),
         }
@@ -285,10 +290,15 @@ impl BranchState {
     }
 
     fn take_replay(&mut self, replay: Replay, effects: &mut Vec<Effect>) {
-        let Some(position) = self.pending.iter().position(|write| write.id == replay.id) else {
+        let Some(position) = self
+            .writes
+            .pending
+            .iter()
+            .position(|write| write.id == replay.id)
+        else {
             return;
         };
-        let before = Arc::clone(&self.pending[position]);
+        let before = Arc::clone(&self.writes.pending[position]);
         let how = if replay.refusals.is_empty() {
             Settlement::Unneeded
         } else {
@@ -298,14 +308,14 @@ impl BranchState {
         let is_folder_refused = replay.refusals.iter().any(of_folder);
         self.refuse_pending(&before, replay.refusals, effects);
         match replay.write {
-            Some(write) => self.pending[position] = Arc::new(write),
+            Some(write) => self.writes.pending[position] = Arc::new(write),
             None => {
                 if is_folder_refused {
                     self.defer_removals(&before.target.key, &before.numbers);
                 } else {
                     self.settle(before.numbers.clone(), how);
                 }
-                self.pending.remove(position);
+                self.writes.pending.remove(position);
                 self.note_write_settled(before.id, false);
                 self.advance_published(&before);
             }
@@ -360,11 +370,12 @@ impl BranchState {
             self.last_push = Some((view, now));
         }
         while self
+            .writes
             .pending
             .front()
             .is_some_and(|write| write.id <= published.through)
         {
-            if let Some(write) = self.pending.pop_front() {
+            if let Some(write) = self.writes.pending.pop_front() {
                 self.settle(write.numbers.clone(), Settlement::Published);
                 self.save_published(now, &write);
                 self.note_write_settled(write.id, true);

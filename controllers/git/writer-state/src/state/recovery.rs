@@ -256,14 +256,14 @@ impl BranchState {
                 settled.insert(write.number);
             }
         }
-        self.drafts.retain(|draft| {
+        self.writes.drafts.retain(|draft| {
             let landed = has_landed(&draft.numbers);
             if landed {
                 settled.extend(&draft.numbers);
             }
             !landed
         });
-        self.pending.retain(|write| {
+        self.writes.pending.retain(|write| {
             let landed = has_landed(&write.numbers);
             if landed {
                 settled.extend(&write.numbers);

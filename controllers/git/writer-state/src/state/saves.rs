@@ -294,7 +294,7 @@ impl BranchState {
                 continue;
             }
             let accepted = waiting.accepted;
-            let has_unpushed_writes = self.has_unpushed_writes(&accepted.save.target);
+            let has_unpushed_writes = self.writes.has_target(&accepted.save.target);
             if parked.is_some() {
                 self.fail_save(now, &accepted, STILL_PARKED);
             } else if waiting.saw_other_author && has_unpushed_writes {
@@ -315,15 +315,10 @@ impl BranchState {
 
     /// Delays "nothing to commit" until the earlier writes are pushed, since one of them may have the author's edits.
     fn wait_for_earlier_pushes(&mut self, accepted: AcceptedSave, saw_other_author: bool) {
-        let behind = self.new_id();
+        let behind = self.writes.new_id();
         self.saves
             .start_writing(behind, accepted, false)
             .saw_other_author = saw_other_author;
-    }
-
-    pub(super) fn has_unpushed_writes(&self, target: &TargetKey) -> bool {
-        self.drafts.iter().any(|draft| draft.target_key() == target)
-            || self.pending.iter().any(|write| write.target.key == *target)
     }
 
     /// Returns why the target's edits do not reach Git, which a "nothing to commit" result would hide.
@@ -345,8 +340,8 @@ impl BranchState {
         let Some(target) = self.targets.config(&accepted.save.target) else {
             return self.fail_save(now, &accepted, TARGET_GONE);
         };
-        let id = self.new_id();
-        self.drafts.push_back(Arc::new(Draft {
+        let id = self.writes.new_id();
+        self.writes.drafts.push_back(Arc::new(Draft {
             id,
             target,
             closed_at: now,
@@ -375,8 +370,8 @@ impl BranchState {
             let writing = self.saves.writing.values();
             let mut empty = writing.filter(|save| !save.had_window);
             if let Some(save) = empty.find(|save| save.accepted.save.uid == landed.uid) {
-                self.drafts.retain(|draft| draft.id != save.write);
-                self.pending.retain(|write| write.id != save.write);
+                self.writes.drafts.retain(|draft| draft.id != save.write);
+                self.writes.pending.retain(|write| write.id != save.write);
             }
             if let Some(accepted) = self.saves.take(&landed.uid) {
                 self.finish_save(now, &accepted, landed.outcome.clone());
@@ -386,7 +381,7 @@ impl BranchState {
 
     /// Finishes the saves whose write came to no commit, and drops what has been kept long enough.
     pub(super) fn tidy_saves(&mut self, now: Now) {
-        let (drafts, pending) = (&self.drafts, &self.pending);
+        let (drafts, pending) = (&self.writes.drafts, &self.writes.pending);
         let is_over = |id: &WriteId, save: &mut SaveWrite| {
             let is_queued = drafts.binary_search_by_key(id, |draft| draft.id).is_ok()
                 || pending.binary_search_by_key(id, |write| write.id).is_ok();

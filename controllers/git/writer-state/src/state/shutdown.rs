@@ -48,7 +48,7 @@ impl BranchState {
         }
         self.close_window(now);
         self.drain = Some(Drain {
-            mark: self.next_id,
+            mark: self.writes.next_id(),
             give_up_at: now.monotonic.saturating_add(self.settings.cycle_budget),
             applies_resume_at: now.monotonic.saturating_add(APPLY_PAUSE),
             failures: 0,
@@ -107,8 +107,8 @@ impl BranchState {
         let Some(drain) = self.drain else {
             return false;
         };
-        let pending = self.pending.iter().map(|write| write.id);
-        let mut ids = pending.chain(self.drafts.iter().map(|draft| draft.id));
+        let pending = self.writes.pending.iter().map(|write| write.id);
+        let mut ids = pending.chain(self.writes.drafts.iter().map(|draft| draft.id));
         self.recovery.is_unresolved() || ids.any(|id| id < drain.mark)
     }
 
@@ -149,7 +149,9 @@ impl BranchState {
     }
 
     fn unpublished_writes(&self) -> usize {
-        self.drafts.len() + self.pending.len() + usize::from(self.recovery.is_unresolved())
+        self.writes.drafts.len()
+            + self.writes.pending.len()
+            + usize::from(self.recovery.is_unresolved())
     }
 
     pub(super) fn end_if_done(&mut self, now: Now, effects: &mut Vec<Effect>) {

@@ -229,9 +229,9 @@ impl BranchState {
             author: window.author,
             entries: window.entries,
         };
-        let id = self.new_id();
+        let id = self.writes.new_id();
         self.saves.window_closed(id);
-        self.drafts.push_back(Arc::new(Draft {
+        self.writes.drafts.push_back(Arc::new(Draft {
             id,
             target: window.target,
             closed_at: now,

@@ -1,5 +1,6 @@
 //! Unpublished writes: drafts, and planned writes that wait to be pushed.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use manifests::DecidedActions;
@@ -104,6 +105,63 @@ pub struct OverwrittenCommit {
     pub path: model::RepoPath,
 }
 
+/// The unpublished writes of a branch.
+#[derive(Debug, Clone)]
+pub(super) struct WriteQueue {
+    /// Closed windows and snapshots that no cycle has decided yet, oldest first.
+    pub(super) drafts: VecDeque<Arc<Draft>>,
+    /// Decided writes that are not on the remote yet, oldest first.
+    pub(super) pending: VecDeque<Arc<PendingWrite>>,
+    next_id: WriteId,
+}
+
+impl WriteQueue {
+    pub(super) fn new() -> Self {
+        Self {
+            drafts: VecDeque::new(),
+            pending: VecDeque::new(),
+            next_id: WriteId::FIRST,
+        }
+    }
+
+    pub(super) fn new_id(&mut self) -> WriteId {
+        let id = self.next_id;
+        self.next_id = WriteId(id.0 + 1);
+        id
+    }
+
+    /// Returns the id of the next write without using it up.
+    pub(super) fn next_id(&self) -> WriteId {
+        self.next_id
+    }
+
+    /// Returns the id of the oldest write, or of the next one if the queue is empty.
+    pub(super) fn oldest_id(&self) -> WriteId {
+        let pending = self.pending.front().map(|write| write.id);
+        let draft = self.drafts.front().map(|draft| draft.id);
+        pending.or(draft).unwrap_or(self.next_id)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.drafts.is_empty() && self.pending.is_empty()
+    }
+
+    pub(super) fn is_settled_before(&self, mark: WriteId) -> bool {
+        self.drafts.front().is_none_or(|draft| draft.id >= mark)
+            && self.pending.front().is_none_or(|write| write.id >= mark)
+    }
+
+    pub(super) fn has_target(&self, target: &TargetKey) -> bool {
+        self.targets().any(|key| key == target)
+    }
+
+    /// Returns the target of each write.
+    pub(super) fn targets(&self) -> impl Iterator<Item = &TargetKey> {
+        let drafts = self.drafts.iter().map(|draft| draft.target_key());
+        drafts.chain(self.pending.iter().map(|write| &write.target.key))
+    }
+}
+
 impl Draft {
     pub fn target_key(&self) -> &TargetKey {
         &self.target.key
@@ -197,8 +255,8 @@ impl BranchState {
         let bytes = snapshot.size() + self.settings.item_charge * (1 + snapshot.objects.len());
         let base = self.snapshot_base(&snapshot);
         let kind = DraftKind::Resync(snapshot);
-        let id = self.new_id();
-        self.drafts.push_back(Arc::new(Draft {
+        let id = self.writes.new_id();
+        self.writes.drafts.push_back(Arc::new(Draft {
             id,
             target,
             closed_at: now,
@@ -265,11 +323,5 @@ impl BranchState {
             }
             effects.push(Effect::Dropped(dropped));
         }
-    }
-
-    pub(super) fn new_id(&mut self) -> WriteId {
-        let id = self.next_id;
-        self.next_id = WriteId(id.0 + 1);
-        id
     }
 }

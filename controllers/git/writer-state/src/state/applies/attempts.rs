@@ -182,7 +182,9 @@ impl BranchState {
         let is_released = applier.control == Control::Releasing && applier.parked.is_empty();
         if matches!(applier.phase, Phase::Idle) && (is_due || is_released) {
             self.close_window(now);
-            applier.phase = Phase::Flushing { mark: self.next_id };
+            applier.phase = Phase::Flushing {
+                mark: self.writes.next_id(),
+            };
         }
     }
 
@@ -190,7 +192,7 @@ impl BranchState {
         let Phase::Flushing { mark } = applier.phase else {
             return;
         };
-        let is_flushed = self.is_settled_before(mark);
+        let is_flushed = self.writes.is_settled_before(mark);
         if !(is_flushed || self.may_skip_flush(applier))
             || applier
                 .followed
@@ -248,11 +250,6 @@ impl BranchState {
             attempt,
             offered: None,
         };
-    }
-
-    fn is_settled_before(&self, mark: WriteId) -> bool {
-        self.drafts.front().is_none_or(|draft| draft.id >= mark)
-            && self.pending.front().is_none_or(|write| write.id >= mark)
     }
 
     /// Confirms the flushed tip or a later one, unless somebody else has pushed after it.

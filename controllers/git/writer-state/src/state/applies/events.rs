@@ -328,7 +328,7 @@ impl BranchState {
         }
         // The window that takes the change gets this number or a later one, and a flush closes it first.
         let is_taken = self.write_change(now, accepted);
-        let write = WriteId(self.next_id.0 - u64::from(self.window.is_none()));
+        let write = WriteId(self.writes.next_id().0 - u64::from(self.window.is_none()));
         if let Some(applier) = self.applies.of_target(&key.0).filter(|_| is_taken) {
             let edits = applier.edits.entry(key).or_default();
             edits.retain(|edit| !fields.contains(&edit.field));

@@ -478,15 +478,9 @@ impl BranchState {
 
     /// Follows the applies of the folders that have no claim.
     pub(super) fn advance_unclaimed(&mut self, now: Now) {
-        let drafts = self.drafts.front().map(|draft| draft.id);
-        let unpublished = self
-            .pending
-            .front()
-            .map(|write| write.id)
-            .or(drafts)
-            .unwrap_or(self.next_id);
+        let unpublished = self.writes.oldest_id();
         let tip = self.tip().cloned();
-        let is_idle = self.window.is_none() && self.drafts.is_empty() && self.pending.is_empty();
+        let is_idle = self.window.is_none() && self.writes.is_empty();
         for applier in self.applies.unclaimed.values_mut() {
             applier.forget_edits_before(unpublished);
             // Without an applier whose commits are known, the cluster matches the tip once a snapshot has been written.

@@ -31,7 +31,7 @@ impl BranchState {
             || (applier.is_unverified && applier.base.as_ref() != self.tip());
         // An edit that waits in a paused watch or in an unplanned snapshot is not known yet, and could not be repaired.
         let knows_all_edits = || {
-            let mut drafts = self.drafts.iter();
+            let mut drafts = self.writes.drafts.iter();
             self.intake == IntakeState::Open
                 && drafts.all(|draft| !matches!(draft.kind, DraftKind::Resync(_)))
         };
@@ -47,7 +47,7 @@ impl BranchState {
         if self.retry.is_none() || !matches!(applier.phase, Phase::Applying { .. }) {
             return;
         }
-        let snapshots = self.pending.iter().filter(|write| {
+        let snapshots = self.writes.pending.iter().filter(|write| {
             write.source == WriteSource::Resync && applier.targets.contains(&write.target.key)
         });
         for write in snapshots {

@@ -65,8 +65,9 @@ impl BranchState {
     /// Returns what the edits of each shared folder are checked against, if any is to be planned.
     pub(in crate::state) fn shared_folders(&self) -> BTreeMap<TargetKey, SharedFolder> {
         let mut folders = BTreeMap::new();
-        let pending = self.pending.iter().map(|write| &write.target.key);
+        let pending = self.writes.pending.iter().map(|write| &write.target.key);
         for key in self
+            .writes
             .drafts
             .iter()
             .map(|draft| draft.target_key())
