@@ -37,6 +37,7 @@ use crate::cycle::{CycleRequest, Unanswered};
 use crate::effect::{DropReason, Dropped, Effect};
 use crate::journal::Settled;
 use crate::message::{BranchMessage, Event};
+use crate::save::SaveStatuses;
 use permit::CycleState;
 use recovery::Recovery;
 use removals::Removals;
@@ -207,7 +208,11 @@ impl BranchState {
         self.close_window_if_due(now);
         self.close_window_if_full(now);
         self.stop_waiting_if_due(now);
-        self.tidy_saves(now);
+        let is_recovering = self.recovery.is_unresolved();
+        let settled = self
+            .saves
+            .tidy(now, &self.targets, &self.writes, is_recovering);
+        self.settle_all(settled);
         self.advance_applies(now);
         effects.extend(
             self.applies
@@ -215,9 +220,7 @@ impl BranchState {
                 .map(|it| Effect::Announce(Box::new(it))),
         );
         self.settle_intake();
-        if !self.settled.is_empty() {
-            effects.push(Effect::Settle(std::mem::take(&mut self.settled)));
-        }
+        self.report_settled(&mut effects);
         self.report_dropped(&mut effects);
         self.request_permit_if_due(now, &mut effects);
         self.cycle.pass(now);
@@ -257,6 +260,12 @@ impl BranchState {
     /// Returns the state to publish on the status store.
     pub fn view(&self) -> BranchView {
         crate::report::view(self)
+    }
+
+    /// Returns the status of every save.
+    pub fn save_statuses(&self) -> SaveStatuses {
+        let push_error = self.retry.as_ref().map(|retry| retry.message.as_str());
+        self.saves.statuses(push_error)
     }
 
     /// Returns the folder of a target that is configured, or will be once earlier pushes are resolved.
@@ -330,7 +339,10 @@ impl BranchState {
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
             BranchMessage::Save(accepted) => self.take_save(now, accepted),
-            BranchMessage::ForgetSave(uid) => self.forget_save(&uid),
+            BranchMessage::ForgetSave(uid) => {
+                let settled = self.saves.forget(&uid);
+                self.settle_all(settled);
+            }
             BranchMessage::Applier(claim, report) => self.take_report(now, &claim, report),
             BranchMessage::Observed(target, observation) => {
                 self.take_observation(now, &target, *observation);

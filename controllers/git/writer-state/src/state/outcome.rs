@@ -377,7 +377,8 @@ impl BranchState {
         {
             if let Some(write) = self.writes.pending.pop_front() {
                 self.settle(write.numbers.clone(), Settlement::Published);
-                self.save_published(now, &write);
+                let settled = self.saves.finish_published(now, &write);
+                self.settle_all(settled);
                 self.note_write_settled(write.id, true);
                 self.advance_published(&write);
                 self.note_commit(&write.target.key, &write.commit);

@@ -11,6 +11,7 @@ use model::{Change, CommitId, Delivery, Millis, Now, ResourceId, Snapshot, Targe
 use status_store::PendingView;
 
 use super::BranchState;
+use super::saves::SaveReplay;
 use crate::cycle::Unanswered;
 use crate::effect::DropReason;
 use crate::journal::{DeliveryNumber, Numbers, RecoveredDelivery, Sent, Settlement};
@@ -219,7 +220,8 @@ impl BranchState {
         for sent in std::mem::take(&mut self.recovery.sent) {
             if landed.contains(&sent.commit) {
                 published.extend(&sent.numbers);
-                self.saves_landed(now, &sent);
+                let settled = self.saves.finish_landed(now, &sent, &mut self.writes);
+                self.settle_all(settled);
             } else if sent.on == tip {
                 may_land.push(sent);
             }
@@ -283,12 +285,12 @@ impl BranchState {
             .into_iter()
             .partition(|write| write.delivery.target == *target);
         self.recovery.waiting = elsewhere;
-        if here.is_empty() && !self.has_recovered_saves(target) {
+        if here.is_empty() && !self.saves.has_recovered(target) {
             return;
         }
         // An open window runs on another clock than those that follow.
         self.close_window(now);
-        let mut saves = self.begin_save_replay(target);
+        let mut saves = self.saves.begin_replay(target);
         let mut expected = None;
         for write in here {
             self.replay_saves(now, &mut saves, write.number);
@@ -320,8 +322,21 @@ impl BranchState {
             self.applies.is_replaying = false;
             self.recovery.see(&seen);
         }
-        self.end_save_replay(now, saves);
+        self.replay_saves(now, &mut saves, DeliveryNumber(u64::MAX));
+        self.saves.end_replay(now, saves);
         self.close_window(now);
+    }
+
+    /// Replays the saves that were accepted before `number`.
+    fn replay_saves(&mut self, now: Now, replay: &mut SaveReplay, number: DeliveryNumber) {
+        while let Some(accepted) = replay.pop_before(number) {
+            let then = Now {
+                monotonic: accepted.arrived,
+                ..now
+            };
+            self.close_window_if_due(then);
+            self.take_save(then, accepted);
+        }
     }
 
     /// Drops the recovered writes of targets that did not come back in time.

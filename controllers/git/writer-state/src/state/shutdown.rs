@@ -171,7 +171,10 @@ impl BranchState {
         if unpublished == 0 || out_of_time || is_hopeless {
             self.stopped = true;
             if stopping.is_retiring {
-                self.give_up_saves(now, effects);
+                let push_error = self.retry.as_ref().map(|retry| retry.message.as_str());
+                let settled = self.saves.give_up(now, push_error);
+                self.settle_all(settled);
+                self.report_settled(effects);
             }
             let unpublished =
                 unpublished + self.removals.deferred_count() + self.applies.parked_count(None);

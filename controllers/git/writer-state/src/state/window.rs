@@ -6,10 +6,12 @@ use std::sync::Arc;
 use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, ResourceId, TargetKey};
 
 use super::BranchState;
+use super::saves::{Registration, is_by};
 use super::writes::{Draft, DraftKind};
 use crate::effect::DropReason;
 use crate::journal::{DeliveryNumber, Numbers, Settlement};
 use crate::message::{Accepted, TargetConfig};
+use crate::save::{AcceptedSave, Save};
 
 /// The open commit window. It cannot hold two authors or two targets: a change of another one closes it
 /// first.
@@ -202,6 +204,34 @@ impl BranchState {
         }
     }
 
+    pub(super) fn take_save(&mut self, now: Now, accepted: AcceptedSave) {
+        match self.saves.register(now, accepted, self.window.as_ref()) {
+            Registration::Ended(settled) => self.settle_all(settled),
+            Registration::Waiting { closes_window } => {
+                if closes_window {
+                    self.close_window(now);
+                }
+                self.attach_save(now);
+            }
+        }
+    }
+
+    /// Offers the open window to the waiting saves, unless a change of its author is still parked.
+    pub(super) fn attach_save(&mut self, now: Now) {
+        let Some(window) = &self.window else {
+            return;
+        };
+        let is_author = |author: &Author| author == window.author();
+        let parked = self.applies.parked_since(window.target(), is_author);
+        if parked.is_none() {
+            self.saves.attach(now, window);
+        }
+    }
+
+    pub(crate) fn window_closes_at(&self, window: &OpenWindow) -> Millis {
+        self.saves.window_closes_at(window)
+    }
+
     pub(super) fn close_window_if_due(&mut self, now: Now) {
         if self
             .window
@@ -210,7 +240,18 @@ impl BranchState {
         {
             self.close_window(now);
         }
-        self.expire_waiting_saves(now);
+        let parked_since = |save: &Save| {
+            self.applies
+                .parked_since(&save.target, |it| is_by(save, it))
+        };
+        let settled = self.saves.expire_waiting(
+            now,
+            &self.targets,
+            &mut self.writes,
+            self.settings.item_charge,
+            parked_since,
+        );
+        self.settle_all(settled);
     }
 
     pub(super) fn close_window_if_full(&mut self, now: Now) {

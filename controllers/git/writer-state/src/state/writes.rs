@@ -146,6 +146,16 @@ impl WriteQueue {
         self.drafts.is_empty() && self.pending.is_empty()
     }
 
+    pub(super) fn contains(&self, id: WriteId) -> bool {
+        self.drafts.binary_search_by_key(&id, |it| it.id).is_ok()
+            || self.pending.binary_search_by_key(&id, |it| it.id).is_ok()
+    }
+
+    pub(super) fn remove(&mut self, id: WriteId) {
+        self.drafts.retain(|draft| draft.id != id);
+        self.pending.retain(|write| write.id != id);
+    }
+
     pub(super) fn is_settled_before(&self, mark: WriteId) -> bool {
         self.drafts.front().is_none_or(|draft| draft.id >= mark)
             && self.pending.front().is_none_or(|write| write.id >= mark)
@@ -282,6 +292,12 @@ impl BranchState {
         }
     }
 
+    pub(super) fn settle_all(&mut self, settled: impl IntoIterator<Item = Settled>) {
+        for Settled { numbers, how } in settled {
+            self.settle(numbers, how);
+        }
+    }
+
     /// Drops accepted changes of a target.
     pub(super) fn let_go(&mut self, target: &TargetKey, numbers: Numbers, why: DropReason) {
         let count = u64::try_from(numbers.iter().count()).unwrap_or(u64::MAX);
@@ -309,6 +325,13 @@ impl BranchState {
                 why,
                 count,
             }),
+        }
+    }
+
+    /// Reports the changes that were settled since the last report.
+    pub(super) fn report_settled(&mut self, effects: &mut Vec<Effect>) {
+        if !self.settled.is_empty() {
+            effects.push(Effect::Settle(std::mem::take(&mut self.settled)));
         }
     }
 

@@ -13,7 +13,7 @@ use model::{
 };
 
 use super::observed::{Evidence, Observed};
-use super::{Applier, Control, Edit, Phase, Reasons};
+use super::{Applier, Applies, Control, Edit, Phase, Reasons};
 use crate::applier::{OperationFacts, RemovalAnswer, RemovalQuery};
 use crate::effect::Occurrence;
 use crate::journal::{Numbers, Settlement};
@@ -193,23 +193,6 @@ impl BranchState {
         None
     }
 
-    /// Returns when the oldest parked change arrived that a save of this author has to wait for.
-    pub(in crate::state) fn parked_since(
-        &self,
-        target: &TargetKey,
-        is_author: impl Fn(&Author) -> bool,
-    ) -> Option<Millis> {
-        let is_edit = |delivery: &Delivery| {
-            delivery.target == *target
-                && delivery.writer != Writer::Applier
-                && is_author(&delivery.author)
-        };
-        let mut parked = self.applies.get(target)?.parked.iter();
-        let oldest =
-            parked.find(|parked| parked.accepted().is_some_and(|it| is_edit(&it.delivery)));
-        oldest.map(|parked| parked.arrived)
-    }
-
     /// Takes everything parked whose writer is known by now. A `leaving` target cannot wait any longer.
     pub(super) fn release_parked(&mut self, now: Now, leaving: Option<&TargetKey>) {
         let (step, is_stopping) = (self.applies.now.monotonic, self.stopping.is_some());
@@ -369,6 +352,25 @@ impl BranchState {
         }
         // The write may have reverted a refused edit.
         self.targets.recheck_refusal(&key.0, &key.1);
+    }
+}
+
+impl Applies {
+    /// Returns when the oldest parked change arrived that a save of this author has to wait for.
+    pub(in crate::state) fn parked_since(
+        &self,
+        target: &TargetKey,
+        is_author: impl Fn(&Author) -> bool,
+    ) -> Option<Millis> {
+        let is_edit = |delivery: &Delivery| {
+            delivery.target == *target
+                && delivery.writer != Writer::Applier
+                && is_author(&delivery.author)
+        };
+        let mut parked = self.get(target)?.parked.iter();
+        let oldest =
+            parked.find(|parked| parked.accepted().is_some_and(|it| is_edit(&it.delivery)));
+        oldest.map(|parked| parked.arrived)
     }
 }
 
