@@ -62,7 +62,7 @@ impl BranchState {
             } else {
                 self.let_go(key, write.numbers.clone(), DropReason::PushRefused);
             }
-            self.note_write_settled(id, false);
+            self.applies.note_write_settled(id, false);
             self.targets.resync_overlapping(&write.target.folder);
             // A later save without a commit of its own has found its content in the dropped one.
             let has_commit = |save| self.writes.pending.iter().any(|write| write.id == save);

@@ -4,6 +4,9 @@
 //! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
 //! [`permit`] gates cycles, [`recovery`] handles a previous writer's journal, and [`shutdown`] ends the writer. This
 //! file sequences them.
+//!
+//! [`saves`] and [`applies`] keep the state of CommitRequests and of shared folders private, and do not know
+//! [`BranchState`]. They return what the branch must do.
 
 mod applies;
 mod eviction;
@@ -15,6 +18,7 @@ mod recovery;
 mod removals;
 mod retry;
 mod saves;
+mod sharing;
 mod shutdown;
 mod targets;
 #[cfg(test)]
@@ -27,11 +31,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use model::{
-    BranchName, Collection, CommitId, Gap, GitBranchKey, Millis, Now, RepositoryId, Signature,
-    TargetKey,
+    BranchName, ClaimKey, Collection, CommitId, Gap, GitBranchKey, Millis, Now, RepositoryId,
+    Signature, TargetKey,
 };
 use serde::{Deserialize, Serialize};
-use status_store::{BranchView, IntakeState, ProvedBy, PushView};
+use status_store::{
+    ApplierView, BranchView, IntakeState, ProvedBy, PushView, ReadRequest, SharedView,
+};
 
 use crate::cycle::{CycleRequest, Unanswered};
 use crate::effect::{DropReason, Dropped, Effect};
@@ -100,6 +106,8 @@ pub struct BranchState {
     identity: BranchIdentity,
     settings: Settings,
     committer: Signature,
+    /// The time of the current step. Replayed and held messages are handled with their own times as `now`.
+    step_time: Now,
     targets: Targets,
     window: Option<OpenWindow>,
     writes: WriteQueue,
@@ -148,6 +156,7 @@ impl BranchState {
             identity,
             settings,
             committer,
+            step_time: Now::default(),
             targets: Targets::default(),
             window: None,
             writes: WriteQueue::new(),
@@ -180,7 +189,7 @@ impl BranchState {
     /// Handles one event at the given time and returns the effects to run.
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
-        self.applies.now = now;
+        self.step_time = now;
         self.unpublished_deletions.note(&event);
         self.gaps.note(&event);
         match event {
@@ -249,8 +258,7 @@ impl BranchState {
             waiting,
             self.applies_resume_at(),
             self.saves.next_deadline(),
-            self.applies.next_deadline(),
-            self.flush_deadline(),
+            self.applies.next_deadline(&self.facts()),
         ]
         .into_iter()
         .flatten()
@@ -288,7 +296,7 @@ impl BranchState {
 
     fn receive(&mut self, now: Now, message: BranchMessage) {
         match message {
-            BranchMessage::Deliver(accepted) => self.take_delivery(now, *accepted),
+            BranchMessage::Deliver(accepted) => self.take_delivery(now, *accepted, false),
             BranchMessage::Snapshot(snapshot) => self.take_snapshot(now, *snapshot),
             BranchMessage::ConfigureTarget(config) => {
                 let before = self.targets.config(&config.key);
@@ -343,9 +351,18 @@ impl BranchState {
                 let settled = self.saves.forget(&uid);
                 self.settle_all(settled);
             }
-            BranchMessage::Applier(claim, report) => self.take_report(now, &claim, report),
+            BranchMessage::Applier(claim, report) => {
+                let tip = self.tip().cloned();
+                let requests = self
+                    .applies
+                    .take_report(now, &claim, report, tip, &self.targets);
+                self.carry_out(now, requests);
+            }
             BranchMessage::Observed(target, observation) => {
-                self.take_observation(now, &target, *observation);
+                let requests =
+                    self.applies
+                        .take_observation(now, &target, *observation, &self.targets);
+                self.carry_out(now, requests);
             }
             BranchMessage::PushNotice => {
                 if !self.saves.holds_window() {
@@ -439,8 +456,8 @@ impl BranchState {
             pending: self.writes.pending.iter().cloned().collect(),
             drafts: self.writes.drafts.iter().cloned().collect(),
             saves: self.saves.writes(),
-            history: self.history_queries(),
-            shared: self.shared_folders(),
+            history: self.applies.history_queries(&self.targets),
+            shared: self.applies.shared_folders(&self.writes),
             unobserved: self.document_queries(),
         };
         self.ls_remote_wanted = false;
@@ -532,6 +549,23 @@ impl BranchState {
 
     pub(crate) fn unobserved(&self, target: &TargetKey) -> Option<status_store::Unobserved> {
         self.gaps.report(target)
+    }
+
+    pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
+        self.applies.shared_view(target)
+    }
+
+    pub(crate) fn read_request(&self, target: &TargetKey) -> ReadRequest {
+        self.applies.read_request(target)
+    }
+
+    pub(crate) fn applier_views(&self) -> BTreeMap<ClaimKey, ApplierView> {
+        self.applies.applier_views(&self.facts(), &self.targets)
+    }
+
+    /// Counts the changes of a target that wait to be classified.
+    pub(crate) fn parked_changes(&self, target: Option<&TargetKey>) -> usize {
+        self.applies.parked_count(target)
     }
 
     pub(crate) fn buffered(&self) -> usize {

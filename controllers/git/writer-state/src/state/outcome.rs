@@ -26,7 +26,9 @@ impl BranchState {
     ) {
         self.cycle = CycleState::Rests;
         self.saves.note_refusals(&outcome);
-        self.note_tip(&outcome);
+        let parent = self.parent.as_ref();
+        let requests = self.applies.note_tip(now, &outcome, parent, &self.targets);
+        self.carry_out(now, requests);
         if let Some(commit) = outcome.lost {
             self.targets.resync_overlapping(&FolderPath::root());
             let branch = self.identity.key.clone();
@@ -214,7 +216,8 @@ impl BranchState {
         verdict: Verdict,
         effects: &mut Vec<Effect>,
     ) {
-        self.note_verdict(draft, &verdict);
+        let requests = self.applies.note_verdict(draft, &verdict, &self.targets);
+        self.carry_out(now, requests);
         self.evaluate_gaps(draft, &verdict.retained, effects);
         let key = draft.target_key().clone();
         if let Some(target) = self.targets.get_mut(&key) {
@@ -316,7 +319,7 @@ impl BranchState {
                     self.settle(before.numbers.clone(), how);
                 }
                 self.writes.pending.remove(position);
-                self.note_write_settled(before.id, false);
+                self.applies.note_write_settled(before.id, false);
                 self.advance_published(&before);
             }
         }
@@ -379,7 +382,7 @@ impl BranchState {
                 self.settle(write.numbers.clone(), Settlement::Published);
                 let settled = self.saves.finish_published(now, &write);
                 self.settle_all(settled);
-                self.note_write_settled(write.id, true);
+                self.applies.note_write_settled(write.id, true);
                 self.advance_published(&write);
                 self.note_commit(&write.target.key, &write.commit);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));

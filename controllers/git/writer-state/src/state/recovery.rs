@@ -317,9 +317,7 @@ impl BranchState {
                 ..now
             };
             self.close_window_if_due(then);
-            self.applies.is_replaying = true;
-            self.take_delivery(then, Accepted { number, delivery });
-            self.applies.is_replaying = false;
+            self.take_delivery(then, Accepted { number, delivery }, true);
             self.recovery.see(&seen);
         }
         self.replay_saves(now, &mut saves, DeliveryNumber(u64::MAX));

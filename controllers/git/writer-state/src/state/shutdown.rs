@@ -88,7 +88,7 @@ impl BranchState {
 
     /// Returns the end of the drain's pause of applies, while that lies ahead.
     pub(super) fn applies_resume_at(&self) -> Option<Millis> {
-        Some(self.drain?.applies_resume_at).filter(|at| *at > self.applies.now.monotonic)
+        Some(self.drain?.applies_resume_at).filter(|at| *at > self.step_time.monotonic)
     }
 
     /// Counts a failed attempt, and returns the number of failures in the current step if the process is stopping.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, ResourceId, TargetKey};
 
 use super::BranchState;
+use super::applies::Admission;
 use super::saves::{Registration, is_by};
 use super::writes::{Draft, DraftKind};
 use crate::effect::DropReason;
@@ -144,7 +145,8 @@ fn accumulate_fields(before: &Change, after: &mut Change) {
 }
 
 impl BranchState {
-    pub(super) fn take_delivery(&mut self, now: Now, accepted: Accepted) {
+    /// Takes a change from a watch, or one that is replayed from the journal.
+    pub(super) fn take_delivery(&mut self, now: Now, accepted: Accepted, is_replayed: bool) {
         let Accepted { number, delivery } = &accepted;
         // The history repeats a deletion that was accepted after the checkpoint, without its author.
         let is_repeated = delivery.recovered.is_some()
@@ -154,8 +156,14 @@ impl BranchState {
         if is_repeated || self.recovery.has_seen(delivery) {
             return self.settle_one(*number, Settlement::Unneeded);
         }
-        if let Some(accepted) = self.coordinate_change(now, accepted) {
-            self.write_change(now, accepted);
+        let step = self.step_time.monotonic;
+        match self.applies.admit_change(step, accepted, is_replayed) {
+            Admission::Unshared(accepted) => {
+                self.write_change(now, accepted);
+            }
+            Admission::Obsolete(number) => self.settle_one(number, Settlement::Unneeded),
+            Admission::Parked => self.release_parked(now, None),
+            Admission::Classified(change) => self.take_classified(now, change),
         }
     }
 
@@ -283,7 +291,7 @@ impl BranchState {
         }));
     }
 
-    fn settle_one(&mut self, number: DeliveryNumber, how: Settlement) {
+    pub(super) fn settle_one(&mut self, number: DeliveryNumber, how: Settlement) {
         self.settle(Numbers::one(number), how);
     }
 }

@@ -241,7 +241,8 @@ impl Draft {
 impl BranchState {
     /// Queues a snapshot. It closes the open window, so that earlier changes are planned first.
     pub(super) fn take_snapshot(&mut self, now: Now, snapshot: Snapshot) {
-        if let Some(snapshot) = self.park_snapshot(snapshot) {
+        let step = self.step_time.monotonic;
+        if let Some(snapshot) = self.applies.park_snapshot(step, snapshot) {
             self.queue_snapshot(now, snapshot);
         }
     }
@@ -263,7 +264,7 @@ impl BranchState {
             return;
         }
         let bytes = snapshot.size() + self.settings.item_charge * (1 + snapshot.objects.len());
-        let base = self.snapshot_base(&snapshot);
+        let base = self.applies.snapshot_base(&snapshot);
         let kind = DraftKind::Resync(snapshot);
         let id = self.writes.new_id();
         self.writes.drafts.push_back(Arc::new(Draft {

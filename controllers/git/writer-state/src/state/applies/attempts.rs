@@ -3,9 +3,12 @@
 use model::{ClaimKey, Collection, CommitId, Millis, Now, TargetKey};
 use status_store::{ApplyFailure, FollowedCommit};
 
-use super::{Applier, Attempt, Control, Followed, Phase, Reasons, Retry, Tips, Window};
+use super::{
+    Applier, Applies, Attempt, BranchFacts, Control, Followed, Phase, Reasons, Requests, Retry,
+    Tips, Window,
+};
 use crate::applier::{AppliedRevision, ApplierReport, OperationFacts, Trigger};
-use crate::state::{BranchState, CycleState, Targets, WriteId};
+use crate::state::{Targets, WriteId, WriteQueue};
 
 const FIRST_BACKOFF: Millis = 10_000;
 const MAX_BACKOFF: Millis = 300_000;
@@ -14,17 +17,19 @@ pub(super) const RESYNC_WAIT: Millis = 10_000;
 /// How many closed windows are kept for late events.
 const MAX_WINDOWS: usize = 8;
 
-impl BranchState {
+impl Applies {
     pub(in crate::state) fn take_report(
         &mut self,
         now: Now,
         claim: &ClaimKey,
         report: ApplierReport,
-    ) {
-        let tip = self.tip().cloned();
-        let tips = &self.applies.tips;
-        let Some(applier) = self.applies.appliers.get_mut(claim) else {
-            return;
+        tip: Option<CommitId>,
+        targets: &Targets,
+    ) -> Requests {
+        let mut requests = Requests::default();
+        let tips = &self.tips;
+        let Some(applier) = self.appliers.get_mut(claim) else {
+            return requests;
         };
         match report {
             ApplierReport::InControl { held_by } => {
@@ -91,9 +96,9 @@ impl BranchState {
             } => {
                 applier.discover();
                 let applied = result.as_ref().ok();
-                self.ls_remote_wanted |=
+                requests.ls_remote =
                     applied.is_some_and(|applied| tips.position(&applied.commit).is_none());
-                applier.complete(now, result, facts, fences, (tips, &self.targets));
+                applier.complete(now, result, facts, fences, (tips, targets));
             }
             ApplierReport::Follow(commit) => {
                 let position = tips.position(&commit);
@@ -114,46 +119,24 @@ impl BranchState {
                 }
             }
             ApplierReport::Fetched(commit) => {
-                self.ls_remote_wanted |= tips.position(&commit).is_none();
+                requests.ls_remote = tips.position(&commit).is_none();
                 applier.fetched = Some((commit, now.monotonic));
             }
         }
+        requests
     }
 
-    /// Returns what keeps a due apply from starting, other than its backoff.
-    pub(super) fn hold_of(&self, applier: &Applier) -> Option<String> {
-        let now = self.applies.now.monotonic;
-        let needs_resync = |key| {
-            self.targets
-                .get(key)
-                .is_some_and(|target| !target.resync_needed().is_empty())
-        };
-        let may_wait = applier
-            .due_since
-            .is_none_or(|since| now < since.monotonic + RESYNC_WAIT);
-        let hold = match &applier.control {
-            Control::Held {
-                held_by: Some(hold),
-            } => hold,
-            Control::Unreported | Control::Lost | Control::Releasing => {
-                "the claim does not hold the applier"
-            }
-            Control::Held { held_by: None } if applier.targets.is_empty() => {
-                "no GitTarget names the claim"
-            }
-            _ if self.is_winding_down() => "the operator is shutting down",
-            _ if self.tip().is_none() => "the branch is not on the remote yet",
-            _ if self.saves.is_collecting() => "a CommitRequest is collecting changes",
-            _ if !applier.parked.is_empty() => "removals are being classified",
-            _ if may_wait && applier.targets.iter().any(needs_resync) => "a resync is pending",
-            _ => return None,
-        };
-        Some(hold.to_owned())
-    }
-
-    pub(super) fn advance_attempt(&mut self, now: Now, claim: &ClaimKey) {
-        let Some(mut applier) = self.applies.appliers.remove(claim) else {
-            return;
+    /// Answers the commit that a claim's dispatcher has offered, and starts a flush if an apply or a hand-back is due.
+    pub(in crate::state) fn start_flush_if_due(
+        &mut self,
+        claim: &ClaimKey,
+        branch: &BranchFacts,
+        targets: &Targets,
+        writes: &WriteQueue,
+    ) -> Requests {
+        let (now, mut requests) = (branch.now, Requests::default());
+        let Some(applier) = self.appliers.get_mut(claim) else {
+            return requests;
         };
         if applier.catch_up_at().is_some_and(|at| at <= now.monotonic) {
             applier.behind_since = None;
@@ -162,122 +145,162 @@ impl BranchState {
         if applier.unanswered() != Reasons::NONE {
             applier.due_since.get_or_insert(now);
         }
-        self.answer_offer(now, &mut applier);
-        self.start_flush(now, &mut applier);
-        self.end_flush(&mut applier);
-        self.protect_unpushed_snapshots(&mut applier);
+        applier.answer_offer(branch, &self.tips, &mut requests);
+        if applier.is_flush_due(branch, targets) {
+            // The open window becomes the last write of the flush.
+            requests.close_window = true;
+            let mark = WriteId(writes.next_id().0 + u64::from(branch.has_open_window));
+            applier.phase = Phase::Flushing { mark };
+        }
+        requests
+    }
+
+    /// Prepares a claim's apply, or hands its applier back, once its flush has ended or timed out.
+    pub(in crate::state) fn end_flush_if_done(
+        &mut self,
+        claim: &ClaimKey,
+        branch: &BranchFacts,
+        targets: &Targets,
+        writes: &WriteQueue,
+    ) {
+        let Some(applier) = self.appliers.get_mut(claim) else {
+            return;
+        };
+        applier.end_flush(branch, writes, (&self.tips, targets), &mut self.attempts);
+        applier.protect_unpushed_snapshots(branch, writes);
         if applier.unanswered() == Reasons::NONE {
             applier.due_since = None;
         }
-        self.applies.appliers.insert(claim.clone(), applier);
+    }
+}
+
+impl Applier {
+    /// Returns what keeps a due apply from starting, other than its backoff.
+    pub(super) fn hold(&self, branch: &BranchFacts, targets: &Targets) -> Option<String> {
+        let now = branch.now.monotonic;
+        let needs_resync = |key| {
+            targets
+                .get(key)
+                .is_some_and(|target| !target.resync_needed().is_empty())
+        };
+        let may_wait = self
+            .due_since
+            .is_none_or(|since| now < since.monotonic + RESYNC_WAIT);
+        let hold = match &self.control {
+            Control::Held {
+                held_by: Some(hold),
+            } => hold,
+            Control::Unreported | Control::Lost | Control::Releasing => {
+                "the claim does not hold the applier"
+            }
+            Control::Held { held_by: None } if self.targets.is_empty() => {
+                "no GitTarget names the claim"
+            }
+            _ if branch.is_winding_down => "the operator is shutting down",
+            _ if branch.tip.is_none() => "the branch is not on the remote yet",
+            _ if branch.is_save_collecting => "a CommitRequest is collecting changes",
+            _ if !self.parked.is_empty() => "removals are being classified",
+            _ if may_wait && self.targets.iter().any(needs_resync) => "a resync is pending",
+            _ => return None,
+        };
+        Some(hold.to_owned())
     }
 
-    fn start_flush(&mut self, now: Now, applier: &mut Applier) {
-        let is_due = applier.due != Reasons::NONE
-            && applier
-                .retry
-                .as_ref()
-                .is_none_or(|retry| retry.at <= now.monotonic)
-            && self.hold_of(applier).is_none();
-        let is_released = applier.control == Control::Releasing && applier.parked.is_empty();
-        if matches!(applier.phase, Phase::Idle) && (is_due || is_released) {
-            self.close_window(now);
-            applier.phase = Phase::Flushing {
-                mark: self.writes.next_id(),
-            };
-        }
+    fn is_flush_due(&self, branch: &BranchFacts, targets: &Targets) -> bool {
+        let now = branch.now.monotonic;
+        let is_due = self.due != Reasons::NONE
+            && self.retry.as_ref().is_none_or(|retry| retry.at <= now)
+            && self.hold(branch, targets).is_none();
+        let is_released = self.control == Control::Releasing && self.parked.is_empty();
+        matches!(self.phase, Phase::Idle) && (is_due || is_released)
     }
 
-    fn end_flush(&mut self, applier: &mut Applier) {
-        let Phase::Flushing { mark } = applier.phase else {
+    fn end_flush(
+        &mut self,
+        branch: &BranchFacts,
+        writes: &WriteQueue,
+        (tips, targets): (&Tips, &Targets),
+        attempts: &mut u64,
+    ) {
+        let Phase::Flushing { mark } = self.phase else {
             return;
         };
-        let is_flushed = self.writes.is_settled_before(mark);
-        if !(is_flushed || self.may_skip_flush(applier))
-            || applier
-                .followed
-                .values()
-                .any(|followed| followed.is_doubted)
+        let is_flushed = writes.is_settled_before(mark);
+        if !(is_flushed || self.may_skip_flush(branch, targets, writes))
+            || self.followed.values().any(|followed| followed.is_doubted)
         {
             return;
         }
-        let tip = self.tip().cloned();
-        if applier.control == Control::Releasing {
-            applier.base = None;
-            applier.next_base = None;
-            applier.phase = Phase::Released { tip };
+        let tip = branch.tip.clone();
+        if self.control == Control::Releasing {
+            self.base = None;
+            self.next_base = None;
+            self.phase = Phase::Released { tip };
             return;
         }
-        applier.phase = Phase::Idle;
-        let can_start =
-            applier.control == Control::Held { held_by: None } && !applier.targets.is_empty();
-        let Some(commit) = tip.filter(|_| can_start && !self.is_winding_down()) else {
+        self.phase = Phase::Idle;
+        let can_start = self.control == Control::Held { held_by: None } && !self.targets.is_empty();
+        let Some(commit) = tip.filter(|_| can_start && !branch.is_winding_down) else {
             return;
         };
-        let mut reasons = std::mem::take(&mut applier.due);
+        let mut reasons = std::mem::take(&mut self.due);
         if !is_flushed {
             // Only an apply after the push can restore what this one reverts.
             reasons.remove(Reasons::REPAIR);
             reasons.add(Reasons::CONVERGE);
-            applier.due.add(Reasons::REPAIR);
+            self.due.add(Reasons::REPAIR);
         }
-        let position = self.applies.tips.newest;
-        let applied = applier
+        let position = tips.newest;
+        let applied = self
             .applied
             .clone()
             .filter(|applied| applied.commit == commit);
         // A base that this writer never saw as the tip may have been dropped by a forced push, and still be live.
-        let base = applier.next_base.as_ref().map(|next| &next.commit);
-        let base = base.or(applier.base.as_ref());
-        let is_base_known = base.is_none_or(|base| self.applies.tips.position(base).is_some());
+        let base = self.next_base.as_ref().map(|next| &next.commit);
+        let base = base.or(self.base.as_ref());
+        let is_base_known = base.is_none_or(|base| tips.position(base).is_some());
         if let Some(applied) = applied.filter(|_| reasons == Reasons::CONVERGE && is_base_known) {
-            return applier.succeed(
-                self.applies.now,
-                &applied,
-                position,
-                (&self.applies.tips, &self.targets),
-            );
+            return self.succeed(branch.now, &applied, position, (tips, targets));
         }
-        self.applies.attempts += 1;
+        *attempts += 1;
         let attempt = Attempt {
-            number: self.applies.attempts,
+            number: *attempts,
             commit,
             position,
             mark: if is_flushed { mark } else { WriteId::FIRST },
             reasons,
         };
-        applier.phase = Phase::Preparing {
+        self.phase = Phase::Preparing {
             attempt,
             offered: None,
         };
     }
 
     /// Confirms the flushed tip or a later one, unless somebody else has pushed after it.
-    fn answer_offer(&mut self, now: Now, applier: &mut Applier) {
+    fn answer_offer(&mut self, branch: &BranchFacts, tips: &Tips, requests: &mut Requests) {
         let Phase::Preparing {
             attempt,
             offered: Some(commit),
-        } = &applier.phase
+        } = &self.phase
         else {
             return;
         };
-        let tips = &self.applies.tips;
         let position = tips.position(commit);
-        if position.is_none() && self.cycle == CycleState::Runs {
+        if position.is_none() && branch.is_cycle_running {
             return;
         }
         let has_moved = tips.newest_foreign > attempt.position;
         let usable = position.filter(|at| *at >= attempt.position.max(tips.newest_foreign));
-        let Some(position) = usable.filter(|_| !self.is_winding_down()) else {
+        let Some(position) = usable.filter(|_| !branch.is_winding_down) else {
             let message = format!(
                 "the applier's source is at commit {} instead of the requested commit {}",
                 commit.short(),
                 attempt.commit.short()
             );
-            applier.cancel_attempt();
-            self.ls_remote_wanted = true;
+            self.cancel_attempt();
+            requests.ls_remote = true;
             if !has_moved {
-                applier.back_off(now, message, true);
+                self.back_off(branch.now, message, true);
             }
             return;
         };
@@ -286,15 +309,15 @@ impl BranchState {
             position,
             ..attempt.clone()
         };
-        if applier.due.has(Reasons::FOREIGN) {
-            applier.due.remove(Reasons::FOREIGN);
+        if self.due.has(Reasons::FOREIGN) {
+            self.due.remove(Reasons::FOREIGN);
             attempt.reasons.add(Reasons::FOREIGN);
         }
-        applier.edits.retain(|_, edits| {
+        self.edits.retain(|_, edits| {
             edits.retain(|edit| edit.write >= attempt.mark);
             !edits.is_empty()
         });
-        applier.phase = Phase::Applying {
+        self.phase = Phase::Applying {
             facts: OperationFacts {
                 attempted: vec![attempt.commit.clone()],
                 force: false,
@@ -303,9 +326,7 @@ impl BranchState {
             is_unresolved: false,
         };
     }
-}
 
-impl Applier {
     /// Ends a flush or a preparation. A running operation goes on.
     pub(super) fn cancel_attempt(&mut self) {
         if !matches!(self.phase, Phase::Applying { .. }) {

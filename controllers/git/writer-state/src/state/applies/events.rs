@@ -8,7 +8,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use model::{
-    Author, Change, CommitId, Delivery, FieldPath, Millis, Namespace, Now, Operation, ResourceId,
+    Author, Change, CommitId, Delivery, FieldPath, Millis, Namespace, Operation, ResourceId,
     Snapshot, TargetKey, Writer,
 };
 
@@ -16,9 +16,9 @@ use super::observed::{Evidence, Observed};
 use super::{Applier, Applies, Control, Edit, Phase, Reasons};
 use crate::applier::{OperationFacts, RemovalAnswer, RemovalQuery};
 use crate::effect::Occurrence;
-use crate::journal::{Numbers, Settlement};
+use crate::journal::DeliveryNumber;
 use crate::message::Accepted;
-use crate::state::{BranchState, Targets, WriteId};
+use crate::state::{Targets, WriteId};
 
 /// How long a removal waits for the dispatcher to read the applier, or for the object to be recreated.
 const WAIT: Millis = 5_000;
@@ -28,6 +28,54 @@ const START_WAIT: Millis = 30_000;
 const SNAPSHOT_WAIT: Millis = 10_000;
 /// How late a watch is assumed to be at most, where no fence tells.
 pub(super) const UNFENCED: Millis = 60_000;
+
+/// The route of an arriving change.
+#[must_use]
+pub(in crate::state) enum Admission {
+    /// Its folder is not shared, so it is written as it is.
+    Unshared(Accepted),
+    /// An applier's change that was on its way when the folder stopped being shared.
+    Obsolete(DeliveryNumber),
+    /// It waits until [`Applies::release_parked`] returns it.
+    Parked,
+    Classified(Classified),
+}
+
+/// A change of a shared folder whose writer is known.
+pub(in crate::state) struct Classified {
+    pub(in crate::state) accepted: Accepted,
+    /// Whether it comes from the journal or the watch history.
+    pub(in crate::state) is_recovered: bool,
+    writer: Writer,
+}
+
+/// A change or snapshot that has stopped waiting.
+pub(in crate::state) enum Released {
+    Change(Classified),
+    Snapshot {
+        snapshot: Snapshot,
+        /// Whether the observer has not answered in time.
+        is_overdue: bool,
+    },
+}
+
+/// The action for a classified change.
+#[must_use]
+pub(in crate::state) enum Decision {
+    /// A user's change. Once a commit window has it, the edit goes to [`Applies::record_edit`].
+    Write(NewEdit),
+    /// The applier's change, which may have overwritten an edit.
+    Withhold { is_overwrite: bool },
+    /// The applier only took fields over, which has caused a read.
+    Ignore,
+}
+
+/// An edit that belongs to no write yet.
+pub(in crate::state) struct NewEdit {
+    key: (TargetKey, ResourceId),
+    fields: Vec<FieldPath>,
+    is_recovered: bool,
+}
 
 /// A change or snapshot that waits.
 #[derive(Debug, Clone)]
@@ -130,24 +178,23 @@ fn is_doubtful(delivery: &Delivery) -> bool {
         || (delivery.writer.is_user() && delivery.change.operation() == Operation::Delete)
 }
 
-impl BranchState {
-    /// Takes a change if its folder is shared, and otherwise gives it back.
-    pub(in crate::state) fn coordinate_change(
+impl Applies {
+    /// Routes a change from a watch, or one that is replayed from the journal.
+    pub(in crate::state) fn admit_change(
         &mut self,
-        now: Now,
+        now: Millis,
         accepted: Accepted,
-    ) -> Option<Accepted> {
-        let (step, delivery) = (self.applies.now.monotonic, &accepted.delivery);
-        let is_recovered = self.applies.is_replaying || delivery.recovered.is_some();
-        self.applies.reads += 1;
-        let number = self.applies.reads;
-        let Some(applier) = self.applies.of_target(&delivery.target) else {
-            if delivery.writer != Writer::Applier {
-                return Some(accepted);
+        is_replayed: bool,
+    ) -> Admission {
+        let delivery = &accepted.delivery;
+        let is_recovered = is_replayed || delivery.recovered.is_some();
+        self.reads += 1;
+        let number = self.reads;
+        let Some(applier) = self.of_target(&delivery.target) else {
+            if delivery.writer == Writer::Applier {
+                return Admission::Obsolete(accepted.number);
             }
-            // It was on its way when the folder stopped being shared.
-            self.settle(Numbers::one(accepted.number), Settlement::Unneeded);
-            return None;
+            return Admission::Unshared(accepted);
         };
         let is_in_window = matches!(applier.phase, Phase::Applying { .. });
         if !delivery.writer.is_user() && !is_in_window {
@@ -170,192 +217,126 @@ impl BranchState {
         }
         if is_doubtful || !applier.parked.is_empty() {
             let observation = if is_doubtful { number } else { 0 };
-            applier.park(step, Item::Change(accepted), observation, is_recovered);
-            self.release_parked(now, None);
-        } else {
-            let writer = delivery.writer;
-            self.take_classified(now, accepted, writer, is_recovered);
+            applier.park(now, Item::Change(accepted), observation, is_recovered);
+            return Admission::Parked;
         }
-        None
+        Admission::Classified(Classified {
+            writer: delivery.writer,
+            accepted,
+            is_recovered,
+        })
     }
 
     /// Takes a snapshot if its folder is shared, and otherwise gives it back.
-    pub(in crate::state) fn park_snapshot(&mut self, snapshot: Snapshot) -> Option<Snapshot> {
-        self.applies.reads += 1;
-        let (step, number) = (self.applies.now.monotonic, self.applies.reads);
-        let Some(applier) = self.applies.of_target(&snapshot.target) else {
+    pub(in crate::state) fn park_snapshot(
+        &mut self,
+        now: Millis,
+        snapshot: Snapshot,
+    ) -> Option<Snapshot> {
+        self.reads += 1;
+        let number = self.reads;
+        let Some(applier) = self.of_target(&snapshot.target) else {
             return Some(snapshot);
         };
         if let Some(observed) = applier.observed.get_mut(&snapshot.target) {
             observed.want(number, None, None);
         }
-        applier.park(step, Item::Snapshot(snapshot), number, false);
+        applier.park(now, Item::Snapshot(snapshot), number, false);
         None
     }
 
-    /// Takes everything parked whose writer is known by now. A `leaving` target cannot wait any longer.
-    pub(super) fn release_parked(&mut self, now: Now, leaving: Option<&TargetKey>) {
-        let (step, is_stopping) = (self.applies.now.monotonic, self.stopping.is_some());
-        let appliers = self
-            .applies
-            .appliers
-            .values_mut()
-            .chain(self.applies.unclaimed.values_mut());
-        let released: Vec<_> = appliers
-            .flat_map(|applier| applier.unpark(step, leaving, is_stopping))
-            .collect();
-        for (parked, writer) in released {
-            match parked.item {
-                Item::Change(accepted) => {
-                    let delivery = &accepted.delivery;
-                    if let (Some(cause), Some(RemovalAnswer::Unexplained)) =
-                        (parked.evidence.objection, parked.answer)
-                    {
-                        self.applies.occurrences.push(Occurrence::RemovalWithheld {
-                            target: delivery.target.clone(),
-                            object: delivery.object_id().clone(),
-                            is_deletion: delivery.change.operation() == Operation::Delete,
-                            cause,
-                        });
-                    }
-                    // The journal does not show whether an apply overwrote the object between two of its changes.
-                    if parked.is_recovered {
-                        self.close_window_of(
-                            now,
-                            &accepted.delivery.target,
-                            accepted.delivery.object_id(),
-                        );
-                    }
-                    self.take_classified(now, accepted, writer, parked.is_recovered);
-                }
-                Item::Snapshot(snapshot) => {
-                    let applier = self
-                        .applies
-                        .of_target(&snapshot.target)
-                        .filter(|_| !parked.evidence.is_complete);
-                    if let Some(observed) =
-                        applier.and_then(|it| it.observed.get_mut(&snapshot.target))
-                    {
-                        observed.overdue.insert(snapshot.collection.clone());
-                    }
-                    self.queue_snapshot(now, snapshot);
-                }
-            }
-            self.attach_save(now);
-        }
-    }
-
-    /// Closes the commit window if it contains the object, so that a later state cannot replace the one that it has.
-    fn close_window_of(&mut self, now: Now, target: &TargetKey, id: &ResourceId) {
-        if self
-            .window
-            .as_ref()
-            .is_some_and(|window| window.contains(target, id))
-        {
-            self.close_window(now);
-        }
-    }
-
-    fn take_classified(
+    /// Returns everything parked whose writer is known by now. A `leaving` target cannot wait any longer.
+    #[must_use]
+    pub(in crate::state) fn release_parked(
         &mut self,
-        now: Now,
-        accepted: Accepted,
-        writer: Writer,
-        is_recovered: bool,
-    ) {
-        let delivery = &accepted.delivery;
+        now: Millis,
+        leaving: Option<&TargetKey>,
+        is_stopping: bool,
+    ) -> Vec<Released> {
+        let unparked: Vec<_> = self
+            .all_mut()
+            .flat_map(|applier| applier.unpark(now, leaving, is_stopping))
+            .collect();
+        let release = |(parked, writer): (Parked, Writer)| match parked.item {
+            Item::Change(accepted) => {
+                let delivery = &accepted.delivery;
+                if let (Some(cause), Some(RemovalAnswer::Unexplained)) =
+                    (parked.evidence.objection, parked.answer)
+                {
+                    self.occurrences.push(Occurrence::RemovalWithheld {
+                        target: delivery.target.clone(),
+                        object: delivery.object_id().clone(),
+                        is_deletion: delivery.change.operation() == Operation::Delete,
+                        cause,
+                    });
+                }
+                Released::Change(Classified {
+                    accepted,
+                    is_recovered: parked.is_recovered,
+                    writer,
+                })
+            }
+            Item::Snapshot(snapshot) => Released::Snapshot {
+                snapshot,
+                is_overdue: !parked.evidence.is_complete,
+            },
+        };
+        unparked.into_iter().map(release).collect()
+    }
+
+    /// Keeps this snapshot and its target's later ones from removing anything until the observer answers.
+    pub(in crate::state) fn note_overdue(&mut self, snapshot: &Snapshot) {
+        let applier = self.of_target(&snapshot.target);
+        if let Some(observed) = applier.and_then(|it| it.observed.get_mut(&snapshot.target)) {
+            observed.overdue.insert(snapshot.collection.clone());
+        }
+    }
+
+    /// Decides whether a change is written, and records what it shows about the cluster.
+    pub(in crate::state) fn decide(&mut self, now: Millis, change: &Classified) -> Decision {
+        let (delivery, writer) = (&change.accepted.delivery, change.writer);
         let key = (delivery.target.clone(), delivery.object_id().clone());
         let fields = fields_of(&delivery.change);
         if fields.is_empty() {
-            // The applier only took fields over, which has caused a read. They may be refused ones.
-            self.targets.recheck_refusal(&key.0, &key.1);
-            return self.settle(Numbers::one(accepted.number), Settlement::Unneeded);
+            return Decision::Ignore;
         }
-        if let Some(observed) = self
-            .applies
-            .of_target(&key.0)
-            .and_then(|it| it.observed.get_mut(&key.0))
-        {
-            observed.note_left_out(&delivery.change, writer);
-        }
-        if let Some(applier) = self
-            .applies
-            .of_target(&key.0)
-            .filter(|applier| !applier.leftovers.is_empty())
-        {
-            let object = key.1.to_string();
-            let touches = |left: &str| fields.iter().any(|field| field.overlaps_text(left));
-            // An applier that changes a leftover object has not removed it.
-            let is_gone = writer.is_user() || matches!(delivery.change, Change::Remove { .. });
-            applier.leftovers.retain(|left| {
-                left.object != object
-                    || !touches(&left.field)
-                    || (left.field.is_empty() && !is_gone)
-            });
+        let mut is_overwrite = false;
+        if let Some(applier) = self.of_target(&delivery.target) {
+            if let Some(observed) = applier.observed.get_mut(&delivery.target) {
+                observed.note_left_out(&delivery.change, writer);
+            }
+            applier.forget_leftovers(delivery, writer, &fields);
+            if !writer.is_user() {
+                is_overwrite = applier.withhold(&key, &fields);
+            } else if applier.window_of(delivery, now).is_some() {
+                applier.exposed_until = now + UNFENCED;
+            }
         }
         if !writer.is_user() {
-            if let (Change::Upsert { .. }, Some(target)) =
-                (&delivery.change, self.targets.get_mut(&key.0))
-            {
-                target.forget_retained(now, std::slice::from_ref(&key.1));
-                self.gaps.resolve(&key.0, std::iter::once(&key.1));
-            }
-            self.settle(Numbers::one(accepted.number), Settlement::Unneeded);
-            return self.withhold(now, &key, &fields);
+            return Decision::Withhold { is_overwrite };
         }
-        let step = self.applies.now.monotonic;
-        if let Some(applier) = self.applies.of_target(&key.0)
-            && applier.window_of(delivery, step).is_some()
-        {
-            applier.exposed_until = step + UNFENCED;
-        }
-        // The window that takes the change gets this number or a later one, and a flush closes it first.
-        let is_taken = self.write_change(now, accepted);
-        let write = WriteId(self.writes.next_id().0 - u64::from(self.window.is_none()));
-        if let Some(applier) = self.applies.of_target(&key.0).filter(|_| is_taken) {
-            let edits = applier.edits.entry(key).or_default();
-            edits.retain(|edit| !fields.contains(&edit.field));
-            edits.extend(fields.into_iter().map(|field| Edit {
-                field,
-                write,
-                // The journal does not keep the applier's writes.
-                is_overwritten: is_recovered,
-            }));
-        }
+        Decision::Write(NewEdit {
+            key,
+            fields,
+            is_recovered: change.is_recovered,
+        })
     }
 
-    fn withhold(&mut self, now: Now, key: &(TargetKey, ResourceId), fields: &[FieldPath]) {
-        let Some(applier) = self.applies.of_target(&key.0) else {
+    /// Records an edit that `write`, or a later one, publishes.
+    pub(in crate::state) fn record_edit(&mut self, new: NewEdit, write: WriteId) {
+        let Some(applier) = self.of_target(&new.key.0) else {
             return;
         };
-        let mut is_overwrite = false;
-        for edit in applier.edits.get_mut(key).into_iter().flatten() {
-            if fields.iter().any(|field| field.overlaps(&edit.field)) {
-                edit.is_overwritten = true;
-                is_overwrite = true;
-            }
-        }
-        applier.reapplied.remove(key);
-        if is_overwrite {
-            applier.counts.overwrites += 1;
-            // Without a claim, the edit returns when the applier fetches it.
-            if !applier.is_unclaimed {
-                applier.due.add(Reasons::REPAIR);
-            }
-            // The running flush may not include the edit.
-            if let Phase::Flushing { .. } = applier.phase {
-                applier.cancel_attempt();
-            }
-            self.close_window_of(now, &key.0, &key.1);
-        } else {
-            applier.counts.echoes += 1;
-        }
-        // The write may have reverted a refused edit.
-        self.targets.recheck_refusal(&key.0, &key.1);
+        let edits = applier.edits.entry(new.key).or_default();
+        edits.retain(|edit| !new.fields.contains(&edit.field));
+        edits.extend(new.fields.into_iter().map(|field| Edit {
+            field,
+            write,
+            // The journal does not keep the applier's writes.
+            is_overwritten: new.is_recovered,
+        }));
     }
-}
 
-impl Applies {
     /// Returns when the oldest parked change arrived that a save of this author has to wait for.
     pub(in crate::state) fn parked_since(
         &self,
@@ -407,6 +388,46 @@ impl Applier {
                 !edits.is_empty()
             });
         }
+    }
+
+    /// Forgets the leftovers that a change has replaced or removed.
+    fn forget_leftovers(&mut self, delivery: &Delivery, writer: Writer, fields: &[FieldPath]) {
+        if self.leftovers.is_empty() {
+            return;
+        }
+        let object = delivery.object_id().to_string();
+        let touches = |left: &str| fields.iter().any(|field| field.overlaps_text(left));
+        // An applier that changes a leftover object has not removed it.
+        let is_gone = writer.is_user() || matches!(delivery.change, Change::Remove { .. });
+        self.leftovers.retain(|left| {
+            left.object != object || !touches(&left.field) || (left.field.is_empty() && !is_gone)
+        });
+    }
+
+    /// Records a write of the applier, and returns whether it overwrote an edit.
+    fn withhold(&mut self, key: &(TargetKey, ResourceId), fields: &[FieldPath]) -> bool {
+        let mut is_overwrite = false;
+        for edit in self.edits.get_mut(key).into_iter().flatten() {
+            if fields.iter().any(|field| field.overlaps(&edit.field)) {
+                edit.is_overwritten = true;
+                is_overwrite = true;
+            }
+        }
+        self.reapplied.remove(key);
+        if is_overwrite {
+            self.counts.overwrites += 1;
+            // Without a claim, the edit returns when the applier fetches it.
+            if !self.is_unclaimed {
+                self.due.add(Reasons::REPAIR);
+            }
+            // The running flush may not include the edit.
+            if let Phase::Flushing { .. } = self.phase {
+                self.cancel_attempt();
+            }
+        } else {
+            self.counts.echoes += 1;
+        }
+        is_overwrite
     }
 
     fn park(&mut self, now: Millis, item: Item, observation: u64, is_recovered: bool) {

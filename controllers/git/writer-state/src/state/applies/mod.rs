@@ -3,6 +3,8 @@
 //! [`attempts`] runs the phases of an apply, [`events`] decides which watch events are edits, [`snapshots`] keeps a
 //! snapshot from undoing unapplied commits, [`outage`] applies while pushes fail, and [`view`] publishes the state.
 //! [`observed`] follows what appliers do on their own. A folder without a claim has the same state as one with a claim, and never starts an attempt.
+//!
+//! [`Applies`] changes nothing but itself. It returns what the branch must do, and [`super::sharing`] does that.
 
 mod attempts;
 mod events;
@@ -16,12 +18,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use model::{ClaimKey, Collection, CommitId, FieldPath, Millis, Now, ResourceId, TargetKey};
 use status_store::{ApplyCounts, ApplyFailure, ApplyReason, FollowedCommit, Leftover};
 
-use super::{BranchState, WriteId};
-use crate::applier::{AppliedRevision, HistoryQueries, OperationFacts, RangeQuery};
+use super::{Targets, WriteId, WriteQueue};
+use crate::applier::{AppliedRevision, Coordination, HistoryQueries, OperationFacts, RangeQuery};
 use crate::cycle::CycleOutcome;
 use crate::effect::Occurrence;
-use crate::message::TargetConfig;
 use events::Parked;
+pub(super) use events::{Admission, Classified, Decision, Released};
 use observed::Observed;
 
 /// How long an applier is remembered after its last target, so that its hand-back can ask for a flush.
@@ -40,10 +42,40 @@ pub(super) struct Applies {
     /// Numbers the requests to observers.
     reads: u64,
     occurrences: Vec<Occurrence>,
-    /// The time of the current step. The replay of a journal passes other times around.
+}
+
+/// The state of the branch that applies depend on.
+pub(super) struct BranchFacts {
     pub(super) now: Now,
-    /// Whether the journal is being replayed.
-    pub(super) is_replaying: bool,
+    /// The tip that appliers are expected to follow.
+    pub(super) tip: Option<CommitId>,
+    /// When the branch's position on the remote was last confirmed.
+    pub(super) proved_at: Option<Millis>,
+    /// When the current series of failed cycles began.
+    pub(super) failing_since: Option<Millis>,
+    /// Whether the branch is proposed in pull requests.
+    pub(super) is_proposed: bool,
+    pub(super) has_open_window: bool,
+    pub(super) is_intake_open: bool,
+    pub(super) is_cycle_running: bool,
+    pub(super) is_save_collecting: bool,
+    pub(super) is_winding_down: bool,
+}
+
+/// Actions that the branch must take before its next call.
+#[derive(Default)]
+#[must_use]
+pub(super) struct Requests {
+    pub(super) close_window: bool,
+    pub(super) ls_remote: bool,
+    /// Collections that need a fresh snapshot.
+    pub(super) resyncs: Vec<(TargetKey, Collection)>,
+}
+
+impl Requests {
+    fn resync(&mut self, target: &TargetKey, collection: Collection) {
+        self.resyncs.push((target.clone(), collection));
+    }
 }
 
 /// The tips that the branch had, numbered in order. A later tip contains an earlier one, short of a forced push.
@@ -274,6 +306,21 @@ impl Applies {
         self.appliers.values().chain(self.unclaimed.values())
     }
 
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Applier> {
+        self.appliers
+            .values_mut()
+            .chain(self.unclaimed.values_mut())
+    }
+
+    /// Returns whether no folder is shared and no applier is remembered.
+    pub(super) fn is_empty(&self) -> bool {
+        self.all().next().is_none()
+    }
+
+    pub(super) fn claims(&self) -> Vec<ClaimKey> {
+        self.appliers.keys().cloned().collect()
+    }
+
     pub(super) fn take_occurrences(&mut self) -> impl Iterator<Item = Occurrence> {
         self.occurrences.drain(..)
     }
@@ -303,7 +350,7 @@ impl Applies {
     }
 
     /// Returns the earliest timer that has not fired.
-    pub(super) fn next_deadline(&self) -> Option<Millis> {
+    pub(super) fn next_deadline(&self, branch: &BranchFacts) -> Option<Millis> {
         let timers = self.all().flat_map(|applier| {
             let own = [
                 applier.unused_since.map(|since| since + LINGER),
@@ -319,7 +366,183 @@ impl Applies {
                 .flatten()
                 .chain(applier.parked.iter().map(|parked| parked.wait_until))
         });
-        timers.filter(|at| *at > self.now.monotonic).min()
+        let flush = branch.flush_timeout_at().filter(|_| self.is_flushing());
+        timers
+            .chain(flush)
+            .filter(|at| *at > branch.now.monotonic)
+            .min()
+    }
+
+    /// Adds a target to its applier, or updates the applier's settings.
+    pub(super) fn configure_target(
+        &mut self,
+        now: Millis,
+        target: &TargetKey,
+        coordination: &Coordination,
+    ) {
+        let recorded = &coordination.recorded;
+        let new = || Applier {
+            known_since: now,
+            is_unclaimed: coordination.claim.is_none(),
+            due: if recorded.repair_pending {
+                Reasons::REPAIR
+            } else {
+                Reasons::NONE
+            },
+            applied: recorded.applied.clone().map(|commit| AppliedRevision {
+                revision: commit.to_string(),
+                commit,
+            }),
+            base: recorded.base_commit.clone(),
+            is_unverified: true,
+            leftovers: recorded.leftovers.iter().cloned().collect(),
+            recorded_attempts: recorded.attempted.clone(),
+            ..Applier::default()
+        };
+        let applier = match &coordination.claim {
+            Some((claim, _)) => self.appliers.entry(claim.clone()).or_insert_with(new),
+            None => self.unclaimed.entry(target.clone()).or_insert_with(new),
+        };
+        applier.catch_up_after = coordination.catch_up_after;
+        applier.unused_since = None;
+        if applier.targets.insert(target.clone()) {
+            applier.due.add(Reasons::CONVERGE);
+            applier
+                .observed
+                .insert(target.clone(), Observed::new(recorded));
+        }
+    }
+
+    /// Takes a target from its applier. Its parked changes must have been released.
+    pub(super) fn remove_target(&mut self, now: Millis, target: &TargetKey) {
+        self.unclaimed.remove(target);
+        let Some(applier) = self.of_target(target) else {
+            return;
+        };
+        applier.targets.remove(target);
+        applier.observed.remove(target);
+        applier.edits.retain(|(of, _), _| of != target);
+        applier.reapplied.retain(|(of, _)| of != target);
+        applier.owed.retain(|(of, _)| of != target);
+        if applier.targets.is_empty() {
+            applier.unused_since = Some(now);
+        }
+    }
+
+    /// Notes where a cycle found or left the branch. Called before the rest of the outcome is taken.
+    pub(super) fn note_tip(
+        &mut self,
+        now: Now,
+        outcome: &CycleOutcome,
+        known_parent: Option<&CommitId>,
+        targets: &Targets,
+    ) -> Requests {
+        if let Some(parent) = &outcome.parent {
+            return self.note_proposed_tips(parent, known_parent, outcome, targets);
+        }
+        let mut requests = Requests::default();
+        let Some(tip) = outcome.base.as_ref().and_then(|base| base.commit.as_ref()) else {
+            return requests;
+        };
+        let tips = &mut self.tips;
+        let is_first = tips.known.is_empty();
+        let pushed = outcome.published.as_ref().map(|published| &published.tip);
+        let foreign = outcome
+            .foreign
+            .as_ref()
+            .or((pushed != Some(tip)).then_some(tip));
+        // A push of ours in the same cycle is before the other commit if it is not the tip.
+        if let Some(pushed) = pushed.filter(|pushed| *pushed != tip) {
+            tips.push(pushed);
+        }
+        let is_foreign = foreign.is_some_and(|foreign| tips.push(foreign)) && !is_first;
+        if is_foreign {
+            tips.newest_foreign = tips.newest;
+        }
+        tips.push(tip);
+        for applier in self.all_mut() {
+            if is_foreign {
+                applier.due.add(Reasons::FOREIGN);
+                if let Some(retry) = &mut applier.retry {
+                    (retry.attempts, retry.at) = (0, 0);
+                }
+            }
+            if pushed.is_some() {
+                applier.behind_since.get_or_insert(now.monotonic);
+            }
+            applier.take_answers(&outcome.history, targets, &mut requests);
+            for followed in applier.followed.values_mut() {
+                followed.is_doubted |= is_foreign && followed.is_open();
+            }
+        }
+        requests
+    }
+
+    /// Notes that a write is on the remote, or needs no commit after all.
+    pub(super) fn note_write_settled(&mut self, write: WriteId, is_published: bool) {
+        for applier in self.appliers.values_mut() {
+            if let Some(reasons) = applier.after_push.remove(&write).filter(|_| is_published) {
+                applier.due.add(reasons);
+            }
+        }
+    }
+
+    /// Returns the questions for the next cycle.
+    pub(super) fn history_queries(&self, targets: &Targets) -> HistoryQueries {
+        let mut queries = HistoryQueries::default();
+        for applier in self.all() {
+            for (key, observed) in applier
+                .observed
+                .iter()
+                .filter(|(_, it)| !it.unchecked.is_empty())
+            {
+                let objects = observed.unchecked.keys().cloned().collect();
+                queries
+                    .documents
+                    .extend(targets.config(key).map(|target| (target, objects)));
+            }
+            let removals = applier
+                .parked
+                .iter()
+                .filter_map(|parked| parked.query(targets));
+            queries.removals.extend(removals);
+            queries.ranges.extend(
+                applier
+                    .next_base
+                    .iter()
+                    .flat_map(|next| next.queries.clone()),
+            );
+            let doubted = applier
+                .followed
+                .iter()
+                .filter(|(_, followed)| followed.is_doubted);
+            queries
+                .followed
+                .extend(doubted.map(|(commit, _)| commit.clone()));
+        }
+        queries
+    }
+
+    /// Forgets the appliers that have had no target for [`LINGER`].
+    pub(super) fn forget_unused(&mut self, now: Now) {
+        let is_expired = |since: Millis| since + LINGER <= now.monotonic;
+        self.appliers
+            .retain(|_, applier| !applier.unused_since.is_some_and(is_expired));
+    }
+
+    /// Moves each applier's base commit as far as the cluster has caught up.
+    pub(super) fn advance_bases(
+        &mut self,
+        branch: &BranchFacts,
+        targets: &Targets,
+        writes: &WriteQueue,
+    ) -> Requests {
+        self.advance_unclaimed(branch, targets, writes);
+        let mut requests = Requests::default();
+        for applier in self.all_mut() {
+            applier.advance_base(branch, targets, &mut requests);
+        }
+        requests
     }
 }
 
@@ -362,203 +585,6 @@ impl Applier {
             || reasons.has(Reasons::FOREIGN)
             || reasons.has(Reasons::REPAIR)
             || matches!(self.phase, Phase::Applying { .. })
-    }
-}
-
-impl BranchState {
-    /// Follows a target's new settings. Called before they take effect.
-    pub(super) fn coordinate(&mut self, now: Now, config: &TargetConfig) {
-        let before = self.targets.config(&config.key);
-        let before = before
-            .as_ref()
-            .and_then(|before| before.coordination.as_ref());
-        let coordination = config.coordination.as_ref();
-        if before.map(|it| &it.claim) != coordination.map(|it| &it.claim) {
-            self.end_coordination(now, &config.key);
-        }
-        let Some(coordination) = coordination else {
-            return;
-        };
-        let known_since = self.applies.now.monotonic;
-        let recorded = &coordination.recorded;
-        let new = || Applier {
-            known_since,
-            is_unclaimed: coordination.claim.is_none(),
-            due: if recorded.repair_pending {
-                Reasons::REPAIR
-            } else {
-                Reasons::NONE
-            },
-            applied: recorded.applied.clone().map(|commit| AppliedRevision {
-                revision: commit.to_string(),
-                commit,
-            }),
-            base: recorded.base_commit.clone(),
-            is_unverified: true,
-            leftovers: recorded.leftovers.iter().cloned().collect(),
-            recorded_attempts: recorded.attempted.clone(),
-            ..Applier::default()
-        };
-        let applier = match &coordination.claim {
-            Some((claim, _)) => self
-                .applies
-                .appliers
-                .entry(claim.clone())
-                .or_insert_with(new),
-            None => self
-                .applies
-                .unclaimed
-                .entry(config.key.clone())
-                .or_insert_with(new),
-        };
-        applier.catch_up_after = coordination.catch_up_after;
-        applier.unused_since = None;
-        if applier.targets.insert(config.key.clone()) {
-            applier.due.add(Reasons::CONVERGE);
-            applier
-                .observed
-                .insert(config.key.clone(), Observed::new(recorded));
-        }
-    }
-
-    /// Takes a target from its applier, while the target is still configured.
-    pub(super) fn end_coordination(&mut self, now: Now, target: &TargetKey) {
-        self.release_parked(now, Some(target));
-        self.applies.unclaimed.remove(target);
-        let since = self.applies.now.monotonic;
-        let Some(applier) = self.applies.of_target(target) else {
-            return;
-        };
-        applier.targets.remove(target);
-        applier.observed.remove(target);
-        applier.edits.retain(|(of, _), _| of != target);
-        applier.reapplied.retain(|(of, _)| of != target);
-        applier.owed.retain(|(of, _)| of != target);
-        if applier.targets.is_empty() {
-            applier.unused_since = Some(since);
-        }
-    }
-
-    /// Notes where a cycle found or left the branch. Called before the rest of the outcome is taken.
-    pub(super) fn note_tip(&mut self, outcome: &CycleOutcome) {
-        if let Some(parent) = &outcome.parent {
-            return self.note_proposed_tips(parent, outcome);
-        }
-        let Some(tip) = outcome.base.as_ref().and_then(|base| base.commit.as_ref()) else {
-            return;
-        };
-        let Applies {
-            tips,
-            appliers,
-            unclaimed,
-            now,
-            ..
-        } = &mut self.applies;
-        let is_first = tips.known.is_empty();
-        let pushed = outcome.published.as_ref().map(|published| &published.tip);
-        let foreign = outcome
-            .foreign
-            .as_ref()
-            .or((pushed != Some(tip)).then_some(tip));
-        // A push of ours in the same cycle is before the other commit if it is not the tip.
-        if let Some(pushed) = pushed.filter(|pushed| *pushed != tip) {
-            tips.push(pushed);
-        }
-        let is_foreign = foreign.is_some_and(|foreign| tips.push(foreign)) && !is_first;
-        if is_foreign {
-            tips.newest_foreign = tips.newest;
-        }
-        tips.push(tip);
-        for applier in appliers.values_mut().chain(unclaimed.values_mut()) {
-            if is_foreign {
-                applier.due.add(Reasons::FOREIGN);
-                if let Some(retry) = &mut applier.retry {
-                    (retry.attempts, retry.at) = (0, 0);
-                }
-            }
-            if pushed.is_some() {
-                applier.behind_since.get_or_insert(now.monotonic);
-            }
-            applier.take_answers(&outcome.history, &mut self.targets);
-            for followed in applier.followed.values_mut() {
-                followed.is_doubted |= is_foreign && followed.is_open();
-            }
-        }
-    }
-
-    /// Notes that a write is on the remote, or needs no commit after all.
-    pub(super) fn note_write_settled(&mut self, write: WriteId, is_published: bool) {
-        for applier in self.applies.appliers.values_mut() {
-            if let Some(reasons) = applier.after_push.remove(&write).filter(|_| is_published) {
-                applier.due.add(reasons);
-            }
-        }
-    }
-
-    /// Returns the questions for the next cycle.
-    pub(super) fn history_queries(&self) -> HistoryQueries {
-        let mut queries = HistoryQueries::default();
-        for applier in self.applies.all() {
-            for (key, observed) in applier
-                .observed
-                .iter()
-                .filter(|(_, it)| !it.unchecked.is_empty())
-            {
-                let objects = observed.unchecked.keys().cloned().collect();
-                queries
-                    .documents
-                    .extend(self.targets.config(key).map(|target| (target, objects)));
-            }
-            let removals = applier
-                .parked
-                .iter()
-                .filter_map(|parked| parked.query(&self.targets));
-            queries.removals.extend(removals);
-            queries.ranges.extend(
-                applier
-                    .next_base
-                    .iter()
-                    .flat_map(|next| next.queries.clone()),
-            );
-            let doubted = applier
-                .followed
-                .iter()
-                .filter(|(_, followed)| followed.is_doubted);
-            queries
-                .followed
-                .extend(doubted.map(|(commit, _)| commit.clone()));
-        }
-        queries
-    }
-
-    /// Does whatever has become possible. Called at the end of every step.
-    pub(super) fn advance_applies(&mut self, now: Now) {
-        if self.applies.all().next().is_none() {
-            return;
-        }
-        let is_expired = |since: Millis| since + LINGER <= now.monotonic;
-        self.applies
-            .appliers
-            .retain(|_, applier| !applier.unused_since.is_some_and(is_expired));
-        self.release_parked(now, None);
-        for claim in self.applies.appliers.keys().cloned().collect::<Vec<_>>() {
-            self.advance_attempt(now, &claim);
-        }
-        self.advance_unclaimed(now);
-        let (tip, is_proposed) = (self.tip().cloned(), self.parent.is_some());
-        let Applies {
-            appliers,
-            unclaimed,
-            ..
-        } = &mut self.applies;
-        for applier in appliers.values_mut().chain(unclaimed.values_mut()) {
-            applier.advance_base(now, tip.as_ref(), is_proposed, &mut self.targets);
-        }
-    }
-
-    /// Returns the tip that appliers are expected to follow.
-    fn tip(&self) -> Option<&CommitId> {
-        self.parent.as_ref().or(self.base.as_ref()?.commit.as_ref())
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use model::observation::{ApplierState, Attempt, Observation, Reading};
 use model::{
     ApplierOwner, Change, Collection, CommitId, Delivery, Millis, Namespace, Now, ResourceId,
     Snapshot, TargetKey, Writer,
@@ -13,11 +14,10 @@ use model::{
 use status_store::{Leftover, ReadRequest};
 
 use super::events::UNFENCED;
-use super::{Applier, Reasons, Tips};
+use super::{Applier, Applies, BranchFacts, Reasons, Requests, Tips};
 use crate::applier::{OperationFacts, RecordedState, SnapshotBase};
 use crate::cycle::CycleOutcome;
-use crate::state::{BranchState, Targets};
-use model::observation::{ApplierState, Attempt, Observation, Reading};
+use crate::state::{Targets, WriteQueue};
 
 /// How many closed windows of one applier are kept for late events.
 const MAX_WINDOWS: usize = 8;
@@ -396,28 +396,30 @@ fn unreadable(what: &str, delivery: &Delivery) -> Option<String> {
         .then(|| format!("{what} cannot be read, and the removal is not attributed to a user"))
 }
 
-impl BranchState {
+impl Applies {
     pub(in crate::state) fn take_observation(
         &mut self,
         now: Now,
         target: &TargetKey,
         mut observation: Observation,
-    ) {
+        targets: &Targets,
+    ) -> Requests {
+        let mut requests = Requests::default();
         let mut commits = observation
             .readings
             .iter()
             .flat_map(|(_, reading)| &reading.applied);
         let unknown = commits
-            .find(|commit| self.applies.tips.position(commit).is_none())
+            .find(|commit| self.tips.position(commit).is_none())
             .cloned();
-        let Some(applier) = self.applies.of_target(target) else {
-            return;
+        let Some(applier) = self.of_target(target) else {
+            return requests;
         };
         let Some(observed) = applier.observed.get_mut(target) else {
-            return;
+            return requests;
         };
         // The applier may have fetched a commit that we have not.
-        self.ls_remote_wanted |= unknown.is_some_and(|commit| {
+        requests.ls_remote = unknown.is_some_and(|commit| {
             observed
                 .appliers
                 .values()
@@ -426,8 +428,7 @@ impl BranchState {
         let terminating = std::mem::take(&mut observation.terminating);
         let returned = observed.forget_left_out(&observation);
         observed.take(now.monotonic, observation);
-        let collections = self
-            .targets
+        let collections = targets
             .get(target)
             .into_iter()
             .flat_map(|it| it.collections.keys());
@@ -437,7 +438,7 @@ impl BranchState {
                 .cloned(),
         );
         for collection in std::mem::take(&mut observed.overdue) {
-            self.targets.note_lost(target, collection);
+            requests.resync(target, collection);
         }
         for parked in applier
             .parked
@@ -454,49 +455,60 @@ impl BranchState {
         {
             (applier.base, applier.is_unverified) = (Some(applied), true);
         }
+        requests
     }
 
     /// Notes the tips of a pull request's branch and of its base. An applier may follow either, and none has a claim.
-    pub(super) fn note_proposed_tips(&mut self, parent: &CommitId, outcome: &CycleOutcome) {
-        let tips = &mut self.applies.tips;
+    pub(super) fn note_proposed_tips(
+        &mut self,
+        parent: &CommitId,
+        known_parent: Option<&CommitId>,
+        outcome: &CycleOutcome,
+        targets: &Targets,
+    ) -> Requests {
+        let mut requests = Requests::default();
+        let tips = &mut self.tips;
         let tip = outcome.base.as_ref().and_then(|base| base.commit.as_ref());
         if let Some(tip) = tip.filter(|tip| tips.position(tip).is_none()) {
             tips.push(tip);
         }
-        let has_moved = self.parent.as_ref().is_some_and(|known| known != parent);
+        let has_moved = known_parent.is_some_and(|known| known != parent);
         if has_moved || tips.position(parent).is_none() {
             tips.push(parent);
             tips.newest_foreign = tips.newest;
         }
-        for applier in self.applies.unclaimed.values_mut() {
+        for applier in self.unclaimed.values_mut() {
             if has_moved {
                 applier.due.add(Reasons::FOREIGN);
             }
-            applier.take_answers(&outcome.history, &mut self.targets);
+            applier.take_answers(&outcome.history, targets, &mut requests);
         }
+        requests
     }
 
     /// Follows the applies of the folders that have no claim.
-    pub(super) fn advance_unclaimed(&mut self, now: Now) {
-        let unpublished = self.writes.oldest_id();
-        let tip = self.tip().cloned();
-        let is_idle = self.window.is_none() && self.writes.is_empty();
-        for applier in self.applies.unclaimed.values_mut() {
+    pub(super) fn advance_unclaimed(
+        &mut self,
+        branch: &BranchFacts,
+        targets: &Targets,
+        writes: &WriteQueue,
+    ) {
+        let unpublished = writes.oldest_id();
+        let tip = &branch.tip;
+        let is_idle = !branch.has_open_window && writes.is_empty();
+        for applier in self.unclaimed.values_mut() {
             applier.forget_edits_before(unpublished);
             // Without an applier whose commits are known, the cluster matches the tip once a snapshot has been written.
-            let mut targets = applier
-                .targets
-                .iter()
-                .filter_map(|key| self.targets.get(key));
-            if applier.base.is_none() && targets.any(|target| !target.collections.is_empty()) {
+            let mut states = applier.targets.iter().filter_map(|key| targets.get(key));
+            if applier.base.is_none() && states.any(|target| !target.collections.is_empty()) {
                 (applier.base, applier.is_base_assumed) = (tip.clone(), true);
             }
             if (is_idle && applier.parked.is_empty()) || applier.backlog_base.is_none() {
                 applier.backlog_base.clone_from(&applier.base);
             }
-            applier.is_unverified &= tip.is_none() || applier.base != tip;
-            if applier.is_git_ahead() || self.parent.is_some() {
-                applier.follow_applied(now, &self.applies.tips, &self.targets);
+            applier.is_unverified &= tip.is_none() || applier.base != *tip;
+            if applier.is_git_ahead() || branch.is_proposed {
+                applier.follow_applied(branch.now, &self.tips, targets);
             }
         }
     }

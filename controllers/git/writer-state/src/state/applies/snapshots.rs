@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Collection, CommitId, Millis, Now, Scope, Snapshot, TargetKey};
 use status_store::FollowedCommit;
 
-use super::{Applier, Control, NextBase, Observed, Reasons};
+use super::{Applier, Applies, BranchFacts, Control, NextBase, Observed, Reasons, Requests};
 use crate::applier::{HistoryAnswers, RangeQuery, SharedFolder, SnapshotBase};
 use crate::cycle::Verdict;
-use crate::state::{BranchState, Draft, DraftKind, Targets};
+use crate::state::{Draft, DraftKind, Targets, WriteQueue};
 
 /// How long the base waits for the snapshots that find leftovers.
 const LEFTOVER_WAIT: Millis = 120_000;
 
-impl BranchState {
+impl Applies {
     /// Returns how a snapshot is compared with Git, if its folder is shared.
     pub(in crate::state) fn snapshot_base(&mut self, snapshot: &Snapshot) -> Option<SnapshotBase> {
-        let applier = self.applies.of_target(&snapshot.target)?;
+        let applier = self.of_target(&snapshot.target)?;
         let key = (snapshot.target.clone(), snapshot.collection.clone());
         let version = snapshot.resource_version.parse::<u128>().ok();
         // A snapshot from before the end of an apply does not show what that applied.
@@ -63,17 +63,13 @@ impl BranchState {
     }
 
     /// Returns what the edits of each shared folder are checked against, if any is to be planned.
-    pub(in crate::state) fn shared_folders(&self) -> BTreeMap<TargetKey, SharedFolder> {
+    pub(in crate::state) fn shared_folders(
+        &self,
+        writes: &WriteQueue,
+    ) -> BTreeMap<TargetKey, SharedFolder> {
         let mut folders = BTreeMap::new();
-        let pending = self.writes.pending.iter().map(|write| &write.target.key);
-        for key in self
-            .writes
-            .drafts
-            .iter()
-            .map(|draft| draft.target_key())
-            .chain(pending)
-        {
-            let Some(applier) = self.applies.get(key).filter(|_| !folders.contains_key(key)) else {
+        for key in writes.targets() {
+            let Some(applier) = self.get(key).filter(|_| !folders.contains_key(key)) else {
                 continue;
             };
             let observed = applier.observed.get(key).into_iter();
@@ -107,17 +103,23 @@ impl BranchState {
     }
 
     /// Takes what planning a draft found out. Called before its refusals are recorded.
-    pub(in crate::state) fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) {
+    pub(in crate::state) fn note_verdict(
+        &mut self,
+        draft: &Draft,
+        verdict: &Verdict,
+        targets: &Targets,
+    ) -> Requests {
+        let mut requests = Requests::default();
         let target = draft.target_key();
-        let config = self.targets.config(target);
+        let config = targets.config(target);
         let reapplies = config.is_some_and(|config| {
             config
                 .coordination
                 .as_ref()
                 .is_some_and(|it| it.reapply_on_refusal)
         });
-        let Some(applier) = self.applies.of_target(target) else {
-            return;
+        let Some(applier) = self.of_target(target) else {
+            return requests;
         };
         let is_snapshot = matches!(draft.kind, DraftKind::Resync(_));
         if let Some(observed) = applier.observed.get_mut(target) {
@@ -143,7 +145,7 @@ impl BranchState {
                     .edits
                     .get(&(target.clone(), entry.object_id().clone()));
                 if edits.is_some_and(|edits| edits.iter().any(|edit| edit.is_overwritten)) {
-                    self.targets.note_lost(target, entry.collection.clone());
+                    requests.resync(target, entry.collection.clone());
                 }
             }
         }
@@ -193,13 +195,14 @@ impl BranchState {
                 if base.is_some_and(|base| base.next.as_ref() == Some(&next.commit)) {
                     next.unlisted.remove(&key);
                 } else {
-                    self.targets.note_lost(target, collection.clone());
+                    requests.resync(target, collection.clone());
                 }
             }
         }
         if verdict.write.is_some() && after_push != Reasons::NONE && !applier.is_unclaimed {
             applier.after_push.insert(draft.id, after_push);
         }
+        requests
     }
 }
 
@@ -207,34 +210,33 @@ impl Applier {
     /// Moves the base on where the cluster has caught up, and asks for the snapshots that waited for that.
     pub(super) fn advance_base(
         &mut self,
-        now: Now,
-        tip: Option<&CommitId>,
-        is_proposed: bool,
-        targets: &mut Targets,
+        branch: &BranchFacts,
+        targets: &Targets,
+        requests: &mut Requests,
     ) {
         let is_known = |next: &mut NextBase| {
             next.unlisted
                 .retain(|(target, collection)| targets.mirrors(target, collection));
             next.queries.is_empty()
-                && (next.unlisted.is_empty() || next.give_up_at <= now.monotonic)
+                && (next.unlisted.is_empty() || next.give_up_at <= branch.now.monotonic)
         };
         if let Some(next) = self.next_base.take_if(is_known) {
             self.base = Some(next.commit);
         }
         let is_followed = match self.control {
             _ if self.is_unclaimed => true,
-            Control::Held { .. } => self.exposed_until <= now.monotonic,
+            Control::Held { .. } => self.exposed_until <= branch.now.monotonic,
             Control::Unreported | Control::Lost | Control::Releasing => false,
         };
         if is_followed && !self.is_git_ahead() && self.next_base.is_none() && self.parked.is_empty()
         {
             // The cluster need not match what is only proposed, so only an apply moves the base then.
-            if !is_proposed {
-                self.base = tip.cloned();
+            if !branch.is_proposed {
+                self.base.clone_from(&branch.tip);
             }
             for (target, collection) in std::mem::take(&mut self.owed) {
                 if targets.mirrors(&target, &collection) {
-                    targets.note_lost(&target, collection);
+                    requests.resync(&target, collection);
                 }
             }
         }
@@ -264,7 +266,12 @@ impl Applier {
         });
     }
 
-    pub(super) fn take_answers(&mut self, answers: &HistoryAnswers, targets: &mut Targets) {
+    pub(super) fn take_answers(
+        &mut self,
+        answers: &HistoryAnswers,
+        targets: &Targets,
+        requests: &mut Requests,
+    ) {
         for parked in &mut self.parked {
             let answer = parked
                 .accepted()
@@ -304,8 +311,8 @@ impl Applier {
                 .flat_map(|target| target.collections.keys());
             let affected =
                 collections.filter(|collection| reduced.iter().any(|id| collection.holds(id)));
-            for collection in affected.cloned().collect::<Vec<_>>() {
-                targets.note_lost(key, collection.clone());
+            for collection in affected.cloned() {
+                requests.resync(key, collection.clone());
                 next.unlisted.insert((key.clone(), collection));
             }
         }

@@ -5,20 +5,20 @@ use std::collections::BTreeMap;
 use model::{ClaimKey, TargetKey};
 use status_store::{ApplierView, ApplyPhase, ApplyReason, MAX_LEFTOVERS, ReadRequest, SharedView};
 
-use super::{Applier, Control, Phase, Reasons};
-use crate::state::BranchState;
+use super::{Applier, Applies, BranchFacts, Control, Phase, Reasons};
+use crate::state::Targets;
 
 /// How many left-out objects are named.
 const NAMED_OBJECTS: usize = 20;
 
-impl BranchState {
-    pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
-        let applier = self.applies.get(target)?;
+impl Applies {
+    pub(in crate::state) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
+        let applier = self.get(target)?;
         let observed = applier.observed.get(target)?;
         let left_out = observed.left_out.iter().take(NAMED_OBJECTS);
         Some(SharedView {
             base_commit: applier.base.clone(),
-            applied_commit: observed.oldest_applied(&self.applies.tips).cloned(),
+            applied_commit: observed.oldest_applied(&self.tips).cloned(),
             is_git_ahead: applier.is_git_ahead(),
             leftovers: applier
                 .leftovers
@@ -39,9 +39,8 @@ impl BranchState {
         })
     }
 
-    pub(crate) fn read_request(&self, target: &TargetKey) -> ReadRequest {
+    pub(in crate::state) fn read_request(&self, target: &TargetKey) -> ReadRequest {
         let observed = self
-            .applies
             .get(target)
             .and_then(|applier| applier.observed.get(target));
         observed
@@ -49,19 +48,23 @@ impl BranchState {
             .unwrap_or_default()
     }
 
-    pub(crate) fn applier_views(&self) -> BTreeMap<ClaimKey, ApplierView> {
-        let appliers = self.applies.appliers.iter();
+    pub(in crate::state) fn applier_views(
+        &self,
+        branch: &BranchFacts,
+        targets: &Targets,
+    ) -> BTreeMap<ClaimKey, ApplierView> {
+        let appliers = self.appliers.iter();
         appliers
-            .map(|(claim, applier)| (claim.clone(), self.applier_view(applier)))
+            .map(|(claim, applier)| (claim.clone(), self.applier_view(applier, branch, targets)))
             .collect()
     }
 
-    /// Counts the changes of a target that wait to be classified.
-    pub(crate) fn parked_changes(&self, target: Option<&TargetKey>) -> usize {
-        self.applies.parked_count(target)
-    }
-
-    fn applier_view(&self, applier: &Applier) -> ApplierView {
+    fn applier_view(
+        &self,
+        applier: &Applier,
+        branch: &BranchFacts,
+        targets: &Targets,
+    ) -> ApplierView {
         let unanswered = applier.unanswered();
         let waits = matches!(applier.phase, Phase::Idle) && unanswered != Reasons::NONE;
         let followed = applier.followed.iter();
@@ -70,7 +73,7 @@ impl BranchState {
             in_control: matches!(applier.control, Control::Held { .. }),
             due: unanswered.list(),
             due_since: applier.due_since.map(|since| since.wall),
-            held_by: waits.then(|| self.hold_of(applier)).flatten(),
+            held_by: waits.then(|| applier.hold(branch, targets)).flatten(),
             failure: applier.retry.as_ref().map(|retry| retry.failure.clone()),
             repair_pending: unanswered.has(Reasons::REPAIR),
             base_commit: applier.base.clone(),
@@ -89,7 +92,7 @@ impl BranchState {
                 .map(|(commit, it)| (commit.clone(), it.state.clone()))
                 .collect(),
             counts: applier.counts,
-            unread_commit: self.unread_commit(applier),
+            unread_commit: applier.unread_commit(branch, &self.tips),
         }
     }
 }

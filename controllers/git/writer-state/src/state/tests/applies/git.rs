@@ -8,6 +8,7 @@ use manifests::{
     Decision, FileContent, Folder, Intent, Mode, Outcome, Policy, PruneMode, TypeCatalog,
 };
 use model::{Change, CommitId, FilesInMemory, FolderPath, ReadError, RepoPath};
+use planning::compare::{Reduction, explains_removal, range_explains, reduced_objects};
 use serde_json::json;
 use status_store::ProvedBy;
 
@@ -17,7 +18,6 @@ use crate::cycle::{
     CycleOutcome, CycleRequest, DraftOutcome, DraftResult, ProvedBase, Published, Tally, Verdict,
 };
 use crate::state::{Draft, DraftKind, PendingWrite};
-use planning::compare::{Reduction, explains_removal, range_explains, reduced_objects};
 
 /// The commits of the branch, oldest first, each with whether it is ours.
 pub(super) struct Git(pub(super) Vec<(FilesInMemory, bool)>);

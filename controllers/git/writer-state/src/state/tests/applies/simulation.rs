@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use model::observation::{Attempt, Inventory, Observation, Reading};
 use model::{Applier, ApplierKind, Author, ClaimKey, Delivery, Millis, Now, Snapshot};
 use status_store::{ApplierView, ApplyPhase, ApplyReason, SharedView};
 
@@ -15,7 +16,6 @@ use crate::effect::{Effect, Occurrence};
 use crate::journal::{DeliveryNumber, RecoveredDelivery};
 use crate::message::{Accepted, BranchMessage, Event};
 use crate::state::BranchState;
-use model::observation::{Attempt, Inventory, Observation, Reading};
 
 pub(super) struct Operation {
     commit: usize,

@@ -1,7 +1,8 @@
 //! A folder whose applier nobody controls: it fetches late, corrects drift and transforms what it applies.
 
-use super::*;
 use model::observation::ApplierState;
+
+use super::*;
 
 fn start_simulation() -> Simulation {
     let objects = ["app", "other"].map(|name| (name.to_owned(), data(&[("image", "1")])));
@@ -249,7 +250,8 @@ fn a_waiting_edit_keeps_the_base_that_it_was_made_on() {
     sim.git.push("other", Some(&data(&[("image", "3")])));
     sim.artifact = sim.git.tip();
     reconcile(&mut sim);
-    let folder = sim.state.shared_folders().pop_first().unwrap().1;
+    let mut folders = sim.state.applies.shared_folders(&sim.state.writes);
+    let folder = folders.pop_first().unwrap().1;
     assert!(folder.applied.contains(&git::id(sim.git.tip())));
     assert_eq!(folder.backlog_base, Some(first));
 }

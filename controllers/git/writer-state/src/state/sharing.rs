@@ -1,0 +1,146 @@
+//! Carries out the decisions of [`applies`](super::applies) about shared folders.
+
+use model::{Change, CommitId, Delivery, Now, TargetKey};
+use status_store::IntakeState;
+
+use super::applies::{BranchFacts, Classified, Decision, Released, Requests};
+use super::{BranchState, CycleState, WriteId};
+use crate::journal::Settlement;
+use crate::message::{Accepted, TargetConfig};
+
+impl BranchState {
+    /// Does whatever has become possible. Called at the end of every step.
+    pub(super) fn advance_applies(&mut self, now: Now) {
+        if self.applies.is_empty() {
+            return;
+        }
+        self.applies.forget_unused(now);
+        self.release_parked(now, None);
+        for claim in self.applies.claims() {
+            let requests =
+                self.applies
+                    .start_flush_if_due(&claim, &self.facts(), &self.targets, &self.writes);
+            self.carry_out(now, requests);
+            self.applies
+                .end_flush_if_done(&claim, &self.facts(), &self.targets, &self.writes);
+        }
+        let requests = self
+            .applies
+            .advance_bases(&self.facts(), &self.targets, &self.writes);
+        self.carry_out(now, requests);
+    }
+
+    /// Follows a target's new settings. Called before they take effect.
+    pub(super) fn coordinate(&mut self, now: Now, config: &TargetConfig) {
+        let before = self.targets.get(&config.key);
+        let before = before.and_then(|before| before.config.coordination.as_ref());
+        let coordination = config.coordination.as_ref();
+        if before.map(|it| &it.claim) != coordination.map(|it| &it.claim) {
+            self.end_coordination(now, &config.key);
+        }
+        if let Some(coordination) = coordination {
+            self.applies
+                .configure_target(self.step_time.monotonic, &config.key, coordination);
+        }
+    }
+
+    /// Takes a target from its applier, while the target is still configured.
+    pub(super) fn end_coordination(&mut self, now: Now, target: &TargetKey) {
+        self.release_parked(now, Some(target));
+        self.applies.remove_target(self.step_time.monotonic, target);
+    }
+
+    /// Takes the changes and snapshots that have stopped waiting, and all those of a `leaving` target.
+    pub(super) fn release_parked(&mut self, now: Now, leaving: Option<&TargetKey>) {
+        let (step, is_stopping) = (self.step_time.monotonic, self.is_stopping());
+        for released in self.applies.release_parked(step, leaving, is_stopping) {
+            match released {
+                Released::Change(change) => {
+                    // The journal does not show whether an apply overwrote the object between two of its changes.
+                    if change.is_recovered {
+                        self.close_window_of(now, &change.accepted.delivery);
+                    }
+                    self.take_classified(now, change);
+                }
+                Released::Snapshot {
+                    snapshot,
+                    is_overdue,
+                } => {
+                    if is_overdue {
+                        self.applies.note_overdue(&snapshot);
+                    }
+                    self.queue_snapshot(now, snapshot);
+                }
+            }
+            self.attach_save(now);
+        }
+    }
+
+    pub(super) fn take_classified(&mut self, now: Now, change: Classified) {
+        let Accepted { number, delivery } = &change.accepted;
+        let (key, id) = (&delivery.target, delivery.object_id());
+        match self.applies.decide(self.step_time.monotonic, &change) {
+            Decision::Write(edit) => {
+                if self.write_change(now, change.accepted) {
+                    // The window that took the change gets this number or a later one, and a flush closes it first.
+                    let write = WriteId(self.writes.next_id().0 - u64::from(self.window.is_none()));
+                    self.applies.record_edit(edit, write);
+                }
+                return;
+            }
+            Decision::Withhold { is_overwrite } => {
+                if let (Change::Upsert { .. }, Some(target)) =
+                    (&delivery.change, self.targets.get_mut(key))
+                {
+                    target.forget_retained(now, std::slice::from_ref(id));
+                    self.gaps.resolve(key, std::iter::once(id));
+                }
+                if is_overwrite {
+                    self.close_window_of(now, delivery);
+                }
+            }
+            Decision::Ignore => {}
+        }
+        self.settle_one(*number, Settlement::Unneeded);
+        // The applier may have reverted a refused edit, or taken its fields over.
+        self.targets.recheck_refusal(key, id);
+    }
+
+    pub(super) fn carry_out(&mut self, now: Now, requests: Requests) {
+        if requests.close_window {
+            self.close_window(now);
+        }
+        self.ls_remote_wanted |= requests.ls_remote;
+        for (target, collection) in requests.resyncs {
+            self.targets.note_lost(&target, collection);
+        }
+    }
+
+    pub(super) fn facts(&self) -> BranchFacts {
+        BranchFacts {
+            now: self.step_time,
+            tip: self.tip().cloned(),
+            proved_at: self.base.as_ref().map(|base| base.proved_at.monotonic),
+            failing_since: self.retry.as_ref().map(|retry| retry.since.monotonic),
+            is_proposed: self.parent.is_some(),
+            has_open_window: self.window.is_some(),
+            is_intake_open: self.intake == IntakeState::Open,
+            is_cycle_running: self.cycle == CycleState::Runs,
+            is_save_collecting: self.saves.is_collecting(),
+            is_winding_down: self.is_winding_down(),
+        }
+    }
+
+    /// Returns the tip that appliers are expected to follow.
+    pub(super) fn tip(&self) -> Option<&CommitId> {
+        self.parent.as_ref().or(self.base.as_ref()?.commit.as_ref())
+    }
+
+    /// Closes the commit window if it contains the object, so that a later state cannot replace the one that it has.
+    fn close_window_of(&mut self, now: Now, delivery: &Delivery) {
+        let window = self.window.as_ref();
+        if window.is_some_and(|window| window.contains(&delivery.target, delivery.object_id())) {
+            self.close_window(now);
+        }
+    }
+}
