@@ -9,6 +9,8 @@ pub struct Condition {
     pub status: String,
     pub reason: String,
     pub message: String,
+    /// Whether it describes the latest generation of the object, which `kubectl wait` also requires.
+    pub is_current: bool,
 }
 
 /// The conditions of one object.
@@ -30,7 +32,12 @@ impl Conditions<'_> {
         let found = conditions.and_then(|all| all.iter().find(|one| one["type"] == kind));
         Ok(found.map(|condition| {
             let text = |key: &str| condition[key].as_str().unwrap_or_default().to_owned();
+            let observed = [condition, &object["status"]]
+                .into_iter()
+                .find_map(|it| it["observedGeneration"].as_i64());
             Condition {
+                is_current: observed.is_none()
+                    || observed >= object["metadata"]["generation"].as_i64(),
                 status: text("status"),
                 reason: text("reason"),
                 message: text("message"),

@@ -289,16 +289,10 @@ impl<C: Cluster> TestEnv<C> {
 
     /// Waits until a target is Ready. After a restart that status may be stale: use [`Self::wait_synced`].
     pub fn wait_ready(&self, target: &str) -> Result<()> {
-        let condition = "--for=condition=Ready";
-        let waited = self.admin.run(&[
-            "wait",
-            "gittarget",
-            target,
-            "-n",
-            TEAM,
-            condition,
-            "--timeout=60s",
-        ]);
+        let object = format!("gittarget/{target}");
+        let waited = self
+            .conditions(TEAM, &object)
+            .wait("Ready", |it| it.status == "True" && it.is_current);
         waited.map(drop).with_context(|| self.explain(target))
     }
 

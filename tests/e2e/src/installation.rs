@@ -52,7 +52,8 @@ pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
             admin.run(&[&command.map(str::to_owned)[..], &files].concat())?;
         }
     }
-    admin.run(&["create", "namespace", &chart.namespace])?;
+    let namespace = json!({"metadata": {"name": chart.namespace}});
+    admin.create_raw("/api/v1/namespaces", &namespace)?;
     let runs_elsewhere = |object: &&Value| {
         !matches!(
             object["kind"].as_str(),
@@ -71,11 +72,9 @@ pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
 
 /// Returns the names of our CustomResourceDefinitions that the cluster does not have.
 pub fn missing_crds(admin: &Kubectl) -> Result<Vec<String>> {
-    let present = admin.run(&["get", "crds", "-o", "name"])?;
-    let is_missing = |crd: &String| {
-        let listed = format!("customresourcedefinition.apiextensions.k8s.io/{crd}");
-        present.lines().all(|line| line != listed)
-    };
+    let present = admin.json(&["get", "crds"])?;
+    let present = present["items"].as_array().context("no list of CRDs")?;
+    let is_missing = |crd: &String| present.iter().all(|it| it["metadata"]["name"] != *crd);
     Ok(kinds()?.into_iter().filter(is_missing).collect())
 }
 

@@ -24,7 +24,7 @@ pub fn program() -> Result<PathBuf> {
         .take(3)
         .map(|folder| folder.join("gitops-reverser"))
         .find(|path| path.is_file())
-        .context("the operator is not built; run `cargo build --workspace --bins` first")
+        .context("the operator is not built; run `cargo build --workspace --all-targets` first")
 }
 
 /// Starts the built operator as the user of `kubeconfig`, with its data in the workbench and with nothing of our

@@ -52,17 +52,23 @@ impl Connection {
 }
 
 pub(crate) fn connector(authority: &str, keys: &CertifiedKey) -> Result<TlsConnector> {
+    Ok(Arc::new(client_config(authority, Some(keys))?).into())
+}
+
+pub(crate) fn client_config(authority: &str, keys: Option<&CertifiedKey>) -> Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.as_bytes())?)?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_client_auth_cert(
+        .with_root_certificates(roots);
+    Ok(match keys {
+        None => config.with_no_client_auth(),
+        Some(keys) => config.with_client_auth_cert(
             vec![CertificateDer::from_pem_slice(keys.certificate.as_bytes())?],
             PrivateKeyDer::from_pem_slice(keys.key.as_bytes())?,
-        )?;
-    Ok(TlsConnector::from(Arc::new(config)))
+        )?,
+    })
 }
 
 pub(crate) async fn connect(

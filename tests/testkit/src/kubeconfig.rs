@@ -2,12 +2,15 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
+use crate::api_client::ApiClient;
+use crate::https;
 use crate::pki::CertifiedKey;
 use crate::workbench::replace_file;
 
@@ -15,12 +18,17 @@ use crate::workbench::replace_file;
 #[derive(Clone, Debug)]
 pub struct Kubeconfig {
     path: PathBuf,
+    /// Absent when only kubectl understands the file.
+    pub(crate) client: Option<Arc<ApiClient>>,
 }
 
 impl Kubeconfig {
     /// Refers to an existing file.
     pub fn existing(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into() }
+        Self {
+            path: path.into(),
+            client: None,
+        }
     }
 
     /// Returns the path of the file.
@@ -50,7 +58,8 @@ impl Kubeconfig {
         });
         // JSON is valid YAML.
         replace_file(&path, format!("{content:#}\n").as_bytes())?;
-        Ok(Self { path })
+        let client = client(server, &user)?.map(Arc::new);
+        Ok(Self { path, client })
     }
 }
 
@@ -72,6 +81,23 @@ pub(crate) fn certificate_user(keys: &CertifiedKey) -> Value {
 /// Builds a `user` entry with a bearer token.
 pub(crate) fn token_user(token: &str) -> Value {
     json!({ "token": token })
+}
+
+/// Returns a client for a `user` entry, unless it impersonates or the server has no TLS.
+fn client(server: &Endpoint<'_>, user: &Value) -> Result<Option<ApiClient>> {
+    let (Some(authority), None) = (server.authority, user.get("as")) else {
+        return Ok(None);
+    };
+    let decode =
+        |key: &str| String::from_utf8(BASE64_STANDARD.decode(user[key].as_str()?).ok()?).ok();
+    let keys = decode("client-certificate-data").zip(decode("client-key-data"));
+    let keys = keys.map(|(certificate, key)| CertifiedKey { certificate, key });
+    let tls = https::client_config(authority, keys.as_ref())?;
+    Ok(Some(ApiClient::new(
+        server.url,
+        tls,
+        user["token"].as_str(),
+    )))
 }
 
 fn encode(pem: &str) -> Value {

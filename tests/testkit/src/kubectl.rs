@@ -1,4 +1,7 @@
-//! A wrapper for the `kubectl` that was built for the tests.
+//! A wrapper for the tests' `kubectl`.
+//!
+//! Starting kubectl is too expensive for polling, so [`Kubectl::json`] and the `_raw` methods send the request themselves
+//! where they can. A test of kubectl's own behaviour uses [`Kubectl::run`], which always starts it.
 
 use std::ffi::OsStr;
 use std::io::Write;
@@ -9,12 +12,13 @@ use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
 use crate::kubeconfig::Kubeconfig;
+use crate::query::Query;
 
 /// Runs kubectl as one user; cheap to clone, and usable from any thread.
 #[derive(Clone, Debug)]
 pub struct Kubectl {
     program: PathBuf,
-    kubeconfig: PathBuf,
+    kubeconfig: Kubeconfig,
     home: PathBuf,
 }
 
@@ -27,7 +31,7 @@ impl Kubectl {
     ) -> Self {
         Self {
             program: program.into(),
-            kubeconfig: kubeconfig.path().to_owned(),
+            kubeconfig: kubeconfig.clone(),
             home: home.into(),
         }
     }
@@ -41,7 +45,8 @@ impl Kubectl {
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command
-            .env("KUBECONFIG", &self.kubeconfig)
+            .env("KUBECONFIG", self.kubeconfig.path())
+            .env("KUBERC", "off")
             .env("GOGC", "800")
             .env("HOME", &self.home);
         command.stdin(Stdio::null());
@@ -74,9 +79,16 @@ impl Kubectl {
         Ok(text(&output.stderr))
     }
 
-    /// Runs kubectl with `-o json` and returns what it printed.
+    /// Returns what kubectl prints with `-o json`. A plain `get` is sent over HTTP.
     pub fn json<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Result<Value> {
         let mut all: Vec<&OsStr> = arguments.iter().map(AsRef::as_ref).collect();
+        let words: Option<Vec<&str>> = all.iter().map(|word| word.to_str()).collect();
+        if let Some(client) = &self.kubeconfig.client
+            && let Some(query) = words.as_deref().and_then(Query::parse)
+            && let Some(output) = client.query(&query)?
+        {
+            return Ok(output);
+        }
         all.extend([OsStr::new("-o"), OsStr::new("json")]);
         let printed = self.run(&all)?;
         serde_json::from_str(&printed)
@@ -127,7 +139,20 @@ impl Kubectl {
 
     /// Sends a GET request for a path of the API and returns the body.
     pub fn get_raw(&self, path: &str) -> Result<String> {
-        self.run(&["get", "--raw", path])
+        match &self.kubeconfig.client {
+            Some(client) => client.get(path),
+            None => self.run(&["get", "--raw", path]),
+        }
+    }
+
+    /// Sends a POST request for a path of the API and returns the created object.
+    pub fn create_raw(&self, path: &str, object: &Value) -> Result<Value> {
+        let body = object.to_string();
+        let created = match &self.kubeconfig.client {
+            Some(client) => client.post(path, &body)?,
+            None => self.run_with_input(&["create", "--raw", path, "-f", "-"], &body)?,
+        };
+        serde_json::from_str(&created).with_context(|| format!("POST {path} returned no JSON"))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Real servers and clients for tests and the demo: a Kubernetes control plane, Git servers, kubectl and git.
 //!
 //! Everything here blocks, works in `#[test]` and `#[tokio::test]`, and cleans up on drop. Nothing depends on the
-//! product. [`workbench`] owns directories and processes, [`tools`] builds the binaries, [`control_plane`] and [`git`]
+//! product. [`workbench`] owns directories and processes, [`tools`] provides the binaries, [`control_plane`] and [`git`]
 //! run them, and [`wait`] polls for their effects.
 #![allow(
     clippy::disallowed_methods,
@@ -37,7 +37,9 @@ pub mod watch_proxy;
 pub mod wire;
 pub mod workbench;
 
+mod api_client;
 mod background;
+mod query;
 
 pub use control_plane::{AuditWebhook, ControlPlane, Controllers, FrontProxy, Person};
 pub use forwarder::Forwarder;

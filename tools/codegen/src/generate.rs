@@ -66,7 +66,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
 
 /// Records the API server's kinds and defaults, and kustomize's merge keys. Tests verify these, `--check` does not.
 fn recorded() -> Result<[Generated; 3]> {
-    let control_plane = ControlPlane::start()?;
+    let control_plane = ControlPlane::builder().pinned().start()?;
     let file = |path: &str, content: String| Generated {
         path: path.to_owned(),
         content,

@@ -8,6 +8,7 @@
     reason = "a development command runs other programs and writes to the terminal"
 )]
 
+mod arguments;
 mod checks;
 mod existing;
 mod interrupt;
@@ -19,7 +20,7 @@ mod terminal;
 mod views;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path};
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -28,8 +29,9 @@ use clap::Parser;
 use e2e::cluster::Cluster;
 use e2e::env::{EnvOptions, FOLDER, OPERATOR_NAMESPACE, REPOSITORY, TestEnv};
 use serde_json::json;
-use testkit::{ControlPlane, Tool, Tools};
+use testkit::{ControlPlane, Tools};
 
+use self::arguments::Arguments;
 use self::existing::Existing;
 use self::interrupt::Interrupt;
 use self::scenario::{Editor, SEED_FILE, SEED_MANIFEST};
@@ -38,21 +40,6 @@ use self::terminal::{entry, heading, say, seconds};
 const API_SERVICE: &str = "v1alpha1.views.configbutler.ai";
 /// The conventional exit code after SIGINT.
 const INTERRUPTED: u8 = 130;
-
-/// Show the product at work: a cluster, a Git server, the operator, and edits by two people.
-#[derive(Debug, Parser)]
-#[command(bin_name = "cargo xtask demo")]
-struct Arguments {
-    /// Verify the commits and exit after the edits.
-    #[arg(long)]
-    once: bool,
-    /// Use the cluster of this kubeconfig, and leave nothing behind in it.
-    #[arg(long, value_name = "FILE")]
-    kubeconfig: Option<PathBuf>,
-    /// Let the operator take this port and the two after it, instead of free ones.
-    #[arg(long, value_name = "PORT")]
-    first_port: Option<u16>,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
@@ -82,8 +69,7 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
 }
 
 fn in_own_cluster(arguments: &Arguments, interrupt: &Interrupt) -> Result<Outcome> {
-    const WANTED: &[Tool] = &[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl, Tool::Helm];
-    let prepared = Tools::ensure(WANTED).and_then(|_| {
+    let prepared = Tools::ensure(arguments.tools()).and_then(|_| {
         heading("Starting");
         let started = Instant::now();
         let env = TestEnv::prepare(&options(arguments)?, ControlPlane::start()?)?;
@@ -124,12 +110,12 @@ fn in_existing_cluster(
     kubeconfig: &Path,
     interrupt: &Interrupt,
 ) -> Result<Outcome> {
-    const WANTED: &[Tool] = &[Tool::Kubectl, Tool::Helm];
     // The API server there cannot reach us, and would report an API that it cannot reach as broken.
     let more = ["--api-bind-address=0", "--api-registration=none"].map(str::to_owned);
     let kubeconfig = fs::canonicalize(kubeconfig)
         .with_context(|| format!("cannot find {}", kubeconfig.display()))?;
-    let connected = Tools::ensure(WANTED).and_then(|tools| Existing::connect(&kubeconfig, tools));
+    let connected =
+        Tools::ensure(arguments.tools()).and_then(|tools| Existing::connect(&kubeconfig, tools));
     let existing = match connected {
         Ok(existing) => existing,
         Err(error) => return or_interrupted(Err(error), interrupt),
@@ -171,6 +157,7 @@ fn options(arguments: &Arguments) -> Result<EnvOptions> {
         ports: preflight::ports(arguments)?,
         // The API server of an existing cluster cannot reach this machine.
         values: json!({"attribution": {"admission": {"enabled": arguments.kubeconfig.is_none()}}}),
+        program: arguments.program.as_ref().map(path::absolute).transpose()?,
         ..EnvOptions::default()
     };
     let path = format!("{FOLDER}/{SEED_FILE}");

@@ -2,21 +2,15 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use e2e::installation::Ports;
 
 use super::Arguments;
 
 /// Fails with one line when something is missing.
 pub(super) fn check(arguments: &Arguments) -> Result<()> {
-    toolchain::machine::check_prerequisites()?;
-    if let Some(kubeconfig) = &arguments.kubeconfig {
-        ensure!(
-            kubeconfig.is_file(),
-            "there is no kubeconfig {}",
-            kubeconfig.display()
-        );
-    }
+    toolchain::machine::require(&[("git", "git")])?;
+    arguments.check_files()?;
     if let Some(ports) = ports(arguments)? {
         for port in [ports.api, ports.health, ports.metrics] {
             let free = TcpListener::bind((Ipv4Addr::LOCALHOST, port));

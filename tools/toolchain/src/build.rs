@@ -1,9 +1,9 @@
 //! Builds a tool under a per-module lock, and moves it into the cache atomically.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Child, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,43 +11,30 @@ use anyhow::{Context, Result, bail};
 
 use super::Tool;
 use super::module::Recipe;
-use crate::tail;
+use crate::{cache_folder, lock, tail};
 
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
 /// Returns the path of the tool in the cache, after building it where it is missing.
-pub(super) fn ensure(tool: Tool, cache: &Path) -> Result<PathBuf> {
+pub(super) fn ensure(tool: Tool) -> Result<PathBuf> {
     let recipe = Recipe::of(tool)?;
-    let folder = cache.join(&recipe.cache_name);
+    let folder = cache_folder()?.join(&recipe.cache_name);
     let program = folder.join(tool.name());
     if program.exists() {
         return Ok(program);
     }
     fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    let _lock = lock(tool, &folder.with_extension("lock"))?;
+    log_progress(&format!("{tool} is being built"));
+    let _lock = lock(&folder)?;
     if !program.exists() {
         build(tool, &recipe, &program)?;
     }
     Ok(program)
 }
 
-/// Takes the lock that another process holds while it builds tools of the same module.
-///
-/// The operating system releases it when the file is closed, also when the holder is killed.
-fn lock(tool: Tool, path: &Path) -> Result<File> {
-    let failed = || format!("cannot lock {}", path.display());
-    let file = File::create(path).with_context(failed)?;
-    match file.try_lock() {
-        Ok(()) => return Ok(file),
-        Err(TryLockError::WouldBlock) => {
-            log_progress(&format!(
-                "{tool} waits for another process that builds the same module"
-            ));
-        }
-        Err(TryLockError::Error(error)) => return Err(error).with_context(failed),
-    }
-    file.lock().with_context(failed)?;
-    Ok(file)
+pub(super) fn is_cached(tool: Tool) -> bool {
+    let folder = Recipe::of(tool).and_then(|recipe| Ok(cache_folder()?.join(recipe.cache_name)));
+    folder.is_ok_and(|folder| folder.join(tool.name()).exists())
 }
 
 fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
@@ -56,20 +43,11 @@ fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
     let log_path = program.with_extension("log");
     let log =
         File::create(&log_path).with_context(|| format!("cannot create {}", log_path.display()))?;
-    log_progress(&format!("{tool} is being built"));
-
-    let (verb, rest) = recipe
-        .arguments
-        .split_first()
-        .context("a recipe has arguments")?;
-    let child = Command::new("go")
-        .arg(verb)
+    let child = recipe
+        .go("build")
         .arg("-o")
         .arg(&unfinished)
-        .args(rest)
-        .env("CGO_ENABLED", if recipe.cgo { "1" } else { "0" })
-        .env("GOWORK", "off")
-        .current_dir(&recipe.folder)
+        .args(["-ldflags", &recipe.link_flags, recipe.package])
         .stdout(log.try_clone().context("cannot share a log file")?)
         .stderr(log)
         .spawn()
@@ -92,7 +70,7 @@ fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {
 }
 
 /// Prints a line at once, so that it stays whole when two processes write to one terminal.
-fn log_progress(text: &str) {
+pub(super) fn log_progress(text: &str) {
     let line = format!("controlplane: {text}\n");
     io::stderr().write_all(line.as_bytes()).ok();
 }

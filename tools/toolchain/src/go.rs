@@ -67,7 +67,7 @@ fn check_version(installed: &str, wanted: &str) -> Result<()> {
 }
 
 /// Reads `go1.26.8`, `1.26`, `go1.27rc1` as three numbers.
-fn version_parts(text: &str) -> Option<[u32; 3]> {
+pub(super) fn version_parts(text: &str) -> Option<[u32; 3]> {
     let text = text.strip_prefix("go").unwrap_or(text);
     let numeric: &str = text
         .split(|c: char| c != '.' && !c.is_ascii_digit())

@@ -1,30 +1,38 @@
-//! The binaries that tests run, built from source once and cached.
+//! The binaries that tests run: ready-made where a fitting version can be had, or else built from source and cached.
 //!
-//! Each [`Tool`] comes from a Go module in `tests/controlplane` that only pins versions, or from `tests/oracle`. The
-//! cache is outside the clone, keyed by the module's files, the Go version and the build flags. Concurrent processes
-//! build a tool only once.
+//! `requirement` says which versions fit, and `ready_made` searches for one. `module` and `build` compile a [`Tool`] from
+//! a Go module in `tests/controlplane` that only pins versions, or from `tests/oracle`. The cache is outside the clone,
+//! keyed by the module's files, the Go version and the build flags. Concurrent processes build a tool only once.
 #![allow(
     clippy::disallowed_methods,
     reason = "this crate runs Go, cargo and the package manager for the tests"
 )]
 
 mod build;
+mod conda;
 mod go;
 pub mod machine;
 mod module;
 pub mod node;
+mod ready_made;
 pub mod repository;
+mod requirement;
 mod sources;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
+use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::str::FromStr;
 use std::{env, fs};
 
 use anyhow::{Context, Error, Result, bail};
+use sha2::{Digest, Sha256};
+
+use self::module::Recipe;
+use self::ready_made::Search;
 
 pub use sources::{module_folder, module_folders};
 
@@ -93,7 +101,11 @@ impl Tool {
     pub fn is_for_suite(self) -> bool {
         matches!(
             self,
-            Self::Gitea | Self::SourceController | Self::KustomizeController | Self::ArgoCd
+            Self::Kustomize
+                | Self::Gitea
+                | Self::SourceController
+                | Self::KustomizeController
+                | Self::ArgoCd
         )
     }
 
@@ -141,41 +153,50 @@ impl FromStr for Tool {
     }
 }
 
-/// The paths of built tools.
+/// The paths of tools.
 #[derive(Clone, Debug)]
 pub struct Tools {
     paths: BTreeMap<Tool, PathBuf>,
 }
 
 impl Tools {
-    /// Builds what is missing of `wanted` and returns where everything is.
+    /// Finds, installs or builds `wanted`, and returns where everything is.
     ///
     /// Progress goes to standard error; nothing is printed when nothing has to be built.
     pub fn ensure(wanted: &[Tool]) -> Result<Self> {
-        let cache = cache_folder()?;
         let mut paths = BTreeMap::new();
         for &tool in wanted {
-            paths.insert(tool, build::ensure(tool, &cache)?);
+            let path = Self::ready_made(tool)?.map_or_else(|| build::ensure(tool), Ok)?;
+            paths.insert(tool, path);
         }
         Ok(Self { paths })
     }
 
-    /// Returns those of `wanted` that are not built yet.
-    pub fn missing(wanted: &[Tool]) -> Result<Vec<Tool>> {
-        let cache = cache_folder()?;
-        let mut missing = Vec::new();
-        for &tool in wanted {
-            let folder = cache.join(module::Recipe::of(tool)?.cache_name);
-            if !folder.join(tool.name()).exists() {
-                missing.push(tool);
-            }
-        }
-        Ok(missing)
+    /// Like [`Self::ensure`], but takes nothing ready-made, for output that depends on the exact version.
+    pub fn pinned(wanted: &[Tool]) -> Result<Self> {
+        let built = wanted.iter().map(|&tool| Ok((tool, build::ensure(tool)?)));
+        built.collect::<Result<_>>().map(|paths| Self { paths })
     }
 
-    /// Registers an existing binary.
-    pub fn insert(&mut self, tool: Tool, path: PathBuf) {
-        self.paths.insert(tool, path);
+    /// Returns the ready-made binary that [`Self::ensure`] takes, if there is one.
+    pub fn ready_made(tool: Tool) -> Result<Option<PathBuf>> {
+        Ok(Search::from_environment()?.choose(tool, || false)?.program)
+    }
+
+    /// Prints where each of `wanted` comes from, and returns those that come from source. Builds nothing.
+    pub fn announce(wanted: &[Tool]) -> Result<Vec<Tool>> {
+        let search = Search::from_environment()?;
+        let mut from_source = Vec::new();
+        for &tool in wanted {
+            // A download that failed last time is cheaper to repeat than a build.
+            let choice = search.choose(tool, || !build::is_cached(tool))?;
+            choice.report.lines().for_each(build::log_progress);
+            if choice.program.is_none() {
+                build::log_progress(&format!("{tool} from source"));
+                from_source.push(tool);
+            }
+        }
+        Ok(from_source)
     }
 
     /// Returns the path of a tool, or fails when it was not among the wanted ones.
@@ -208,6 +229,21 @@ impl Tools {
     }
 }
 
+/// Fails unless the installed Go can build these tools.
+pub fn check_go(tools: &[Tool]) -> Result<()> {
+    tools
+        .iter()
+        .try_for_each(|&tool| Recipe::of(tool).map(drop))
+}
+
+/// Returns `go vet` for a tool, with the flags of its build, so that no package is compiled again.
+pub fn go_vet(tool: Tool) -> Result<Command> {
+    let recipe = Recipe::of(tool)?;
+    let mut command = recipe.go("vet");
+    command.arg(recipe.package);
+    Ok(command)
+}
+
 /// Returns the last lines of a log.
 pub fn tail(text: &str, lines: usize) -> String {
     let all: Vec<&str> = text.lines().collect();
@@ -233,6 +269,24 @@ fn cache_folder() -> Result<PathBuf> {
     let folder = base.join("gitops-reverser").join("controlplane");
     fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
     Ok(folder)
+}
+
+fn cache_key<'a>(parts: impl Iterator<Item = &'a str>) -> String {
+    let mut key = Sha256::new();
+    for part in parts {
+        key.update(part.len().to_be_bytes());
+        key.update(part);
+    }
+    let key = key.finalize();
+    key[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Locks a directory of the cache until the returned file is closed, which also happens when the process is killed.
+fn lock(directory: &Path) -> Result<File> {
+    let failed = || format!("cannot lock {}", directory.display());
+    let file = File::create(directory.with_added_extension("lock")).with_context(failed)?;
+    file.lock().with_context(failed)?;
+    Ok(file)
 }
 
 #[cfg(test)]

@@ -6,38 +6,23 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 /// The program that Debian's packages ask before they start a service.
 const SERVICE_POLICY: &str = "/usr/sbin/policy-rc.d";
 const NO_SERVICES: &str =
     "#!/bin/sh\n# Written by `cargo xtask` for one package installation.\nexit 101\n";
 
-/// Programs that every build needs, and what to do when one is missing.
-const PREREQUISITES: [(&str, &str); 4] = [
-    (
-        "go",
-        "Go is not installed, and the control plane is built with it: install it from https://go.dev/dl",
-    ),
-    (
-        "cc",
-        "there is no C compiler (cc), and Rust links with it: install gcc or clang",
-    ),
-    (
-        "make",
-        "make is not installed, and the operator's allocator is built with it: install the package make",
-    ),
-    (
-        "git",
-        "git is not installed, and the Git server of the demo runs it: install the package git",
-    ),
-];
-
-/// Fails with one line when Go, a C compiler, make or git is missing.
-pub fn check_prerequisites() -> Result<()> {
-    for (program, remedy) in PREREQUISITES {
-        ensure!(find(program).is_some(), "{remedy}");
-    }
+/// Fails with one line that names every missing program and its Debian package.
+pub fn require(programs: &[(&str, &str)]) -> Result<()> {
+    let missing = programs.iter().filter(|(name, _)| find(name).is_none());
+    let (names, packages): (Vec<&str>, Vec<&str>) = missing.copied().unzip();
+    ensure!(
+        names.is_empty(),
+        "not installed: {}; on Debian, run `apt-get install {}`",
+        names.join(", "),
+        packages.join(" ")
+    );
     Ok(())
 }
 
@@ -61,18 +46,15 @@ pub fn install(program: &str, package: &str) -> Result<PathBuf> {
 
 /// Installs the Debian packages of those programs that are missing, if we are root. No service is started.
 pub fn install_all(programs: &[(&str, &str)]) -> Result<()> {
-    let missing = || programs.iter().filter(|(name, _)| find(name).is_none());
-    let packages: Vec<&str> = missing().map(|(_, package)| *package).collect();
+    let missing = programs.iter().filter(|(name, _)| find(name).is_none());
+    let packages: Vec<&str> = missing.map(|(_, package)| *package).collect();
     if !packages.is_empty() && is_root() && apt_get(&["update"]) {
         let install = ["install", "-y", "--no-install-recommends"];
         without_services(Path::new(SERVICE_POLICY), || {
             apt_get(&[&install[..], &packages].concat());
         })?;
     }
-    match missing().next() {
-        Some((program, package)) => bail!("{program} is needed: install the package {package}"),
-        None => Ok(()),
-    }
+    require(programs)
 }
 
 /// Calls `install` while `policy` forbids packages to start services. The machine's own policy is put back afterwards.
@@ -109,6 +91,15 @@ fn apt_get(arguments: &[&str]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_missing_program_is_named() {
+        let error = require(&[("absent-a", "a"), ("sh", "dash"), ("absent-b", "b")]).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "not installed: absent-a, absent-b; on Debian, run `apt-get install a b`"
+        );
+    }
 
     #[test]
     fn services_are_forbidden_during_an_installation_and_the_policy_is_restored() {

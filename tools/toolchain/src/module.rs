@@ -2,15 +2,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result};
-use sha2::{Digest, Sha256};
 
 use super::Tool;
 use super::go::{Go, wanted_version};
 
-/// Leaves the machine's paths out of the program.
-const FLAGS: [&str; 1] = ["-trimpath"];
 /// Leaves out symbols and debug information, which halves the programs.
 const STRIP: &str = "-s -w";
 
@@ -93,10 +91,10 @@ const KUSTOMIZE_ORACLE_CODE: &[&str] = &["main.go", "schema.go"];
 pub(super) struct Recipe {
     /// The directory of the Go module.
     pub(super) folder: PathBuf,
-    /// The arguments of `go` without the output file.
-    pub(super) arguments: Vec<String>,
+    flags: Vec<String>,
+    pub(super) link_flags: String,
     /// Whether cgo is enabled.
-    pub(super) cgo: bool,
+    cgo: bool,
     /// The package, which is also the name of its module where a test asks for that.
     pub(super) package: &'static str,
     /// The name of the directory in the cache.
@@ -113,45 +111,51 @@ impl Recipe {
         let go = Go::find(&folder, wanted_version(&go_mod)?)?;
         let link_flags = link_flags(&go_mod)?;
 
-        let mut key = Sha256::new();
-        let parts = [
-            &go_mod,
-            &go_sum,
-            &go.version,
-            &go.platform,
-            FLAGS[0],
-            &link_flags,
+        let mut flags = vec![
+            "-trimpath".to_owned(),
+            format!("-gcflags=all={}", compiler_flags(tool)),
+            format!("-modfile={}", source.versions),
         ];
+        flags.extend(source.tags.map(|tags| format!("-tags={tags}")));
         let code: Vec<String> = source
             .code
             .iter()
             .map(|file| read(&folder.join(file)))
             .collect::<Result<_>>()?;
-        let chosen = code.iter().map(String::as_str).chain(source.tags);
-        for part in parts.into_iter().chain(chosen) {
-            key.update(part.len().to_be_bytes());
-            key.update(part);
-        }
-        let key: String = key
-            .finalize()
-            .iter()
-            .take(8)
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
-
-        let mut arguments = vec!["build".to_owned()];
-        arguments.extend(FLAGS.map(str::to_owned));
-        arguments.push(format!("-modfile={}", source.versions));
-        arguments.extend(source.tags.map(|tags| format!("-tags={tags}")));
-        arguments.extend(["-ldflags".to_owned(), link_flags, source.package.to_owned()]);
+        let parts = [go_mod, go_sum, go.version, go.platform, link_flags.clone()];
+        let key = crate::cache_key(parts.iter().chain(&flags).chain(&code).map(String::as_str));
         let module = source.module.rsplit('/').next().unwrap_or_default();
         Ok(Self {
             folder,
-            arguments,
+            flags,
+            link_flags,
             cgo: source.tags.is_some(),
             package: source.package,
             cache_name: format!("{module}-{key}"),
         })
+    }
+
+    /// Returns `go VERB` with the build flags, in the module's directory.
+    pub(super) fn go(&self, verb: &str) -> Command {
+        let mut command = Command::new("go");
+        command
+            .arg(verb)
+            .args(&self.flags)
+            .env("CGO_ENABLED", if self.cgo { "1" } else { "0" })
+            .env("GOWORK", "off")
+            // Trades the compiler's memory for CPU time.
+            .env("GOGC", std::env::var_os("GOGC").unwrap_or("400".into()))
+            .current_dir(&self.folder);
+        command
+    }
+}
+
+/// Leaves out the debug information that the linker would strip, and does not optimise large tools that run briefly.
+fn compiler_flags(tool: Tool) -> &'static str {
+    if matches!(tool, Tool::Helm | Tool::Sops) {
+        "-dwarf=false -N -l"
+    } else {
+        "-dwarf=false"
     }
 }
 

@@ -2,13 +2,10 @@
 
 use std::env;
 use std::ffi::OsString;
-use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{cache_folder, machine};
+use crate::{cache_folder, conda, machine};
 
 /// Programs, and the Debian packages that have them.
 const DEBIAN: [(&str, &str); 10] = [
@@ -37,39 +34,15 @@ pub fn install() -> Result<OsString> {
         machine::is_root(),
         "the node needs root, to map user IDs into its namespaces: run this suite as root"
     );
-    let programs = conda_environment()?.join("bin");
+    let prefix = cache_folder()?.join("node");
+    conda::install(
+        machine::find("micromamba").as_deref(),
+        &prefix,
+        &CONDA_FORGE,
+    )?;
+    let programs = prefix.join("bin");
     machine::install_all(&DEBIAN)?;
     let inherited = env::var_os("PATH").unwrap_or_default();
     env::join_paths([programs].into_iter().chain(env::split_paths(&inherited)))
         .context("a directory of PATH has a colon in its name")
-}
-
-/// Returns the directory with the conda-forge packages, after creating it if it is missing or has other versions.
-fn conda_environment() -> Result<PathBuf> {
-    let prefix = cache_folder()?.join("node");
-    let lock = File::create(prefix.with_extension("lock"))?;
-    lock.lock().context("cannot lock the node's programs")?;
-    // Written last, so that an interrupted installation is repeated.
-    let (stamp, packages) = (prefix.join("packages"), CONDA_FORGE.join(" "));
-    if fs::read_to_string(&stamp).is_ok_and(|installed| installed == packages) {
-        return Ok(prefix);
-    }
-    let micromamba = machine::find("micromamba").with_context(|| {
-        format!("micromamba is needed to install {packages} from conda-forge: put it on PATH")
-    })?;
-    if prefix.exists() {
-        fs::remove_dir_all(&prefix)
-            .with_context(|| format!("cannot remove {}", prefix.display()))?;
-    }
-    let status = Command::new(micromamba)
-        .args(["create", "--yes", "--quiet"])
-        .args(["--override-channels", "--channel", "conda-forge"])
-        .arg("--prefix")
-        .arg(&prefix)
-        .args(CONDA_FORGE)
-        .status()
-        .context("cannot run micromamba")?;
-    ensure!(status.success(), "micromamba could not install {packages}");
-    fs::write(&stamp, packages).with_context(|| format!("cannot write {}", stamp.display()))?;
-    Ok(prefix)
 }

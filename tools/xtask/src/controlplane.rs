@@ -1,15 +1,15 @@
-//! `cargo xtask controlplane`: builds the programs of the control plane and says where they are.
+//! `cargo xtask controlplane`: provides the programs of the control plane and says where they are.
 
 use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Args;
-use toolchain::{Tool, Tools};
+use toolchain::Tool;
 
-/// Build the programs that tests and the demo run, once, into a cache outside the clone.
+/// Find, install or build the programs that tests and the demo run, once, into a cache outside the clone.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The programs to build; all of them when none is named.
+    /// The programs; all of them when none is named.
     #[arg(value_name = "TOOL")]
     tools: Vec<Tool>,
 }
@@ -20,7 +20,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     } else {
         &arguments.tools
     };
-    for (tool, path) in Tools::ensure(wanted)?.iter() {
+    for (tool, path) in crate::build::tools(wanted)?.iter() {
         println!("{:<24} {}", tool.name(), path.display());
     }
     Ok(ExitCode::SUCCESS)

@@ -14,17 +14,16 @@
 
 mod build;
 mod controlplane;
+mod demo;
 mod image;
 mod release;
 mod test;
 
 use std::ffi::OsString;
-use std::os::unix::process::CommandExt;
-use std::process::{self, ExitCode};
+use std::process::ExitCode;
 
-use anyhow::{Error, Result};
+use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
-use toolchain::Tool;
 
 /// Commands for people who work on this project.
 #[derive(Debug, Parser)]
@@ -36,8 +35,7 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show the product at work: a cluster, a Git server, the operator, and edits by two people.
-    Demo(Forwarded),
+    Demo(demo::Arguments),
     Test(test::Arguments),
     Image(image::Arguments),
     /// Run one step of a release. Files go to target/dist.
@@ -64,45 +62,30 @@ struct Forwarded {
 
 fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
-        Command::Demo(demo) => demo.run("demo", &[], demo_tools(&demo.arguments)),
+        Command::Demo(arguments) => demo::run(&arguments),
         Command::Test(arguments) => test::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
         Command::Release(step) => release::run(&step),
         Command::Controlplane(arguments) => controlplane::run(&arguments),
-        Command::Bench(bench) => bench.run("bench", &[], &[]),
-        Command::Capture(capture) => capture.run("codegen", &["capture"], &[]),
-        Command::Generate(generate) => generate.run("codegen", &["generate"], &[]),
-        Command::Vectors(vectors) => vectors.run("vectors", &[], &[]),
+        Command::Bench(bench) => bench.run("bench", &[]),
+        Command::Capture(capture) => capture.run("codegen", &["capture"]),
+        Command::Generate(generate) => generate.run("codegen", &["generate"]),
+        Command::Vectors(vectors) => vectors.run("vectors", &[]),
     };
     toolchain::exit_code(outcome)
 }
 
-fn demo_tools(arguments: &[OsString]) -> &'static [Tool] {
-    let has_cluster = arguments
-        .iter()
-        .any(|word| word.to_string_lossy().starts_with("--kubeconfig"));
-    if has_cluster {
-        &[Tool::Kubectl, Tool::Helm]
-    } else {
-        &[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl, Tool::Helm]
-    }
-}
-
 impl Forwarded {
-    /// Builds the workspace's binaries and the given tools, then replaces this process with one of the binaries.
-    fn run(&self, binary: &str, subcommand: &[&str], tools: &[Tool]) -> Result<ExitCode> {
+    /// Builds a binary of the workspace, then replaces this process with it.
+    fn run(&self, binary: &str, subcommand: &[&str]) -> Result<ExitCode> {
         let mut arguments = self.arguments.clone();
         arguments.retain(|word| word != "--no-build");
         if arguments.len() == self.arguments.len() {
-            // `--examples` makes Cargo resolve features as it does for tests, so that nothing is built twice.
-            let binaries = ["build", "--workspace", "--bins", "--examples"];
-            build::with_tools(tools, || build::cargo_succeeds(&binaries))?;
+            build::binaries(&[binary])?;
         }
-        let path = std::env::current_exe()?.with_file_name(binary);
-        let error = process::Command::new(&path)
-            .args(subcommand)
-            .args(arguments)
-            .exec();
-        Err(Error::new(error).context(format!("cannot run {}", path.display())))
+        build::exec(
+            binary,
+            subcommand.iter().map(OsString::from).chain(arguments),
+        )
     }
 }

@@ -92,17 +92,9 @@ fn server_defaults_and_controller_writes_cause_no_commit() {
     ];
     env.admin.run(&patch).unwrap();
     assert_eq!(next_change(&env, 2), ["+  minReplicas: 2"]);
-    let replicas = [
-        "get",
-        "deployment",
-        "web",
-        "-n",
-        TEAM,
-        "-o",
-        "jsonpath={.spec.replicas}",
-    ];
+    let replicas = ["get", "deployment", "web", "-n", TEAM];
     wait::until("the autoscaler", wait::GENEROUS, || {
-        (env.admin.run(&replicas).ok()? == "2").then_some(())
+        (env.admin.json(&replicas).ok()?["spec"]["replicas"] == 2).then_some(())
     })
     .unwrap();
     let scale = ["scale", "statefulset/db", "--replicas=3", "-n", TEAM];

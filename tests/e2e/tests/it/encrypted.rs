@@ -76,8 +76,8 @@ fn line<'a>(text: &'a str, key: &str) -> &'a str {
 }
 
 fn condition(env: &TestEnv, type_: &str) -> Value {
-    let get = ["get", "gittarget", "demo", "-n", TEAM, "-o", "json"];
-    let target: Value = serde_json::from_str(&env.admin.run(&get).unwrap()).unwrap();
+    let get = ["get", "gittarget", "demo", "-n", TEAM];
+    let target = env.admin.json(&get).unwrap();
     let conditions = target["status"]["conditions"].as_array().unwrap();
     let found = conditions.iter().find(|one| one["type"] == type_);
     found.cloned().unwrap_or_default()
@@ -103,7 +103,11 @@ fn a_secret_is_encrypted_with_a_generated_key_and_rewritten_only_on_change() {
     env.admin.apply(&database(PASSWORD)).unwrap();
     env.admin.apply(MIRRORED).unwrap();
     wait::until("the refusal Event", wait::GENEROUS, || {
-        let events = env.admin.run(&["get", "events", "-n", TEAM]).ok()?;
+        let events = env
+            .admin
+            .json(&["get", "events", "-n", TEAM])
+            .ok()?
+            .to_string();
         (events.contains("EncryptionNotConfigured") && events.contains("database")).then_some(())
     })
     .unwrap();

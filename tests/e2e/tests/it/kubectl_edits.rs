@@ -318,17 +318,9 @@ fn kubectl_edits_of_workloads_give_minimal_diffs() {
     let least = r#"{"spec":{"minReplicas":2}}"#;
     fixture.kubectl(&["patch", "hpa", "worker", "--type=merge", "-p", least]);
     fixture.expect_commit(&["-  minReplicas: 1", "+  minReplicas: 2"]);
-    let scaled = [
-        "get",
-        "deployment",
-        "worker",
-        "-n",
-        TEAM,
-        "-o",
-        "jsonpath={.spec.replicas}",
-    ];
+    let scaled = ["get", "deployment", "worker", "-n", TEAM];
     wait::until("the autoscaler to scale", wait::GENEROUS, || {
-        (fixture.env.admin.run(&scaled).ok()? == "2").then_some(())
+        (fixture.env.admin.json(&scaled).ok()?["spec"]["replicas"] == 2).then_some(())
     })
     .unwrap();
     // Whatever the autoscaler did would be in this commit.

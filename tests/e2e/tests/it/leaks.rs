@@ -150,7 +150,11 @@ spec:
         ))
         .unwrap();
     wait::until("the refusal Event", wait::GENEROUS, || {
-        let text = env.admin.run(&["get", "events", "-n", TEAM]).ok()?;
+        let text = env
+            .admin
+            .json(&["get", "events", "-n", TEAM])
+            .ok()?
+            .to_string();
         text.contains("database").then_some(())
     })
     .unwrap();
@@ -169,8 +173,8 @@ fn break_and_repair(env: &TestEnv) {
         .run(&[create.as_slice(), &["--from-literal=a=b"]].concat())
         .unwrap();
     wait::until("a failed attempt", wait::GENEROUS, || {
-        let arguments = ["get", "branchstatuses", "-A", "-o", "yaml"];
-        let text = env.admin.run(&arguments).ok()?;
+        let arguments = ["get", "branchstatuses", "-A"];
+        let text = env.admin.json(&arguments).ok()?.to_string();
         text.contains("Unreachable").then_some(())
     })
     .unwrap();

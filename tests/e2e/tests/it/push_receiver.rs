@@ -55,8 +55,13 @@ pub(crate) fn wait_path(env: &TestEnv, sender: &str, old: &str) -> String {
 /// Waits until the branch writer knows that the remote is at this commit.
 pub(crate) fn wait_known(env: &TestEnv, commit: &str) {
     wait::until("the foreign push to be known", wait::GENEROUS, || {
-        let get = ["get", "branchstatuses", "-n", TEAM, "-o", "json"];
-        env.admin.run(&get).ok()?.contains(commit).then_some(())
+        let get = ["get", "branchstatuses", "-n", TEAM];
+        env.admin
+            .json(&get)
+            .ok()?
+            .to_string()
+            .contains(commit)
+            .then_some(())
     })
     .unwrap();
     wait::until("status.lastPushNoticeAt", wait::GENEROUS, || {

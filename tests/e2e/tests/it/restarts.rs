@@ -154,9 +154,9 @@ fn documents_are_kept_and_reported_when_the_history_is_gone() {
             "--field-selector=type=Warning,reason=HistoryUnavailable",
         ];
         env.admin
-            .run(&warnings)
+            .json(&warnings)
             .ok()
-            .filter(|events| events.contains("team-a/gone"))
+            .filter(|events| events.to_string().contains("team-a/gone"))
     })
     .unwrap();
     expect_documents(&env, &["stays", "gone", "wanted"]);

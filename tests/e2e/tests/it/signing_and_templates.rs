@@ -43,8 +43,8 @@ fn publish(env: &TestEnv, name: &str, value: &str) {
 }
 
 fn status(env: &TestEnv, kind: &str, name: &str) -> Value {
-    let get = ["get", kind, name, "-n", TEAM, "-o", "json"];
-    let object: Value = serde_json::from_str(&env.admin.run(&get).unwrap()).unwrap();
+    let get = ["get", kind, name, "-n", TEAM];
+    let object = env.admin.json(&get).unwrap();
     object["status"].clone()
 }
 

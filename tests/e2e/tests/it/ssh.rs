@@ -204,14 +204,13 @@ fn request_reconcile(env: &TestEnv) {
 }
 
 fn wait_provider(env: &TestEnv, state: &str, words: &str) {
-    let path = r#"jsonpath={range .status.conditions[?(@.type=="Ready")]}{.status} {.reason} {.message}{end}"#;
-    let arguments = ["get", "gitprovider", "platform", "-n", TEAM, "-o", path];
-    let mut last = String::new();
-    let reached = wait::until(format!("{state}: {words}"), wait::GENEROUS, || {
-        last = env.admin.run(&arguments).unwrap_or_default();
-        (last.starts_with(state) && last.contains(words)).then_some(())
-    });
-    assert!(reached.is_ok(), "{last}\n{}", env.explain("demo"));
+    let reached = env
+        .conditions(TEAM, "gitprovider/platform")
+        .wait("Ready", |it| {
+            let line = format!("{} {} {}", it.status, it.reason, it.message);
+            line.starts_with(state) && line.contains(words)
+        });
+    assert!(reached.is_ok(), "{reached:?}\n{}", env.explain("demo"));
 }
 
 fn apply_mirror(env: &TestEnv, url: &str, key: &SshKey) {

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use self::audit::Audit;
 pub use self::audit::AuditWebhook;
@@ -47,7 +47,7 @@ pub struct ControlPlaneBuilder {
     controllers: Controllers,
     audit: Audit,
     api_server_flags: Vec<String>,
-    kubectl: Option<PathBuf>,
+    is_pinned: bool,
     is_shared: bool,
 }
 
@@ -95,10 +95,10 @@ impl ControlPlaneBuilder {
         self
     }
 
-    /// Uses a kubectl that is there already, instead of the one that would be built.
+    /// Builds the pinned Kubernetes from source even if a ready-made one fits, for output that is committed.
     #[must_use]
-    pub fn kubectl(mut self, program: PathBuf) -> Self {
-        self.kubectl = Some(program);
+    pub fn pinned(mut self) -> Self {
+        self.is_pinned = true;
         self
     }
 
@@ -108,23 +108,21 @@ impl ControlPlaneBuilder {
             || self.audit.log
             || self.audit.webhook.is_some()
             || !self.api_server_flags.is_empty()
-            || self.kubectl.is_some();
+            || self.is_pinned;
         // The logs of a shared control plane are removed when the process ends.
         let keeps_logs = std::env::var_os(crate::workbench::KEEP).is_some();
         if self.is_shared && !has_options && !keeps_logs {
             return pool::acquire();
         }
-        let mut wanted = vec![Tool::Etcd, Tool::KubeApiserver];
-        if self.kubectl.is_none() {
-            wanted.push(Tool::Kubectl);
-        }
+        let mut wanted = vec![Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl];
         if self.controllers != Controllers::None {
             wanted.push(Tool::KubeControllerManager);
         }
-        let mut tools = Tools::ensure(&wanted)?;
-        if let Some(program) = self.kubectl {
-            tools.insert(Tool::Kubectl, program);
-        }
+        let tools = if self.is_pinned {
+            Tools::pinned(&wanted)?
+        } else {
+            Tools::ensure(&wanted)?
+        };
         let workbench = Workbench::new("control-plane")?;
         let registry = Registry::start()?;
         let pki = Pki::new(&workbench)?;
@@ -273,12 +271,11 @@ impl ControlPlane {
         name: &str,
         lifetime: Option<Duration>,
     ) -> Result<String> {
-        let mut arguments = vec!["create".to_owned(), "token".to_owned(), name.to_owned()];
-        arguments.push(format!("--namespace={namespace}"));
-        if let Some(lifetime) = lifetime {
-            arguments.push(format!("--duration={}s", lifetime.as_secs()));
-        }
-        Ok(self.as_admin()?.run(&arguments)?.trim().to_owned())
+        let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token");
+        let request = json!({"spec": {"expirationSeconds": lifetime.map(|it| it.as_secs())}});
+        let issued = self.as_admin()?.create_raw(&path, &request)?;
+        let token = issued["status"]["token"].as_str();
+        Ok(token.context("the API server issued no token")?.to_owned())
     }
 
     /// Returns kubectl for the user of that kubeconfig.

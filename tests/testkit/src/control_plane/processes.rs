@@ -201,8 +201,6 @@ fn start_api_server(
     command.env("GOGC", "300");
     let mut process = workbench.start("kube-apiserver", &mut command)?;
     let ready = wait_ready("the API server", &mut process, || {
-        // Check the port first: starting kubectl takes CPU from the API server.
-        TcpStream::connect((Ipv4Addr::LOCALHOST, port)).context("the port is not open")?;
         kubectl.get_raw("/readyz").map(drop)
     })?;
     Ok(ready.map(|()| process))

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use testkit::{ControlPlane, Controllers, Person, wait};
+use testkit::{ControlPlane, Controllers, Kubectl, Person, wait};
 
 /// Whether any process of a process group is left.
 fn is_running(group: u32) -> bool {
@@ -110,6 +110,48 @@ fn service_account_tokens_authenticate_with_default_and_custom_lifetimes() {
         assert_eq!(
             review["status"]["userInfo"]["username"],
             "system:serviceaccount:default:robot"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_plain_get_returns_the_output_of_kubectl_without_starting_it() {
+    let control_plane = ControlPlane::start().unwrap();
+    let admin = control_plane.as_admin().unwrap();
+    let direct = Kubectl::new("/nonexistent", control_plane.admin(), control_plane.home());
+    admin.run(&["create", "configmap", "one"]).unwrap();
+    for (command, is_plain) in [
+        ("get configmap one", true),
+        ("get cm/one -n default", true),
+        ("get configmaps -A --field-selector=metadata.name=one", true),
+        ("get secrets", true),
+        ("-n kube-public get roles", true),
+        ("get clusterrole system:basic-user -n default", true),
+        ("get configmap one --show-managed-fields", false),
+        ("get configmaps,secrets", false),
+        ("get ConfigMap one", false),
+    ] {
+        let words: Vec<&str> = command.split(' ').collect();
+        let printed = admin.run(&[&words[..], &["-o=json"]].concat()).unwrap();
+        let printed: Value = serde_json::from_str(&printed).unwrap();
+        assert_eq!(admin.json(&words).unwrap(), printed, "{command}");
+        assert_eq!(direct.json(&words).is_ok(), is_plain, "{command}");
+    }
+    let missing = direct.json(&["get", "configmap", "two"]).unwrap_err();
+    assert!(missing.to_string().contains("NotFound"), "{missing}");
+    let alice = Person::named("alice");
+    for user in [
+        control_plane.person(&alice),
+        control_plane.impersonating(&alice),
+    ] {
+        let user = control_plane.kubectl(&user.unwrap()).unwrap();
+        let denied = user
+            .json(&["get", "configmap", "one"])
+            .unwrap_err()
+            .to_string();
+        assert!(
+            denied.contains("Forbidden") && denied.contains("alice"),
+            "{denied}"
         );
     }
 }

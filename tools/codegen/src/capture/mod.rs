@@ -35,6 +35,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
         "rules": [{"level": "RequestResponse", "users": ["ann", "ben", "cem"], "verbs": ["create", "update", "patch", "delete", "deletecollection"]}],
     });
     let cluster = ControlPlane::builder()
+        .pinned()
         .audit_log()
         .audit_policy(policy)
         .start()?;

@@ -60,7 +60,7 @@ fn is_followed(resource: &&Value) -> bool {
 }
 
 fn get(kubectl: &Kubectl, path: &str) -> Result<Value> {
-    let answer = kubectl.run(&["get", "--raw", path])?;
+    let answer = kubectl.get_raw(path)?;
     serde_json::from_str(&answer).with_context(|| format!("{path} is not JSON"))
 }
 
@@ -79,8 +79,19 @@ mod tests {
     use crate::repository::root;
 
     #[test]
-    fn recorded_kinds_match_the_api_server() {
-        let recorded = record(&ControlPlane::start().unwrap()).unwrap();
+    fn every_served_kind_is_recorded() {
+        let served = record(&ControlPlane::start().unwrap()).unwrap();
+        let committed = std::fs::read_to_string(root().join(PATH)).unwrap();
+        assert!(served.contains("ConfigMap"), "{served}");
+        for line in served.lines() {
+            assert!(committed.contains(line), "{PATH} lacks {line}");
+        }
+    }
+
+    #[test]
+    #[ignore = "compiles the API server"]
+    fn recorded_kinds_match_the_pinned_api_server() {
+        let recorded = record(&ControlPlane::builder().pinned().start().unwrap()).unwrap();
         let committed = std::fs::read_to_string(root().join(PATH)).unwrap();
         assert_eq!(
             recorded, committed,

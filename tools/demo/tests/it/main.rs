@@ -31,10 +31,24 @@ fn assert_empty(folder: &Path) {
 #[test]
 fn the_demo_passes_its_checks_and_removes_its_files() {
     let folder = tempfile::tempdir().unwrap();
-    let output = demo(folder.path()).arg("--once").output().unwrap();
+    // The operator's path is relative, and not the one that the demo would find itself.
+    let elsewhere = tempfile::tempdir().unwrap();
+    let (wrapper, operator) = (
+        elsewhere.path().join("wrapper"),
+        e2e::operator::program().unwrap(),
+    );
+    let script = format!("#!/bin/sh\n: >\"$0.ran\"\nexec {operator:?} \"$@\"\n");
+    fs::write(&wrapper, script).unwrap();
+    fs::set_permissions(&wrapper, operator.metadata().unwrap().permissions()).unwrap();
+    let output = demo(folder.path())
+        .args(["--once", "--program=wrapper"])
+        .current_dir(&elsewhere)
+        .output()
+        .unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{text}\n{stderr}");
+    assert!(wrapper.with_extension("ran").exists());
     let shown = [
         "-  logLevel: info",
         "+  logLevel: debug",
@@ -164,8 +178,13 @@ fn a_missing_prerequisite_gives_a_one_line_error() {
     let folder = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let cases: [(&str, &[&str], &str); 3] = [
-        ("/nonexistent", &[], "Go is not installed"),
+    let cases: [(&str, &[&str], &str); 4] = [
+        ("/nonexistent", &[], "not installed: git"),
+        (
+            "",
+            &["--program", "/nonexistent"],
+            "no program /nonexistent",
+        ),
         ("", &["--kubeconfig", "/nonexistent"], "/nonexistent"),
         ("", &["--first-port", &port], "in use"),
     ];

@@ -45,19 +45,29 @@ pub(crate) struct Arguments {
     filter: Option<String>,
 }
 
+impl Arguments {
+    fn runs_checks(&self) -> bool {
+        self.suite.is_empty() && self.filter.is_none()
+    }
+
+    fn suites(&self) -> impl Iterator<Item = &'static Suite> {
+        let all = suites::ALL.iter().filter(|_| self.long);
+        all.chain(self.suite.iter().copied())
+    }
+}
+
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     let mut report = Report::default();
     let mut binaries = Vec::new();
     let built = report.stage("build", |_| {
-        binaries = set_up_and_build()?;
+        binaries = set_up_and_build(arguments)?;
         Ok(())
     });
     if built {
         if arguments.suite.is_empty() {
             default_run(&binaries, arguments.filter.as_deref(), &mut report);
         }
-        let all = suites::ALL.iter().filter(|_| arguments.long);
-        for suite in all.chain(arguments.suite.iter().copied()) {
+        for suite in arguments.suites() {
             report.stage(suite.name, |tally| suite.run(&binaries, tally));
         }
     }
@@ -69,12 +79,38 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     })
 }
 
-fn set_up_and_build() -> Result<Vec<TestBinary>> {
-    machine::install("sshd", "openssh-server")?;
-    machine::install("redis-server", "redis-server")?;
+fn set_up_and_build(arguments: &Arguments) -> Result<Vec<TestBinary>> {
+    let mut prerequisites = vec![machine::install_all(&programs(arguments))];
+    // On Debian, its test unpacks it without root.
+    if arguments.runs_checks() && machine::find("apt-get").is_none() {
+        prerequisites.push(machine::require(&[("promtool", "prometheus")]));
+    }
     let mut tools = Tool::ALL.to_vec();
     tools.retain(|tool| !tool.is_for_suite());
-    build::with_tools(&tools, runner::build)
+    tools.retain(|tool| *tool != Tool::Actionlint || arguments.runs_checks());
+    build::with_tools(&tools, prerequisites, runner::build)
+}
+
+/// Returns the programs that this run needs from the machine, and their Debian packages.
+fn programs(arguments: &Arguments) -> Vec<(&'static str, &'static str)> {
+    let mut programs = build::COMPILERS.to_vec();
+    programs.extend([
+        ("git", "git"),
+        ("curl", "curl"),
+        ("sshd", "openssh-server"),
+        ("ssh-keygen", "openssh-client"),
+    ]);
+    if machine::find("valkey-server").is_none() {
+        programs.extend([
+            ("redis-server", "redis-server"),
+            ("redis-cli", "redis-tools"),
+        ]);
+    }
+    if arguments.runs_checks() {
+        programs.push(("shellcheck", "shellcheck"));
+    }
+    programs.extend(arguments.suites().flat_map(Suite::programs));
+    programs
 }
 
 /// Runs the end-to-end tests, and in the time that they spend waiting all other tests and the linters.
@@ -125,27 +161,23 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
         cargo_succeeds(&["test", "--workspace", "--doc", "--quiet"])?;
         succeeds(
             cargo()
-                .args([
-                    "doc",
-                    "--workspace",
-                    "--no-deps",
-                    "--document-private-items",
-                ])
+                .arg("doc")
+                .args(build::TEST_FEATURES)
+                .args(["--lib", "--bins", "--no-deps", "--document-private-items"])
                 .env("RUSTDOCFLAGS", "-D warnings"),
         )
     });
     report.stage("generated", |_| {
         let codegen = std::env::current_exe()?.with_file_name("codegen");
         succeeds(Command::new(codegen).args(["generate", "--check"]))
-            .context("run `cargo xtask generate` and review what it changes")
+            .context("run `cargo xtask generate --skip-recorded` and review what it changes")
     });
     report.stage("ignored", |_| suites::check_ignored_tests(binaries));
 }
 
 fn shellcheck() -> Result<()> {
     let scripts = [".ci/run", "image/rootfs.sh", "tests/node/node.sh"];
-    let program = machine::install("shellcheck", "shellcheck")?;
-    succeeds(Command::new(program).args(scripts).current_dir(root()))
+    succeeds(Command::new("shellcheck").args(scripts).current_dir(root()))
 }
 
 /// Checks the workflows, and their scripts with the shellcheck on `PATH`.
@@ -169,19 +201,13 @@ fn go_checks() -> Result<()> {
         "run gofmt -w on {}",
         String::from_utf8_lossy(&unformatted.stdout)
     );
-    for module in [
-        "oracle",
-        "oracle/kustomize",
-        "oracle/template",
-        "controlplane/kubernetes/informer",
+    for tool in [
+        Tool::YamlOracle,
+        Tool::KustomizeOracle,
+        Tool::TemplateOracle,
+        Tool::Informer,
     ] {
-        // The same flags as for the build, so that its cache is used.
-        succeeds(
-            Command::new("go")
-                .args(["vet", "-trimpath", "."])
-                .envs([("CGO_ENABLED", "0"), ("GOWORK", "off")])
-                .current_dir(directory.join(module)),
-        )?;
+        succeeds(&mut toolchain::go_vet(tool)?)?;
     }
     Ok(())
 }

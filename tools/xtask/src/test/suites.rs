@@ -5,12 +5,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use toolchain::Tool;
 use toolchain::repository::{cargo, root};
-use toolchain::{Tool, Tools, machine};
 
 use super::runner::{Run, TestBinary};
 use super::tally::Tally;
-use crate::build::succeeds;
+use crate::build::{self, succeeds};
 use crate::image;
 
 /// How long one test of a suite may take before it fails.
@@ -33,13 +33,20 @@ enum Step {
     Tests(&'static str, &'static str, Variables),
     /// The unit tests of every package.
     UnitTests(Variables),
+    /// Like `Tests`, for unit tests.
+    UnitTestsOf(&'static str, &'static str, Variables),
+    /// A program of the machine and its Debian package, which is checked before anything is built.
+    Program(&'static str, &'static str),
+    Tools(&'static [Tool]),
     Call(fn() -> Result<()>),
 }
 
 type Variables = &'static [(&'static str, &'static str)];
 
-use Step::{Call, Tests, UnitTests};
+use Step::{Call, Program, Tests, Tools, UnitTests, UnitTestsOf};
 
+const FLUX: Step = Tools(&[Tool::SourceController, Tool::KustomizeController]);
+const GITEA: Step = Tools(&[Tool::Gitea]);
 const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NEW_SEED)]);
 const KUSTOMIZE: Variables = &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)];
 const MANY_CASES: Variables = &[("PROPTEST_CASES", "10000")];
@@ -51,16 +58,17 @@ pub(super) static ALL: &[Suite] = &[
         Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::", &[]),
     ] },
     Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
-        Call(build_gitea), Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
+        GITEA, Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
     Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services; prints API requests", steps: &[
-        Call(build_gitea), Call(build_flux), Tests("e2e", "suite_pull_requests::", &[]),
+        GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
     ] },
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
-        Call(build_flux), Tests("e2e", "suite_flux::", &[]),
+        FLUX, Tests("e2e", "suite_flux::", &[]),
     ] },
     Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
-        Call(build_argocd), Tests("e2e", "suite_argocd::", &[]),
+        Program("ip", "iproute2"), Program("unshare", "util-linux"), Tools(&[Tool::ArgoCd, Tool::Kustomize]),
+        Tests("e2e", "suite_argocd::", &[]),
     ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
@@ -81,7 +89,7 @@ pub(super) static ALL: &[Suite] = &[
         KILL_SERIES, KILL_SERIES, KILL_SERIES, KILL_SERIES,
     ] },
     Suite { name: "journal", about: "200 kills of a branch writer, and its fsync calls under strace", steps: &[
-        Call(install_strace),
+        Program("strace", "strace"),
         Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", "200"), ("JOURNAL_SEED", NEW_SEED)]),
         Tests("writer", "writer::trace::", &[]),
     ] },
@@ -128,6 +136,9 @@ pub(super) static ALL: &[Suite] = &[
         Tests("differential", "fuzz::", &[("FUZZ_SECONDS", "600"), ("FUZZ_SEED", NEW_SEED)]),
         Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", "20000")]),
     ] },
+    Suite { name: "recorded", about: "the recorded kinds and defaults against the pinned API server, which it compiles", steps: &[
+        UnitTestsOf("codegen", "match_the_pinned_api_server", &[]),
+    ] },
     Suite { name: "licences", about: "licences, banned crates and sources, with cargo-deny", steps: &[
         Call(check_licences),
     ] },
@@ -144,6 +155,13 @@ pub(super) fn parser() -> impl TypedValueParser<Value = &'static Suite> {
 }
 
 impl Suite {
+    pub(super) fn programs(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.steps.iter().filter_map(|step| match *step {
+            Program(name, package) => Some((name, package)),
+            Tests(..) | UnitTests(_) | UnitTestsOf(..) | Tools(_) | Call(_) => None,
+        })
+    }
+
     pub(super) fn run(&self, binaries: &[TestBinary], tally: &mut Tally) -> Result<()> {
         for step in self.steps {
             let counted_before = tally.passed + tally.failed;
@@ -152,7 +170,12 @@ impl Suite {
                     call()?;
                     continue;
                 }
-                Tests(_, filter, variables) => {
+                Program(..) => continue,
+                Tools(tools) => {
+                    build::tools(tools)?;
+                    continue;
+                }
+                Tests(_, filter, variables) | UnitTestsOf(_, filter, variables) => {
                     (vec![*filter, "--include-ignored", "--nocapture"], variables)
                 }
                 UnitTests(variables) => (Vec::new(), variables),
@@ -183,7 +206,8 @@ impl Step {
         match self {
             Tests(package, ..) => binary.package == *package && !binary.is_unit,
             UnitTests(_) => binary.is_unit,
-            Call(_) => false,
+            UnitTestsOf(package, ..) => binary.package == *package && binary.is_unit,
+            Program(..) | Tools(_) | Call(_) => false,
         }
     }
 }
@@ -195,7 +219,7 @@ pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
             let mut steps = ALL.iter().flat_map(|suite| suite.steps);
             ensure!(
                 steps.any(|step| step.runs(binary)
-                    && matches!(step, Tests(_, filter, _) if name.contains(filter))),
+                    && matches!(step, Tests(_, filter, _) | UnitTestsOf(_, filter, _) if name.contains(filter))),
                 "{name} in {} is ignored and belongs to no suite: add it to {}",
                 binary.package,
                 file!()
@@ -207,18 +231,6 @@ pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
 
 fn install_node() -> Result<()> {
     toolchain::node::install().map(drop)
-}
-
-fn build_gitea() -> Result<()> {
-    Tools::ensure(&[Tool::Gitea]).map(drop)
-}
-
-fn build_flux() -> Result<()> {
-    Tools::ensure(&[Tool::SourceController, Tool::KustomizeController]).map(drop)
-}
-
-fn build_argocd() -> Result<()> {
-    Tools::ensure(&[Tool::ArgoCd]).map(drop)
 }
 
 /// Builds the operator of [`PREVIOUS_COMMIT`] in `target/previous`, unless `PREVIOUS_OPERATOR` names another binary.
@@ -242,10 +254,6 @@ fn build_previous_operator() -> Result<()> {
     )?;
     let build = ["build", "--package=gitops-reverser", "--target-dir=target"];
     succeeds(cargo().args(build).current_dir(clone))
-}
-
-fn install_strace() -> Result<()> {
-    machine::install("strace", "strace").map(drop)
 }
 
 /// Checks licences, banned crates and sources. Advisories need the internet and are not checked.

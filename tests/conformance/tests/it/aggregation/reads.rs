@@ -133,7 +133,7 @@ fn objects(admin: &Kubectl) -> Result<()> {
             "{line} in {yaml}"
         );
     }
-    let list = admin.json(&["get", "widgets", "-A"])?;
+    let list: Value = serde_json::from_str(&admin.run(&["get", "widgets", "-A", "-o=json"])?)?;
     assert_eq!(list["items"][2]["kind"], "Widget");
     let described = admin.run(&["describe", "widget", "first", "-n", "red"])?;
     assert!(

@@ -74,9 +74,9 @@ fn check_released(tenant: &Tenant<'_>, name: &str) {
         let events = tenant
             .env
             .admin
-            .run(&["get", "events", "-n", CASE, selector]);
+            .json(&["get", "events", "-n", CASE, selector]);
         let wanted = format!("1 unpublished change(s) of GitTarget {CASE}/{name}");
-        events.ok()?.contains(&wanted).then_some(())
+        events.ok()?.to_string().contains(&wanted).then_some(())
     })
     .unwrap();
     tenant.wait_nothing_pending();

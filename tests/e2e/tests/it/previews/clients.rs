@@ -120,7 +120,7 @@ fn views_follow_api_conventions_and_their_readers_do_not_block_commits() -> Resu
 
     // kubectl accepts gzip, and this list is large enough to get it.
     let path = format!("{VIEWS}/namespaces/{TEAM}");
-    let listed = admin.get_raw(&format!("{path}/placementpreviews"))?;
+    let listed = admin.run(&["get", "--raw", &format!("{path}/placementpreviews")])?;
     assert!(listed.len() > 128 << 10, "{}", listed.len());
     assert_eq!(items(&serde_json::from_str(&listed)?).len(), 301);
     let ended = admin.get_raw(&format!("{path}/branchstatuses?watch=1&timeoutSeconds=1"))?;

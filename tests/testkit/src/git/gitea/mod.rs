@@ -193,6 +193,11 @@ fn configuration(
     ssh_port: u16,
 ) -> Result<String> {
     let data = workbench.path("data");
+    // A ready-made binary has its templates and translations built in.
+    let sources = match Tools::ready_made(Tool::Gitea)? {
+        Some(_) => workbench.folder().to_owned(),
+        None => module_folder(Tool::Gitea)?,
+    };
     Ok(format!(
         "RUN_USER = {user}\n\
          RUN_MODE = prod\n\
@@ -201,7 +206,7 @@ fn configuration(
          HTTP_ADDR = 127.0.0.1\n\
          HTTP_PORT = {http_port}\n\
          ROOT_URL = http://127.0.0.1:{http_port}/\n\
-         PUBLIC_URL_DETECTION = never\n\
+         PUBLIC_URL_DETECTION = legacy\n\
          OFFLINE_MODE = true\n\
          START_SSH_SERVER = true\n\
          BUILTIN_SSH_SERVER_USER = {SSH_USER}\n\
@@ -227,7 +232,7 @@ fn configuration(
          ENABLED = false\n",
         user = user_name()?,
         host_key = host_key.private_path().display(),
-        sources = module_folder(Tool::Gitea)?.display(),
+        sources = sources.display(),
         data = data.display(),
     ))
 }

@@ -65,8 +65,9 @@ fn differences(
 }
 
 #[test]
-fn recorded_defaults_match_the_api_server() {
-    let control_plane = ControlPlane::start().unwrap();
+#[ignore = "compiles the API server"]
+fn recorded_defaults_match_the_pinned_api_server() {
+    let control_plane = ControlPlane::builder().pinned().start().unwrap();
     let responses = Responses::of(&control_plane).unwrap();
     let recorded = responses.record().unwrap();
     let committed = file(PATH);
@@ -79,6 +80,11 @@ fn recorded_defaults_match_the_api_server() {
         recorded == committed,
         "run `cargo xtask generate` and review the diff: {differs:#?}"
     );
+}
+
+#[test]
+fn the_defaults_of_every_kind_plan_no_change() {
+    let responses = Responses::of(&ControlPlane::start().unwrap()).unwrap();
     let mut failed = Vec::new();
     for (kind, exchanges) in &responses.exchanges {
         let served = ServedType {
