@@ -14,6 +14,8 @@ use crate::rng::{Rng, from_environment};
 const ROUNDS: u64 = 1;
 /// The size of each edit.
 const BYTES: usize = 200_000;
+/// Pushes differ in size, so an offset near the end of the measured one may fall into a later push.
+const MAX_EDITS_PER_FAULT: usize = 3;
 
 #[test]
 fn each_edit_is_committed_once_when_a_push_breaks_at_a_random_byte() {
@@ -60,10 +62,11 @@ fn breaks(env: &TestEnv, case: &str, way: Way, how: Break) {
     mirror.url = format!("http://127.0.0.1:{}/{}.git", wire.port(), tenant.name);
     tenant.start(&mirror);
     // Measure the size of a push without faults.
+    tenant.wait_nothing_pending();
     let before = wire.carried(way);
     tenant.edit_with("settings", "whole", &json!({"bulk": bulk(&mut rng)}));
     tenant.wait("settings", "whole");
-    tenant.wait_ready();
+    tenant.wait_nothing_pending();
     let whole = u64::try_from(wire.carried(way) - before).unwrap();
     let mut kept = vec![tenant.tip("main")];
     let mut values = vec!["whole".to_owned()];
@@ -72,29 +75,41 @@ fn breaks(env: &TestEnv, case: &str, way: Way, how: Break) {
         eprintln!(
             "{case}: HOSTS_SEED={seed}, round {round}: {way:?} {how:?} after {at} of {whole}"
         );
-        let value = format!("round-{round}");
         wire.break_after(way, at, how);
-        tenant.edit_with("settings", &value, &json!({"bulk": bulk(&mut rng)}));
-        wait::until("the connection to break", wait::GENEROUS, || {
-            let path = tenant.path("settings");
-            let text = tenant.repository.file("main", &path).unwrap_or_default();
-            let is_there = text.contains(&format!("is: {value}\n"));
-            (is_there || !wire.is_armed()).then_some(())
-        })
-        .unwrap_or_else(|error| panic!("{error}: {}", tenant.explain()));
+        let has_fired = (0..MAX_EDITS_PER_FAULT).any(|edit| {
+            let value = format!("round-{round}-{edit}");
+            tenant.edit_with("settings", &value, &json!({"bulk": bulk(&mut rng)}));
+            wait_broken_or_pushed(&tenant, &wire, &value);
+            values.push(value);
+            !wire.is_armed()
+        });
+        assert!(has_fired, "{case}: the connection never broke");
         // Push before the operator can learn the outcome of its own push.
         kept.push(tenant.push_as_peer(&format!("{round}.txt")));
-        tenant.wait("settings", &value);
+        tenant.wait("settings", values.last().unwrap());
+        tenant.wait_nothing_pending();
         tenant.wait_ready();
-        values.push(value);
     }
     let kept: Vec<&str> = kept.iter().map(String::as_str).collect();
     let values: Vec<&str> = values.iter().map(String::as_str).collect();
     let oracle = tenant.oracle("main", &kept);
     tenant.check_edits(&oracle, "settings", &values);
-    // The seed, the whole push, and two commits in each round.
+    // The seed, each edit, and the peer's commit in each round.
     let commits = oracle.commits().unwrap().len();
-    assert_eq!(u64::try_from(commits).unwrap(), 2 + 2 * rounds);
+    assert_eq!(commits, 1 + values.len() + usize::try_from(rounds).unwrap());
+}
+
+/// Waits until the fault fires, or the operator has read the answer to its push of `value`.
+fn wait_broken_or_pushed(tenant: &Tenant<'_>, wire: &Wire, value: &str) {
+    let is_pushed = || {
+        let text = tenant.repository.file("main", &tenant.path("settings"));
+        text.is_ok_and(|text| text.contains(&format!("is: {value}\n")))
+            && tenant.check_nothing_pending().is_ok()
+    };
+    wait::until("the connection to break", wait::GENEROUS, || {
+        (!wire.is_armed() || is_pushed()).then_some(())
+    })
+    .unwrap_or_else(|error| panic!("{error}: {}", tenant.explain()));
 }
 
 /// Returns random hex lines, which compress only moderately.

@@ -173,13 +173,17 @@ impl<'a> Tenant<'a> {
     /// Waits until the operator knows that its pushes have landed. If a case removed its host before that, the operator
     /// would retry for the whole drain.
     fn wait_nothing_pending(&self) {
-        let get = ["get", "branchstatus", "main", "-n", &self.name];
         wait::until_ok("nothing to be pending", wait::GENEROUS, || {
-            let view = self.env.admin.json(&get)?;
-            ensure!(view["status"]["pendingObjects"] == 0, "{view}");
-            Ok(())
+            self.check_nothing_pending()
         })
         .unwrap();
+    }
+
+    fn check_nothing_pending(&self) -> anyhow::Result<()> {
+        let get = ["get", "branchstatus", "main", "-n", &self.name];
+        let view = self.env.admin.json(&get)?;
+        ensure!(view["status"]["pendingObjects"] == 0, "{view}");
+        Ok(())
     }
 
     /// Waits until the GitBranch's Ready condition matches, and returns its message.
