@@ -1,8 +1,15 @@
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --locked --release --package gitops-reverser \
-    && image/rootfs.sh target/release/gitops-reverser /rootfs
+# `cli` builds in half the time, and the operator then uses about a quarter more CPU.
+ARG PROFILE=release
+# Only dependencies are reused: Cargo compares modification times, which mislead when two checkouts share the cache.
+RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
+    --mount=type=cache,id=gitops-reverser-target,target=/src/target,sharing=locked \
+    case "$PROFILE" in release | cli) ;; *) echo "PROFILE must be release or cli" >&2; exit 1 ;; esac \
+    && cargo clean --locked --profile "$PROFILE" --workspace \
+    && cargo build --locked --profile "$PROFILE" --package gitops-reverser \
+    && image/rootfs.sh "target/$PROFILE/gitops-reverser" /rootfs
 
 # `cargo xtask image` runs this stage alone, with a directory in place of the stage above.
 FROM scratch

@@ -22,6 +22,9 @@ jobs:
     if: github.event.pull_request.head.repo.full_name != github.repository
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    env:
+      # Tests the pinned versions, which the cache keeps.
+      TOOLS_FROM_SOURCE: "1"
     # As root on Debian, xtask installs the packages that the tests need.
     container:
       image: docker.io/library/rust:1.95.0-bookworm
@@ -41,7 +44,16 @@ jobs:
         with:
           path: ~/.cache/gitops-reverser/controlplane
           key: tools-${{ steps.go.outputs.go-version }}-${{ hashFiles('tests/controlplane/**', 'tests/oracle/**', 'tools/toolchain/**') }}
+      - uses: actions/cache@668228422ae6a00e4ad889ee87cd7109ec5666a7 # v5.0.4
+        with:
+          path: |
+            /usr/local/cargo/registry
+            target
+          key: rust-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.cargo/config.toml') }}
       - run: cargo xtask test
+      - run: cargo xtask test --suite recorded
+      - name: Cache only the dependencies
+        run: cargo clean --workspace && cargo clean --doc
 
   macos:
     if: github.event.pull_request.head.repo.full_name != github.repository
