@@ -100,6 +100,7 @@ fn the_defaults_of_every_kind_plan_no_change() {
             let is_left_out =
                 kind.kind == "Endpoints" && exchange.returned.get("subsets").is_none();
             !is_left_out
+                && !lacks_required_field(&exchange.sent)
                 && is_complete(&exchange.returned)
                 && keeps(&exchange.sent, &exchange.returned)
         };
@@ -113,6 +114,16 @@ fn the_defaults_of_every_kind_plan_no_change() {
         }
     }
     assert!(failed.is_empty(), "{}", failed.join("\n"));
+}
+
+/// Detects the absence of fields that validation requires, but that the OpenAPI documents of 1.34 call optional.
+fn lacks_required_field(sent: &Value) -> bool {
+    let spec = &sent["spec"];
+    match sent["kind"].as_str() {
+        Some("HorizontalPodAutoscaler" | "IPAddress") => spec.is_null(),
+        Some("ValidatingAdmissionPolicyBinding") => spec.is_null() || spec["policyName"] == "",
+        _ => false,
+    }
 }
 
 /// Returns whether every non-empty field was returned.
