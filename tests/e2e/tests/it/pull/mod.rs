@@ -127,3 +127,14 @@ fn config_map(name: &str) -> Value {
     let metadata = json!({"name": name, "namespace": "shop", "labels": {"app": name}});
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"color": "blue"}})
 }
+
+#[test]
+fn the_operators_binary_pulls_and_compares_as_the_plugin_does() {
+    let shop = Shop::start();
+    let operator = e2e::operator::program().unwrap();
+    run(&mut shop.cli.program(&operator, "pull apps -n shop"), 0);
+    shop.kubectl("label configmap web tier=front");
+    let printed = run(&mut shop.cli.program(&operator, "diff apps"), 1);
+    assert!(printed.0.contains("tier: front"), "{printed:?}");
+    assert_eq!(printed.0, shop.cli.run("diff apps", 1).0);
+}

@@ -154,7 +154,7 @@ pub(crate) fn closed_build(path: &RepoPath) -> Refusal {
         format!(
             "{path} belongs to a nested build that cannot be rendered and may make this object"
         ),
-        "run gitops-reverser analyze on that kustomization to see why, or add its folder to .gittargetignore if nothing applies it",
+        "run kubectl reverser analyze on that kustomization to see why, or add its folder to .gittargetignore if nothing applies it",
     )
 }
 
