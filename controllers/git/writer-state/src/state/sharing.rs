@@ -108,7 +108,9 @@ impl BranchState {
 
     pub(super) fn carry_out(&mut self, now: Now, requests: Requests) {
         if requests.close_window {
+            let expected = self.writes.next_id().0 + u64::from(self.window.is_some());
             self.close_window(now);
+            debug_assert_eq!(self.writes.next_id().0, expected, "a flush predicts this");
         }
         self.ls_remote_wanted |= requests.ls_remote;
         for (target, collection) in requests.resyncs {
