@@ -17,6 +17,7 @@ use anyhow::{Context, Result};
 use clap::{Parser, value_parser};
 
 use running::{admission, diff, folder, load, operator, program_or_build, scale};
+use toolchain::{Tool, Tools};
 
 /// Measure what planning costs in folders of growing size.
 #[derive(Debug, Parser)]
@@ -69,6 +70,14 @@ fn main() -> ExitCode {
 
 fn run(arguments: &Arguments) -> Result<()> {
     let (documents, program) = (&arguments.documents, arguments.program.as_deref());
+    if arguments.operator
+        || arguments.scale
+        || arguments.admission
+        || arguments.diff
+        || arguments.load
+    {
+        Tools::announce(&[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl])?;
+    }
     if arguments.operator {
         operator::run(documents, &arguments.layout, program)
     } else if arguments.scale {
