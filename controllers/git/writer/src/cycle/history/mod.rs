@@ -55,7 +55,7 @@ impl<'a> History<'a> {
         self.git.branch_cache.reviewers_commits()
     }
 
-    /// Returns the tip of the branch. That of a pull request's base stands in while the branch does not exist.
+    /// Returns the tip of the branch, or that of a pull request's base while the branch does not exist.
     pub(super) fn tip(&self) -> Option<CommitId> {
         let tip = self.git.base_commit.as_ref()?.tip.clone();
         tip.or_else(|| self.git.branch_cache.parent_tip_after(None))
