@@ -65,6 +65,20 @@ vocabulary!(
         SecretInAnnotation = "SecretInAnnotation",
         /// The kind is not known.
         UnknownType = "UnknownType",
+        /// A controller owns the object, so its document is not updated.
+        ControllerOwned = "ControllerOwned",
+        /// Git no longer has an object or field that is still live.
+        Leftover = "Leftover",
+        /// A removal in a shared folder may not be a user's.
+        RemovalWithheld = "RemovalWithheld",
+        /// The API server has no watch history for a period.
+        HistoryUnavailable = "HistoryUnavailable",
+        /// The object was changed while the target was suspended.
+        Suspended = "Suspended",
+        /// Somebody changed the document after its object was deleted.
+        DocumentChanged = "DocumentChanged",
+        /// A previous process had more unwritten changes than the status can name.
+        RecordTruncated = "RecordTruncated",
         /// A placement leaves the folder or is no legal path.
         InvalidPath = "invalid_path",
         /// A sensitive object would join an existing file.

@@ -283,6 +283,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         unobserved,
         controller_owned,
         shared,
+        unwritten,
         read_request: _,
         // These two only move checkpoints.
         unpublished_deletions: _,
@@ -295,6 +296,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         && before.controller_owned == *controller_owned
         && before.stale_recipients == *stale_recipients
         && before.refused == *refused
+        && before.unwritten == *unwritten
         && before.collections == *collections
         && before.retention == *retention
         && before.last_commit == *last_commit

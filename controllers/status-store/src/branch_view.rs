@@ -227,6 +227,8 @@ pub struct TargetView {
     pub stale_recipients: Option<StaleRecipients>,
     /// Current refusals of individual objects.
     pub refused: Vec<Refusal>,
+    /// What differs and is not written.
+    pub unwritten: Arc<crate::UnwrittenView>,
     /// Progress of each collection's first snapshot.
     pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
     /// Documents retained by the prune mode; `None` until a snapshot has been planned.

@@ -9,6 +9,7 @@
 
 pub mod applier_view;
 pub mod branch_view;
+pub mod change;
 pub mod directory;
 pub mod explanation;
 pub mod metrics;
@@ -16,6 +17,7 @@ pub mod publish;
 pub mod pull_request_view;
 pub mod shared_view;
 pub mod source_view;
+pub mod unwritten;
 
 pub use applier_view::{
     ApplierView, ApplyCounts, ApplyFailure, ApplyPhase, ApplyReason, FollowedCommit, Leftover,
@@ -26,6 +28,7 @@ pub use branch_view::{
     LayoutView, ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind,
     PushView, Retention, StaleRecipients, TargetView, Unobserved, WindowView,
 };
+pub use change::{Cause, ChangeReport, ChangeState, ChangeSubject};
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use publish::{Publisher, Reader};
@@ -36,3 +39,4 @@ pub use shared_view::{ReadRequest, SharedView};
 pub use source_view::{
     ApiHealth, RuleResolution, SourceView, StreamState, StreamView, TargetStreams,
 };
+pub use unwritten::{Uncompared, Unwritten, UnwrittenKind, UnwrittenView};

@@ -72,6 +72,9 @@ pub struct CycleOutcome {
     /// Number of pushes that failed because the branch had moved.
     #[serde(default)]
     pub lost_races: u32,
+    /// For each folder whose files others have changed, the objects that it now renders differently.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub changed_by_others: BTreeMap<TargetKey, BTreeSet<ResourceId>>,
     /// Results of folder scans.
     pub folders: Vec<FolderScan>,
     /// Pending writes that were reapplied to a newer tip.

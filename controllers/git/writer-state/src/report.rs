@@ -121,6 +121,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         folder,
         layout: target.layout.clone(),
         stale_recipients: target.stale_recipients.clone(),
+        unwritten: std::sync::Arc::default(),
         refused: target
             .refused
             .values()

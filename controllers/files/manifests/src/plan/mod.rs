@@ -54,6 +54,7 @@ mod supplied;
 #[cfg(test)]
 pub(crate) mod tests;
 mod texts;
+mod unwritten;
 mod versions;
 mod wanted;
 
@@ -80,6 +81,7 @@ pub use outcome::{
 };
 pub use policy::{Mode, Policy, PruneMode};
 pub use scaling::{accept_scaling_by, with_manual_scaling};
+pub use unwritten::{Differences, OpaqueDigests, OpaqueValues};
 pub use versions::in_other_versions;
 pub use wanted::as_stored;
 

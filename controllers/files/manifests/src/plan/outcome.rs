@@ -36,6 +36,8 @@ pub struct Outcome {
     pub supplied: Vec<(ResourceId, model::FieldPath)>,
     /// The refusals of objects whose other fields are written.
     pub partly_refused: BTreeMap<ResourceId, Refusal>,
+    /// The fields that differ, and what is left unwritten without a refusal.
+    pub differences: super::Differences,
     /// The builds outside the folder that share a changed file, where the target allows that.
     pub shared_builds: BTreeSet<model::FolderPath>,
     /// The hashed ConfigMaps that get another name. Empty unless the mode is `Explain`.
@@ -425,6 +427,7 @@ impl Outcome {
             scaled: Vec::new(),
             supplied: Vec::new(),
             partly_refused: BTreeMap::new(),
+            differences: super::Differences::default(),
             shared_builds: BTreeSet::new(),
             renames: Vec::new(),
             explanations: Explanations::default(),

@@ -449,6 +449,7 @@ impl<'a, 's> Planner<'a, 's> {
             shared_builds: self.shared_builds,
             renames: Vec::new(),
             explanations: Explanations::default(),
+            differences: super::Differences::default(),
             is_plain_folder: false,
         }
     }

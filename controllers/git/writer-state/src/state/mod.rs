@@ -270,6 +270,11 @@ impl BranchState {
         crate::report::view(self)
     }
 
+    /// Returns the reports about changes since the last call, in order.
+    pub fn take_change_reports(&mut self) -> Vec<status_store::ChangeReport> {
+        Vec::new()
+    }
+
     /// Returns the status of every save.
     pub fn save_statuses(&self) -> SaveStatuses {
         let push_error = self.retry.as_ref().map(|retry| retry.message.as_str());

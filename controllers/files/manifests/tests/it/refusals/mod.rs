@@ -92,6 +92,13 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::NewSubstitutionToken => Some("shared folders"),
         RefusalCode::SecretInAnnotation => Some("partly written objects"),
         RefusalCode::ParentNotMerged => Some("pull requests"),
+        RefusalCode::ControllerOwned
+        | RefusalCode::Leftover
+        | RefusalCode::RemovalWithheld
+        | RefusalCode::HistoryUnavailable
+        | RefusalCode::Suspended
+        | RefusalCode::DocumentChanged
+        | RefusalCode::RecordTruncated => Some("the branch writer"),
         RefusalCode::UnknownType => Some("the offline commands"),
         RefusalCode::NamespaceNotAuthorized
         | RefusalCode::BranchNotAllowed

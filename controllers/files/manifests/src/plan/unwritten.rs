@@ -1,0 +1,39 @@
+//! What a plan leaves unwritten without refusing it.
+
+use std::collections::BTreeMap;
+
+use model::{Refusal, ResourceId};
+
+/// The differences that a plan found, and those that it cannot find.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Differences {
+    /// The fields in which an object differs from its document, written or not, in their display form.
+    pub fields: BTreeMap<ResourceId, Vec<String>>,
+    /// The objects that differ and are left out, wholly or in part, although nobody asked for that.
+    pub omitted: BTreeMap<ResourceId, Refusal>,
+    /// The objects with values that cannot be compared with Git. Only a change of such a value shows an edit.
+    pub opaque: BTreeMap<ResourceId, OpaqueValues>,
+}
+
+/// The values of one object that cannot be compared with Git.
+#[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct OpaqueValues {
+    /// The report for an edit of one of them.
+    pub refusal: Refusal,
+    /// By field; the empty name is the whole object.
+    pub digests: BTreeMap<String, OpaqueDigests>,
+}
+
+/// The digests of both sides of a value. A short secret can be guessed from them, so they are not printed.
+#[derive(Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct OpaqueDigests {
+    /// Of what Git has in its place, such as a token or ciphertext.
+    pub git: u64,
+    pub live: u64,
+}
+
+impl std::fmt::Debug for OpaqueDigests {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("OpaqueDigests")
+    }
+}

@@ -1,0 +1,67 @@
+//! The outcome of one change, as a branch writer reports it.
+
+use std::sync::Arc;
+
+use model::{Author, Collection, CommitId, Millis, Operation, ResourceId, ServedType, TargetKey};
+
+/// The state of a change. It replaces the earlier report with the same id, and contains no value of an object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChangeReport {
+    /// Grows with each change and snapshot that one branch writer takes.
+    pub id: u64,
+    pub target: TargetKey,
+    pub subject: ChangeSubject,
+    pub served: Arc<ServedType>,
+    /// The resourceVersion of the change or snapshot.
+    pub resource_version: String,
+    pub author: Author,
+    /// The first of the changed fields, in their display form. Empty for the whole object, or until they are known.
+    pub fields: Vec<String>,
+    /// When the branch writer accepted it, in wall time.
+    pub at: Millis,
+    pub state: ChangeState,
+}
+
+/// What was changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ChangeSubject {
+    Object(ResourceId, Operation),
+    Snapshot(Collection),
+}
+
+/// Every state but `Pending` is a change's last report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ChangeState {
+    Pending,
+    /// The branch has it in this commit.
+    Pushed(CommitId),
+    /// Git already matches.
+    Unchanged,
+    NotWritten {
+        cause: Arc<Cause>,
+        /// The commit that has the rest of it, if a part was written.
+        commit: Option<CommitId>,
+    },
+    /// It is an applier's write, or repeats another change. Views do not list it.
+    Ignored,
+}
+
+/// Why a change is not written.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Cause {
+    /// A refusal code, or the reason why it is left out on purpose.
+    pub reason: String,
+    pub message: String,
+    pub remedy: String,
+}
+
+impl From<&model::Refusal> for Cause {
+    fn from(refusal: &model::Refusal) -> Self {
+        let file = refusal.at.as_ref().map(|at| format!("{}: ", at.path));
+        Self {
+            reason: refusal.code.to_string(),
+            message: file.unwrap_or_default() + &refusal.message,
+            remedy: refusal.remedy.clone(),
+        }
+    }
+}

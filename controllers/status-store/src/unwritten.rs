@@ -1,0 +1,61 @@
+//! The published record of what differs between a source cluster and a folder, and is not written.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{Author, Gap, Millis, Refusal, RefusalCode, ResourceId};
+use serde::{Deserialize, Serialize};
+
+/// One entry of the record. It contains no value of an object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unwritten {
+    /// The object, the reason and the remedy.
+    pub refusal: Refusal,
+    pub kind: UnwrittenKind,
+    /// The first of the fields, in their display form. Empty for the whole object, or if they are not known.
+    pub fields: Vec<String>,
+    /// The operator, if a snapshot found the difference. Only the views may show it.
+    pub author: Author,
+    /// When it was recorded, in wall time.
+    pub since: Millis,
+    /// The period in which changes may have been missed.
+    pub period: Option<Gap>,
+}
+
+/// What is not written, which decides when its entry ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum UnwrittenKind {
+    /// Content that the planner refuses. The next plan of the whole object decides again.
+    Refused,
+    /// Content that the planner leaves out. It ends in the same way.
+    Omitted,
+    /// A deletion. It ends when the document is gone or the object is back.
+    Deletion,
+    /// A change of fields that no snapshot shows. It ends when they or the document change again.
+    Fields,
+    /// A state of the object, for as long as the watch or the applier reports it.
+    State,
+    /// Unknown changes. It ends after a day.
+    Period,
+}
+
+/// A bounded summary of one target's record.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UnwrittenView {
+    /// At most [`MAX_EXPLAINED`](crate::MAX_EXPLAINED) entries, with some of each reason.
+    pub entries: Vec<Arc<Unwritten>>,
+    /// The number of all entries.
+    pub counts: BTreeMap<(UnwrittenKind, RefusalCode), usize>,
+    /// Whether it includes the entries that the GitTarget's status has kept.
+    pub is_restored: bool,
+}
+
+/// The objects whose documents somebody else has changed, and that were neither compared nor applied since.
+pub type Uncompared = Arc<BTreeSet<ResourceId>>;
+
+impl UnwrittenView {
+    /// Returns the number of all entries.
+    pub fn total(&self) -> usize {
+        self.counts.values().sum()
+    }
+}
