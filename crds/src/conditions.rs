@@ -36,6 +36,8 @@ words! {
         SourceClusterReachable = "SourceClusterReachable",
         /// Every watch has finished its initial replay.
         StreamsRunning = "StreamsRunning",
+        /// No change is known to be missing from Git. It does not affect Ready.
+        InSync = "InSync",
         /// Only present while false: deletions may have been missed, or a restart would miss them.
         DeletionsObserved = "DeletionsObserved",
         /// The appliers of the watched objects can be read. Present only while false.
@@ -199,6 +201,12 @@ words! {
         TargetConflict = "TargetConflict",
         /// Documents have no object, and the API server has no history that shows whether the objects were deleted.
         HistoryUnavailable = "HistoryUnavailable",
+        /// Changes are not written; the refusals of the target say why.
+        ChangesNotWritten = "ChangesNotWritten",
+        /// The folder is refused as a whole.
+        FolderRefused = "FolderRefused",
+        /// Git has a change of the folder that is neither compared with the cluster nor applied yet.
+        GitAhead = "GitAhead",
         /// An applier that objects name is not found, or reading it is forbidden.
         ApplierUnreadable = "ApplierUnreadable",
         /// Reading an applier failed, so writes wait.

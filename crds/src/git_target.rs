@@ -21,6 +21,7 @@ mod status;
 pub use status::{
     ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, UnobservedDeletions,
+    Unwritten, UnwrittenChange,
 };
 
 /// The printer columns of `kubectl get`.
@@ -33,6 +34,7 @@ pub(crate) const COLUMNS: &[Column] = &[
     Column::number("Pending", ".status.pendingWrites"),
     Column::AGE,
     Column::text("AppliedBy", ".status.appliedBy"),
+    Column::status("InSync", ConditionType::InSync),
     Column::MESSAGE,
     Column::text("Streams", ".status.streams.summary").wide(),
     Column::status("StreamsRunning", ConditionType::StreamsRunning).wide(),

@@ -49,6 +49,7 @@ fn page(kind: &str) -> Page {
                 C::Validated, C::EncryptionConfigured, C::GitBranchReady, C::KubeProviderReady,
                 C::SourceClusterReachable, C::GitPathAccepted, C::LayoutResolved, C::StreamsRunning,
                 C::RenderMatchesLive, C::ApplierClaimReady, C::DeletionsObserved, C::AppliersObserved,
+                C::InSync,
             ],
             &["guides/placement", "guides/kustomize", "guides/encryption", "guides/commit-messages"],
         ),

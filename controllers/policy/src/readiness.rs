@@ -53,7 +53,7 @@ impl TargetReadiness {
     /// Turns the gates into conditions. They are added in the order in which a user should fix them, because the
     /// first supplies the reason.
     pub fn conditions(&self) -> ConditionSet {
-        let mut set = ConditionSet::new("the folder mirrors the source cluster");
+        let mut set = ConditionSet::new("changes of the source cluster are written to the folder");
         self.validated(&mut set);
         self.encryption(&mut set);
         self.publication(&mut set);

@@ -274,14 +274,13 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         folder,
         layout,
         stale_recipients,
-        refused,
+        uncompared,
         collections,
         retention,
         last_commit,
         pending_objects,
         resync_needed,
         unobserved,
-        controller_owned,
         shared,
         unwritten,
         read_request: _,
@@ -293,9 +292,8 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
     waits(before.pending_objects) == waits(*pending_objects)
         && before.folder == *folder
         && before.layout == *layout
-        && before.controller_owned == *controller_owned
         && before.stale_recipients == *stale_recipients
-        && before.refused == *refused
+        && before.uncompared == *uncompared
         && before.unwritten == *unwritten
         && before.collections == *collections
         && before.retention == *retention

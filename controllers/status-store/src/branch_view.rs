@@ -225,10 +225,11 @@ pub struct TargetView {
     pub layout: Option<LayoutView>,
     /// Encrypted files whose recipients are outdated, if there are any.
     pub stale_recipients: Option<StaleRecipients>,
-    /// Current refusals of individual objects.
-    pub refused: Vec<Refusal>,
+
     /// What differs and is not written.
     pub unwritten: Arc<crate::UnwrittenView>,
+    /// Set while Git has a change of the folder that is neither compared nor applied.
+    pub uncompared: Option<crate::Uncompared>,
     /// Progress of each collection's first snapshot.
     pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
     /// Documents retained by the prune mode; `None` until a snapshot has been planned.
@@ -245,8 +246,6 @@ pub struct TargetView {
     pub gaps: BTreeMap<Collection, Gap>,
     /// The documents that those gaps left.
     pub unobserved: Option<Unobserved>,
-    /// Objects whose documents are not updated, because a controller owns them.
-    pub controller_owned: Arc<std::collections::BTreeSet<ResourceId>>,
     /// Set if the folder is shared with an applier.
     pub shared: Option<crate::SharedView>,
     pub read_request: crate::ReadRequest,

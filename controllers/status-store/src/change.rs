@@ -47,7 +47,7 @@ pub enum ChangeState {
 }
 
 /// Why a change is not written.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Cause {
     /// A refusal code, or the reason why it is left out on purpose.
     pub reason: String,

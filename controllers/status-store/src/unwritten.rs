@@ -1,6 +1,6 @@
 //! The published record of what differs between a source cluster and a folder, and is not written.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{Author, Gap, Millis, Refusal, RefusalCode, ResourceId};
@@ -12,6 +12,8 @@ pub struct Unwritten {
     /// The object, the reason and the remedy.
     pub refusal: Refusal,
     pub kind: UnwrittenKind,
+    /// Whether the object was deleted.
+    pub is_deletion: bool,
     /// The first of the fields, in their display form. Empty for the whole object, or if they are not known.
     pub fields: Vec<String>,
     /// The operator, if a snapshot found the difference. Only the views may show it.
@@ -46,16 +48,52 @@ pub struct UnwrittenView {
     pub entries: Vec<Arc<Unwritten>>,
     /// The number of all entries.
     pub counts: BTreeMap<(UnwrittenKind, RefusalCode), usize>,
+    /// How many of all entries [must be stored](Unwritten::must_be_stored).
+    pub to_store: usize,
     /// Whether it includes the entries that the GitTarget's status has kept.
     pub is_restored: bool,
 }
 
 /// The objects whose documents somebody else has changed, and that were neither compared nor applied since.
-pub type Uncompared = Arc<BTreeSet<ResourceId>>;
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Uncompared {
+    /// Zero if a snapshot was compared with an older commit, so that the objects are not known.
+    pub count: usize,
+    pub first: Option<ResourceId>,
+}
+
+impl Unwritten {
+    /// Returns whether only the GitTarget's status can tell a later process about it.
+    pub fn must_be_stored(&self) -> bool {
+        match self.kind {
+            // The checkpoint keeps the period of a deletion that was not observed.
+            UnwrittenKind::Deletion => self.period.is_none(),
+            UnwrittenKind::Fields | UnwrittenKind::Period => true,
+            UnwrittenKind::Refused | UnwrittenKind::Omitted | UnwrittenKind::State => {
+                self.is_deletion
+            }
+        }
+    }
+}
 
 impl UnwrittenView {
     /// Returns the number of all entries.
     pub fn total(&self) -> usize {
         self.counts.values().sum()
+    }
+
+    /// Returns the first entry of a kind whose reason matches, and the number of all such entries.
+    pub fn find(
+        &self,
+        kind: UnwrittenKind,
+        matches: impl Fn(RefusalCode) -> bool,
+    ) -> Option<(&Refusal, usize)> {
+        let mut entries = self.entries.iter();
+        let first = entries.find(|it| it.kind == kind && matches(it.refusal.code))?;
+        let counts = self
+            .counts
+            .iter()
+            .filter(|((of, code), _)| *of == kind && matches(*code));
+        Some((&first.refusal, counts.map(|(_, count)| count).sum()))
     }
 }

@@ -133,7 +133,7 @@ pub(crate) enum Command {
     WriterOf(TargetKey, oneshot::Sender<Option<BranchWriter>>),
     MirrorOf(TargetKey, oneshot::Sender<Option<Arc<crate::Mirror>>>),
     SourceOf(TargetKey, oneshot::Sender<Option<SourceHandle>>),
-    AcknowledgeGaps(TargetKey),
+    Record(TargetKey, writer::message::RecordRequest),
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
@@ -275,12 +275,16 @@ impl SupervisorHandle {
         Some(collection.clone())
     }
 
-    /// Stops reporting the documents that gaps in the watch history left in a target's folder.
+    /// Passes a request on to the record of a target's unwritten changes.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
-    pub async fn acknowledge_gaps(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
-        self.send(Command::AcknowledgeGaps(target.clone())).await
+    pub async fn update_record(
+        &self,
+        target: &TargetKey,
+        request: writer::message::RecordRequest,
+    ) -> Result<(), SupervisorGone> {
+        self.send(Command::Record(target.clone(), request)).await
     }
 
     /// Returns once the supervisor has carried out every earlier request, or has stopped.

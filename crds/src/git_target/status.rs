@@ -39,6 +39,9 @@ pub struct GitTargetStatus {
     /// Documents whose objects may have been deleted while no watch ran. Absent when there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unobserved_deletions: Option<UnobservedDeletions>,
+    /// Changes that are not written. Absent when there are none; kubectl get refusals explains them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unwritten: Option<Unwritten>,
     /// The tool that applies the folder. Once it is detected, only spec.appliedBy: None resets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_by: Option<DetectedApplier>,
@@ -91,6 +94,50 @@ pub struct Retention {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub last_changed_at: Option<Time>,
+}
+
+/// Changes that are not written.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Unwritten {
+    /// Number of unwritten changes.
+    #[schemars(range(min = 0))]
+    pub count: i32,
+    /// The first 20 of those that the operator could not find again after a restart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remembered: Vec<UnwrittenChange>,
+    /// Number of further such changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub omitted: Option<i32>,
+}
+
+/// A change that is not written, or a period in which changes may have been missed.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UnwrittenChange {
+    /// The object, as RESOURCE.GROUP NAMESPACE/NAME. Absent for a period.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<String>,
+    /// Whether the object was deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted: Option<bool>,
+    /// The first 10 changed fields.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<String>,
+    /// The reason of its refusal.
+    pub reason: String,
+    /// What happened.
+    pub message: String,
+    /// What to do.
+    pub remedy: String,
+    /// When it was recorded, or the start of the period.
+    #[schemars(with = "crate::schema::Timestamp")]
+    pub since: Time,
+    /// End of the period.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::schema::Timestamp>")]
+    pub until: Option<Time>,
 }
 
 /// Documents without an object that were found after a period for which the API server has no watch history.

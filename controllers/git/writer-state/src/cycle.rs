@@ -51,7 +51,7 @@ pub struct CycleRequest {
     /// What edits of each shared folder are checked against.
     #[serde(default, with = "crate::record::as_pairs")]
     pub shared: BTreeMap<TargetKey, crate::applier::SharedFolder>,
-    /// For each folder, the objects that gaps left or that a controller owns. A scan finds out which have no document.
+    /// For each folder, the objects whose reports end with their documents. A scan finds out which have no document.
     #[serde(default, with = "crate::record::as_pairs")]
     pub unobserved: BTreeMap<TargetKey, Vec<ResourceId>>,
 }
@@ -206,12 +206,30 @@ pub struct Verdict {
     pub retained: BTreeSet<ResourceId>,
     /// Counts for the remaining objects.
     pub tally: Tally,
-    /// The first object that the planner left out, and why.
     #[serde(default)]
-    pub left_out: Option<(ResourceId, String)>,
+    pub details: Details,
     /// Empty unless the folder is shared.
     #[serde(default)]
     pub findings: crate::applier::Findings,
+}
+
+/// What a plan found out about single objects, apart from refusals.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Details {
+    /// The fields that differ.
+    #[serde(with = "crate::record::as_pairs")]
+    pub fields: BTreeMap<ResourceId, Vec<String>>,
+    /// The objects that differ and are not written, although nobody asked for that.
+    #[serde(with = "crate::record::as_pairs")]
+    pub omitted: BTreeMap<ResourceId, Refusal>,
+    /// The objects of a commit window that are left out, on purpose or not.
+    #[serde(with = "crate::record::as_pairs")]
+    pub left_out: BTreeMap<ResourceId, status_store::Cause>,
+    /// The values that cannot be compared with Git, as keyed digests.
+    #[serde(with = "crate::record::as_pairs")]
+    pub opaque: BTreeMap<ResourceId, manifests::plan::OpaqueValues>,
+    /// The objects whose replica count an autoscaler has changed.
+    pub scaled: BTreeSet<ResourceId>,
 }
 
 /// The writes that reached the remote.

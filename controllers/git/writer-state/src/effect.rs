@@ -67,6 +67,33 @@ impl DropReason {
         }
     }
 
+    /// Returns the reason and remedy for users.
+    pub fn cause(self) -> status_store::Cause {
+        let (message, remedy) = match self {
+            Self::Suspended => (
+                "the GitTarget was suspended",
+                "clear spec.suspend; a snapshot then writes the state of existing objects, without authors",
+            ),
+            Self::FolderChanged => (
+                "the GitTarget has another folder now",
+                "a snapshot writes the state of existing objects there, without authors",
+            ),
+            Self::TargetMissing | Self::TargetGone | Self::BranchGivenUp => (
+                "the GitTarget was not mirrored to the branch any more",
+                "fix what its conditions report; a snapshot then writes the state of existing objects, without authors",
+            ),
+            Self::PushRefused => (
+                "the Git host refused the push, and the GitTarget was deleted or lost its grant",
+                "make the change in Git",
+            ),
+        };
+        status_store::Cause {
+            reason: format!("{self:?}"),
+            message: message.to_owned(),
+            remedy: remedy.to_owned(),
+        }
+    }
+
     /// Returns whether authors were lost unintentionally. The other reasons follow directly from a user's action.
     pub fn is_loss(self) -> bool {
         match self {

@@ -68,8 +68,8 @@ pub enum BranchMessage {
         collection: Collection,
         adoption: model::Adoption,
     },
-    /// A user has acknowledged the documents that gaps left in the target's folder.
-    AcknowledgeGaps(TargetKey),
+    /// A request about the target's record of unwritten changes.
+    Record(TargetKey, RecordRequest),
     /// Sets the committer of later commits.
     UseCommitter(Signature),
     /// The credential or the remote's connection settings changed: retry immediately.
@@ -90,6 +90,18 @@ pub enum BranchMessage {
     Drain,
     /// The branch is being released: publish or refuse the remaining writes, then stop.
     Retire,
+}
+
+/// A request about a record of unwritten changes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecordRequest {
+    /// A user has seen the entries that no comparison can end.
+    Acknowledge,
+    /// The status has kept these entries, and counted `unnamed` more. Only the first such request has an effect.
+    Restore {
+        entries: Vec<status_store::Unwritten>,
+        unnamed: usize,
+    },
 }
 
 /// An accepted change. It stays in the journal until it is settled.

@@ -121,12 +121,8 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         folder,
         layout: target.layout.clone(),
         stale_recipients: target.stale_recipients.clone(),
-        unwritten: std::sync::Arc::default(),
-        refused: target
-            .refused
-            .values()
-            .map(|(refusal, _)| refusal.clone())
-            .collect(),
+        unwritten: target.record.view(),
+        uncompared: state.uncompared(key, target),
         collections: target.collections.clone(),
         retention: target.retention(),
         last_commit: target.last_commit.clone(),
@@ -134,13 +130,12 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
             + closed
             + decided
             + recovered
-            + state.deferred_removals(key)
+            + state.deferred_changes(key)
             + state.parked_changes(Some(key)),
         resync_needed: target.resync_needed(),
         unpublished_deletions: state.unpublished_deletions(key),
-        gaps: state.open_gaps(key),
-        unobserved: state.unobserved(key),
-        controller_owned: target.owned.documented.clone(),
+        gaps: state.open_gaps(key, target),
+        unobserved: target.unobserved.clone(),
         shared: state.shared_view(key),
         read_request: state.read_request(key),
     }

@@ -134,9 +134,11 @@ impl SaveWrite {
             Some(DraftResult::Suspended) => Some(SUSPENDED.to_owned()),
             Some(DraftResult::FolderRefused(issues)) => describe_refusals(issues),
             Some(DraftResult::Classified(verdict)) => {
-                let left_out = verdict.left_out.as_ref();
-                describe_refusals(verdict.refused.values().filter(is_unwritten)).or_else(|| {
-                    left_out.map(|(object, why)| format!("{object} was not written: {why}"))
+                let left_out = verdict.details.left_out.first_key_value();
+                let refusals = verdict.refused.values().filter(is_unwritten);
+                describe_refusals(refusals.chain(verdict.details.omitted.values())).or_else(|| {
+                    left_out
+                        .map(|(object, why)| format!("{object} was not written: {}", why.message))
                 })
             }
             None => {

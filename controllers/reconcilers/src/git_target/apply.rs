@@ -1,10 +1,11 @@
 //! Writes the status of a GitTarget and tells the supervisor what to mirror.
 
 use kube::{Api, Resource};
+use writer::message::RecordRequest;
 
 use super::decide::{Decision, Mirror};
 use super::observe::Observed;
-use super::{Memory, sharing};
+use super::{Memory, sharing, unwritten};
 use crate::context::Context;
 use crate::events::PendingEvent;
 use crate::failure::Failure;
@@ -80,8 +81,17 @@ async fn bring_about(
     if decision.evict {
         context.supervisor.evict(&observed.key).await?;
     }
+    if let Some(restore) = unwritten::restore(observed) {
+        context
+            .supervisor
+            .update_record(&observed.key, restore)
+            .await?;
+    }
     if let (true, Some(order)) = (decision.ls_remote, &memory.order) {
-        context.supervisor.acknowledge_gaps(&observed.key).await?;
+        context
+            .supervisor
+            .update_record(&observed.key, RecordRequest::Acknowledge)
+            .await?;
         context.supervisor.refresh(&order.branch).await?;
         context.supervisor.resync(&observed.key, None).await?;
     }

@@ -10,7 +10,9 @@ use status_store::{StreamState, TargetStreams};
 use supervisor::MirrorOrder;
 
 use super::observe::Observed;
-use super::{admission, coordination, deletions, gates, layout, owned, sharing};
+use super::{
+    admission, coordination, deletions, gates, in_sync, layout, owned, sharing, unwritten,
+};
 use crate::convert::{conditions, times};
 use crate::place::is_leaving;
 use crate::settings::Settings;
@@ -131,15 +133,14 @@ fn evaluate(
     let readiness = readiness(observed, problem, encryption, rules, mirror);
     let mut set = readiness.conditions();
     let refused = gates::refused_objects(observed);
-    if let (Some(first), false) = (refused.first(), readiness.suspended) {
+    if let (Some((first, count)), false) = (refused, readiness.suspended) {
         let object = first
             .object
             .as_ref()
             .map(|id| format!("{id}: "))
             .unwrap_or_default();
         let message = format!(
-            "the folder mirrors the source cluster, except {} object(s) that are refused; first: {object}{first}",
-            refused.len()
+            "changes are written to the folder, except {count} object(s) that are refused; first: {object}{first}"
         );
         set.succeed_with(Reason::Succeeded.as_str(), message);
     }
@@ -152,6 +153,7 @@ fn evaluate(
     sharing::note(observed, &mut set);
     deletions::note(observed, &mut set);
     owned::note(observed, &mut set);
+    in_sync::note(observed, &mut set);
     set
 }
 
@@ -226,6 +228,7 @@ fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
             .filter(|_| !suspended)
             .and_then(retention),
         unobserved_deletions: deletions::status(observed),
+        unwritten: unwritten::status(observed),
         placement: layout::placement(observed, before.placement),
         stale_recipient_files: view
             .and_then(|view| Some(count(view.stale_recipients.as_ref()?.files))),
@@ -278,6 +281,6 @@ fn retention(kept: &status_store::Retention) -> Option<Retention> {
     })
 }
 
-fn count(number: usize) -> i32 {
+pub(super) fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }

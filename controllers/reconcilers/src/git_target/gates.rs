@@ -8,7 +8,7 @@ use policy::{
 };
 use status_store::{
     ApiHealth, CollectionProgress, FolderState, IntakeState, Publication, PublicationErrorKind,
-    RuleResolution, StreamState, TargetView,
+    RuleResolution, StreamState, TargetView, UnwrittenKind,
 };
 
 use super::observe::Observed;
@@ -152,25 +152,22 @@ pub(super) fn target_view(observed: &Observed) -> Option<&TargetView> {
 
 /// Fails the gate while sensitive objects are refused for lack of encryption. The other objects are still mirrored.
 pub(super) fn encryption(observed: &Observed, configured: EncryptionGate) -> EncryptionGate {
-    let refused = target_view(observed)
-        .into_iter()
-        .flat_map(|view| &view.refused);
-    let mut refused =
-        refused.filter(|refusal| refusal.code == RefusalCode::EncryptionNotConfigured);
+    let refused = refused(observed, |code| {
+        code == RefusalCode::EncryptionNotConfigured
+    });
     let is_suspended = observed.subject.object.spec.suspend.unwrap_or(false);
     let is_usable = matches!(
         configured,
         EncryptionGate::NotRequired | EncryptionGate::Ready { .. }
     );
-    let Some(first) = refused.next().filter(|_| is_usable && !is_suspended) else {
+    let Some((first, count)) = refused.filter(|_| is_usable && !is_suspended) else {
         return configured;
     };
     let object = first.object.as_ref().map(|id| format!("{id}: "));
     EncryptionGate::Problem {
         kind: EncryptionProblem::ObjectsRefused,
         message: format!(
-            "{} sensitive object(s) are refused, the others are mirrored; first: {}{first}",
-            1 + refused.count(),
+            "{count} sensitive object(s) are refused, the others are mirrored; first: {}{first}",
             object.unwrap_or_default()
         ),
     }
@@ -180,20 +177,16 @@ pub(super) fn path(observed: &Observed) -> PathGate {
     let Some(view) = target_view(observed) else {
         return PathGate::NotChecked;
     };
-    let refused: Vec<&Refusal> = match &view.folder {
+    let refused = match &view.folder {
         FolderState::NotChecked => return PathGate::NotChecked,
-        FolderState::Refused(issues) => issues.iter().collect(),
-        FolderState::Accepted => view
-            .refused
-            .iter()
-            .filter(|refusal| is_about_the_folder(refusal.code))
-            .collect(),
+        FolderState::Refused(issues) => issues.first().map(|first| (first, issues.len())),
+        FolderState::Accepted => refused(observed, is_about_the_folder),
     };
-    match refused.split_first() {
+    match refused {
         None => PathGate::Accepted,
-        Some((first, more)) => PathGate::Refused {
-            first: Box::new((*first).clone()),
-            more: more.len(),
+        Some((first, count)) => PathGate::Refused {
+            first: Box::new(first.clone()),
+            more: count - 1,
         },
     }
 }
@@ -211,12 +204,11 @@ fn is_about_the_folder(code: RefusalCode) -> bool {
 }
 
 pub(super) fn render(observed: &Observed) -> RenderGate {
-    let Some(view) = target_view(observed) else {
+    if target_view(observed).is_none() {
         return RenderGate::Rechecking;
-    };
-    let differs = |refusal: &&Refusal| refusal.code == RefusalCode::RenderDoesNotMatchLive;
-    match view.refused.iter().find(differs) {
-        Some(refusal) => RenderGate::Differs {
+    }
+    match refused(observed, |code| code == RefusalCode::RenderDoesNotMatchLive) {
+        Some((refusal, _)) => RenderGate::Differs {
             message: refusal.to_string(),
         },
         None => RenderGate::Matches,
@@ -224,13 +216,20 @@ pub(super) fn render(observed: &Observed) -> RenderGate {
 }
 
 /// Returns the objects that cannot be written without anything being wrong with the folder.
-pub(super) fn refused_objects(observed: &Observed) -> Vec<&Refusal> {
-    let counts = |refusal: &&Refusal| {
-        !is_about_the_folder(refusal.code) && refusal.code != RefusalCode::RenderDoesNotMatchLive
-    };
-    target_view(observed)
-        .map(|view| view.refused.iter().filter(counts).collect())
-        .unwrap_or_default()
+pub(super) fn refused_objects(observed: &Observed) -> Option<(&Refusal, usize)> {
+    refused(observed, |code| {
+        !is_about_the_folder(code) && code != RefusalCode::RenderDoesNotMatchLive
+    })
+}
+
+/// Returns the first of the planner's refusals whose reason matches, and their number.
+fn refused(
+    observed: &Observed,
+    matches: impl Fn(RefusalCode) -> bool,
+) -> Option<(&Refusal, usize)> {
+    target_view(observed)?
+        .unwritten
+        .find(UnwrittenKind::Refused, matches)
 }
 
 pub(super) fn outage(observed: &Observed) -> Option<Outage> {

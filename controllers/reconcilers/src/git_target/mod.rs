@@ -7,6 +7,7 @@ mod decide;
 pub(crate) mod deletions;
 mod encryption;
 mod gates;
+mod in_sync;
 mod layout;
 mod observe;
 pub(crate) mod observers;
@@ -15,6 +16,7 @@ pub(crate) mod refusal_hint;
 mod sharing;
 #[cfg(test)]
 mod tests;
+mod unwritten;
 pub(crate) mod watches;
 
 pub(crate) use admission::admitted;

@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use model::TargetKey;
-use status_store::{FolderState, MAX_EXPLAINED, TargetView};
+use status_store::{FolderState, MAX_EXPLAINED, TargetView, UnwrittenKind};
 
 /// Kubernetes rejects a longer message of a condition.
 const MAX_MESSAGE: usize = 32_768;
@@ -21,9 +21,14 @@ pub(super) fn add(conditions: &mut [Condition], target: &TargetKey, view: &Targe
         FolderState::Refused(issues) => issues.as_slice(),
         FolderState::NotChecked | FolderState::Accepted => &[],
     };
-    let refusals = || issues.iter().chain(&view.refused);
+    let refused = view
+        .unwritten
+        .entries
+        .iter()
+        .filter(|it| it.kind == UnwrittenKind::Refused);
+    let refusals = || issues.iter().chain(refused.clone().map(|it| &it.refusal));
     let mut hint = of(target);
-    if let omitted @ 1.. = refusals().count().saturating_sub(MAX_EXPLAINED) {
+    if let omitted @ 1.. = (issues.len() + view.unwritten.total()).saturating_sub(MAX_EXPLAINED) {
         hint += &format!(" (it shows the first {MAX_EXPLAINED} and omits {omitted})");
     }
     for condition in conditions {

@@ -18,6 +18,7 @@ use status_store::{
 };
 use supervisor::TargetEncryption;
 
+mod in_sync;
 mod sharing;
 
 use super::decide::{Decision, Mirror, decide};
@@ -378,7 +379,10 @@ fn an_outage_is_reported_as_reconciling_and_does_not_stop_mirroring() {
 fn each_refusal_is_reported_on_its_matching_condition() {
     let with = |code| {
         let view = TargetView {
-            refused: vec![refusal(code)],
+            unwritten: in_sync::record(vec![in_sync::entry(
+                status_store::UnwrittenKind::Refused,
+                refusal(code),
+            )]),
             ..mirrored(CollectionProgress::Published)
         };
         Observed {

@@ -187,12 +187,12 @@ impl Supervisor {
                 }
             }
             Command::SourceOf(target, reply) => drop(reply.send(self.source_of(&target).cloned())),
-            Command::AcknowledgeGaps(target) => {
+            Command::Record(target, request) => {
                 let placement = self.placements.get(&target);
                 if let Some(slot) = placement.and_then(|it| self.branches.get(&it.order.branch)) {
                     let _gone = slot
                         .handle
-                        .notify(BranchMessage::AcknowledgeGaps(target))
+                        .notify(BranchMessage::Record(target, request))
                         .await;
                 }
             }

@@ -290,3 +290,35 @@ fn deleting_the_namespace_of_a_target_removes_nothing_from_its_folder() {
     env.stop_operator().unwrap();
     assert_eq!(env.repository.files("main").unwrap(), files);
 }
+
+#[test]
+fn a_deletion_during_a_suspension_is_reported_across_a_restart_until_its_object_is_back() {
+    let options = EnvOptions::default();
+    let mut env = start_without_mirror(&options, &["gone".to_owned()]);
+    env.apply_mirror(&options).unwrap();
+    let wait = |env: &TestEnv, expected| {
+        env.conditions(TEAM, "gittarget/demo")
+            .wait_for("InSync", expected)
+            .unwrap()
+    };
+    wait(&env, ["True", "Succeeded", ""]);
+    patch_target(&env, &json!({"spec": {"suspend": true}}));
+    wait(&env, ["False", "Suspended", ""]);
+    env.admin
+        .run(&["delete", "configmap/gone", "-n", TEAM])
+        .unwrap();
+    wait::until("the deletion to be in the status", wait::GENEROUS, || {
+        let target = env
+            .admin
+            .json(&["get", "gittarget/demo", "-n", TEAM])
+            .ok()?;
+        (target["status"]["unwritten"]["count"] == 1).then_some(())
+    })
+    .unwrap();
+    env.stop_operator().unwrap();
+    patch_target(&env, &json!({"spec": {"suspend": false}}));
+    env.start_operator().unwrap();
+    wait(&env, ["False", "ChangesNotWritten", "/gone: Suspended"]);
+    env.admin.apply(&config_map("gone").to_string()).unwrap();
+    wait(&env, ["True", "Succeeded", ""]);
+}

@@ -8,8 +8,10 @@ use std::collections::BTreeSet;
 use model::{Now, TargetKey};
 use status_store::PublicationErrorKind;
 
+use super::changes::Outcome;
 use super::{BranchState, WriteId};
 use crate::effect::DropReason;
+use crate::journal::Numbers;
 
 const SAVE_DROPPED: &str = "the host refused the push, and the commit was dropped because the GitTarget was deleted or \
                             lost its grant";
@@ -62,6 +64,12 @@ impl BranchState {
             } else {
                 self.let_go(key, write.numbers.clone(), DropReason::PushRefused);
             }
+            self.settle_write(
+                id,
+                key,
+                Numbers::default(),
+                &Outcome::Dropped(DropReason::PushRefused),
+            );
             self.applies.note_write_settled(id, false);
             self.targets.resync_overlapping(&write.target.folder);
             // A later save without a commit of its own has found its content in the dropped one.

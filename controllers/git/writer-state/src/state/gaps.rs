@@ -1,31 +1,28 @@
-//! The documents that a gap in the watch history left without an object.
+//! Gaps in the watch history, and the documents that they left without an object.
 //!
-//! Their objects may have been deleted unobserved, or may never have existed, so they are kept and reported. A report
-//! lasts until the object is back, the document is gone, or a user acknowledges it.
+//! Those objects may have been deleted unobserved, or may never have existed, so the documents are kept and recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::PruneMode;
-use model::{Collection, Gap, ResourceId, Snapshot, TargetKey};
-use status_store::Unobserved;
+use model::{Collection, Gap, Now, RefusalCode, ResourceId, Snapshot, TargetKey};
+use status_store::{Unobserved, UnwrittenKind};
 
-use super::{BranchState, Draft, DraftKind};
+use super::unwritten::entries;
+use super::{BranchState, TargetState};
 use crate::effect::{Effect, Occurrence};
 use crate::message::{BranchMessage, Event};
 
 /// How many documents a report names.
 const NAMED_DOCUMENTS: usize = 20;
 
+/// The gaps of the snapshots that were not planned yet, or whose folder was refused.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Gaps(BTreeMap<TargetKey, BTreeMap<Collection, CollectionGaps>>);
+pub(super) struct Gaps(BTreeMap<TargetKey, BTreeMap<Collection, Gap>>);
 
-#[derive(Debug, Clone, Default)]
-struct CollectionGaps {
-    /// The gap of a snapshot that was not planned yet, or whose folder was refused.
-    unevaluated: Option<Gap>,
-    /// The gap that left `documents`.
-    reported: Option<Gap>,
-    documents: BTreeSet<ResourceId>,
+fn widen(gaps: &mut BTreeMap<Collection, Gap>, collection: &Collection, gap: Gap) {
+    let known = gaps.entry(collection.clone()).or_insert(gap);
+    *known = Gap::covering([*known, gap]).unwrap_or(gap);
 }
 
 impl Gaps {
@@ -37,27 +34,23 @@ impl Gaps {
         } = event
             && let Some(gap) = snapshot.gap
         {
-            let known = self.entry(&snapshot.target, &snapshot.collection);
-            known.unevaluated = Gap::covering(known.unevaluated.into_iter().chain([gap]));
+            widen(
+                self.0.entry(snapshot.target.clone()).or_default(),
+                &snapshot.collection,
+                gap,
+            );
         }
     }
 
     /// Adds the gap of earlier snapshots that could not be planned.
     pub(super) fn carry_over(&self, snapshot: &mut Snapshot) {
-        let known = self
-            .of(&snapshot.target)
-            .find(|(collection, _)| **collection == snapshot.collection);
-        let earlier = known.and_then(|(_, known)| known.unevaluated);
-        snapshot.gap = Gap::covering(earlier.into_iter().chain(snapshot.gap));
+        snapshot.gap = Gap::covering(self.of(snapshot).into_iter().chain(snapshot.gap));
     }
 
-    /// Forgets the gaps of a collection that is not mirrored.
     pub(super) fn forget(&mut self, target: &TargetKey, collection: &Collection) {
-        self.update(target, |of, known| {
-            if of == collection {
-                *known = CollectionGaps::default();
-            }
-        });
+        if let Some(gaps) = self.0.get_mut(target) {
+            gaps.remove(collection);
+        }
     }
 
     /// Forgets the gaps of a target that leaves. Its checkpoints bring them back when it returns.
@@ -65,136 +58,95 @@ impl Gaps {
         self.0.remove(target);
     }
 
-    pub(super) fn acknowledge(&mut self, target: &TargetKey) {
-        self.update(target, |_, known| known.documents.clear());
-    }
-
-    /// Stops reporting documents that are gone or have an object again.
-    pub(super) fn resolve<'a>(
-        &mut self,
-        target: &TargetKey,
-        objects: impl Iterator<Item = &'a ResourceId> + Clone,
-    ) {
-        self.update(target, |_, known| {
-            for id in objects.clone() {
-                known.documents.remove(id);
-            }
-        });
-    }
-
-    /// Returns the objects of all reported documents, by target.
-    pub(super) fn documents(&self) -> BTreeMap<TargetKey, Vec<ResourceId>> {
-        let objects = |target| {
-            self.of(target)
-                .flat_map(|(_, known)| known.documents.iter().cloned())
-                .collect()
-        };
-        self.0
-            .keys()
-            .map(|target| (target.clone(), objects(target)))
-            .collect()
-    }
-
     /// Returns the gaps that the next process has to evaluate again.
-    pub(super) fn open(&self, target: &TargetKey) -> BTreeMap<Collection, Gap> {
-        let open = self.of(target).filter_map(|(collection, known)| {
-            let gap = Gap::covering(known.unevaluated.into_iter().chain(known.reported))?;
-            Some((collection.clone(), gap))
-        });
-        open.collect()
-    }
-
-    pub(super) fn report(&self, target: &TargetKey) -> Option<Unobserved> {
-        let all = || self.of(target).map(|(_, known)| known);
-        let documents = all().flat_map(|known| &known.documents);
-        Some(Unobserved {
-            gap: Gap::covering(all().filter_map(|known| known.reported))?,
-            count: all().map(|known| known.documents.len()).sum(),
-            objects: documents.take(NAMED_DOCUMENTS).cloned().collect(),
-        })
-    }
-
-    fn of<'a>(
-        &'a self,
-        target: &TargetKey,
-    ) -> impl Iterator<Item = (&'a Collection, &'a CollectionGaps)> + use<'a> {
-        self.0.get(target).into_iter().flatten()
-    }
-
-    fn entry(&mut self, target: &TargetKey, collection: &Collection) -> &mut CollectionGaps {
-        let collections = self.0.entry(target.clone()).or_default();
-        collections.entry(collection.clone()).or_default()
-    }
-
-    fn update(
-        &mut self,
-        target: &TargetKey,
-        mut change: impl FnMut(&Collection, &mut CollectionGaps),
-    ) {
-        let Some(collections) = self.0.get_mut(target) else {
-            return;
-        };
-        collections.retain(|collection, known| {
-            change(collection, known);
-            known.reported = known.reported.filter(|_| !known.documents.is_empty());
-            known.reported.or(known.unevaluated).is_some()
-        });
-        if collections.is_empty() {
-            self.0.remove(target);
+    pub(super) fn open(&self, key: &TargetKey, target: &TargetState) -> BTreeMap<Collection, Gap> {
+        let mut open = target.reported_gaps.clone();
+        for (collection, gap) in self.0.get(key).into_iter().flatten() {
+            widen(&mut open, collection, *gap);
         }
+        open
+    }
+
+    fn of(&self, snapshot: &Snapshot) -> Option<Gap> {
+        self.0
+            .get(&snapshot.target)?
+            .get(&snapshot.collection)
+            .copied()
     }
 }
 
+impl TargetState {
+    /// Derives the report of unobserved deletions from the record.
+    pub(super) fn summarize_gaps(&mut self) {
+        let entries = self
+            .record
+            .of_reason(UnwrittenKind::Deletion, RefusalCode::HistoryUnavailable);
+        let documents: Vec<_> = entries
+            .filter_map(|it| it.refusal.object.as_ref().zip(it.period))
+            .collect();
+        let gaps = self.collections.keys().filter_map(|collection| {
+            let own = documents.iter().filter(|(id, _)| collection.holds(id));
+            Some((collection.clone(), Gap::covering(own.map(|(_, gap)| *gap))?))
+        });
+        self.reported_gaps = gaps.collect();
+        self.unobserved = report(&documents);
+    }
+}
+
+fn report(documents: &[(&ResourceId, Gap)]) -> Option<Unobserved> {
+    Some(Unobserved {
+        gap: Gap::covering(documents.iter().map(|(_, gap)| *gap))?,
+        count: documents.len(),
+        objects: documents
+            .iter()
+            .take(NAMED_DOCUMENTS)
+            .map(|(id, _)| (*id).clone())
+            .collect(),
+    })
+}
+
 impl BranchState {
-    /// Updates the reports with the documents that a planned draft retained. Called before the target records those.
-    pub(super) fn evaluate_gaps(
+    /// Records what the gap of a planned snapshot may hide. Called before the target takes the retained documents.
+    pub(super) fn evaluate_gap(
         &mut self,
-        draft: &Draft,
+        now: Now,
+        snapshot: &Snapshot,
         retained: &BTreeSet<ResourceId>,
         effects: &mut Vec<Effect>,
     ) {
-        let key = draft.target_key();
-        let snapshot = match &draft.kind {
-            DraftKind::Resync(snapshot) => snapshot,
-            DraftKind::Window { entries, .. } => {
-                let objects = entries.iter().map(|entry| entry.object_id());
-                return self
-                    .gaps
-                    .resolve(key, objects.filter(|id| !retained.contains(id)));
-            }
-        };
-        let Some(target) = self.targets.get(key) else {
+        let (Some(target), Some(gap)) = (self.targets.get_mut(&snapshot.target), snapshot.gap)
+        else {
             return;
         };
-        // In the other modes, an observed deletion would have made no difference.
-        let gap = snapshot
-            .gap
-            .filter(|_| target.config.prune == PruneMode::OnEvent);
+        if target.config.coordination.is_some() {
+            target.record.insert(entries::unobserved_period(now, gap));
+        }
         let before = target.retained.get(&snapshot.collection);
-        let is_new = |id: &&ResourceId| before.is_none_or(|before| !before.contains(id));
-        let found = gap.map(|gap| (gap, Vec::from_iter(retained.iter().filter(is_new).cloned())));
-        if let Some((gap, found)) = found.filter(|(_, found)| !found.is_empty()) {
-            let known = self.gaps.entry(key, &snapshot.collection);
-            known.reported = Gap::covering(known.reported.into_iter().chain([gap]));
-            known.documents.extend(found.iter().cloned());
-            let documents = Unobserved {
-                gap,
-                count: found.len(),
-                objects: found.into_iter().take(NAMED_DOCUMENTS).collect(),
-            };
-            let target = key.clone();
+        let is_new = |id: &&ResourceId| {
+            // In the other modes, an observed deletion would have made no difference.
+            target.config.prune == PruneMode::OnEvent
+                && before.is_none_or(|before| !before.contains(id))
+                && !target.record.has(id, |entry| entry.is_deletion)
+        };
+        let found: Vec<_> = retained.iter().filter(is_new).map(|id| (id, gap)).collect();
+        for (id, _) in &found {
+            target
+                .record
+                .insert(entries::unobserved_deletion(now, id, gap));
+        }
+        if let Some(documents) = report(&found) {
+            let target = snapshot.target.clone();
             effects.push(Effect::Announce(Box::new(Occurrence::Unobserved {
                 target,
                 documents,
             })));
         }
-        self.gaps.update(key, |collection, known| {
-            if *collection == snapshot.collection {
-                known.documents.retain(|id| retained.contains(id));
-                known
-                    .unevaluated
-                    .take_if(|gap| snapshot.gap.is_some_and(|evaluated| evaluated.to >= gap.to));
-            }
-        });
+        if self
+            .gaps
+            .of(snapshot)
+            .is_some_and(|known| gap.to >= known.to)
+        {
+            self.gaps.forget(&snapshot.target, &snapshot.collection);
+        }
     }
 }

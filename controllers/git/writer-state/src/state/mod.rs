@@ -3,12 +3,14 @@
 //! [`BranchState::step`] takes a time and an event and returns effects. It owns all mutable state of a branch.
 //! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
 //! [`permit`] gates cycles, [`recovery`] handles a previous writer's journal, and [`shutdown`] ends the writer. This
-//! file sequences them.
+//! file sequences them. [`changes`] follows each change to its outcome, and [`unwritten`] records what is not in Git.
 //!
 //! [`saves`] and [`applies`] keep the state of CommitRequests and of shared folders private, and do not know
 //! [`BranchState`]. They return what the branch must do.
 
 mod applies;
+mod changes;
+mod deferred;
 mod eviction;
 mod gaps;
 mod outcome;
@@ -24,6 +26,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod unpublished_deletions;
+mod unwritten;
 mod window;
 mod writes;
 
@@ -42,7 +45,7 @@ use status_store::{
 use crate::cycle::{CycleRequest, Unanswered};
 use crate::effect::{DropReason, Dropped, Effect};
 use crate::journal::Settled;
-use crate::message::{BranchMessage, Event};
+use crate::message::{BranchMessage, Event, RecordRequest};
 use crate::save::SaveStatuses;
 use permit::CycleState;
 use recovery::Recovery;
@@ -51,6 +54,7 @@ pub use retry::RetryClock;
 pub use shutdown::FINAL_PUSH_TIMEOUT;
 use shutdown::{Drain, Stopping};
 pub use targets::{TargetState, Targets};
+pub use unwritten::entries::kept_document;
 pub use window::OpenWindow;
 use writes::WriteQueue;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
@@ -131,6 +135,8 @@ pub struct BranchState {
     recovery: Recovery,
     saves: saves::Saves,
     removals: Removals,
+    deferred: deferred::DeferredEdits,
+    changes: changes::Changes,
     evictions: eviction::Evictions,
     unpublished_deletions: unpublished_deletions::UnpublishedDeletions,
     gaps: gaps::Gaps,
@@ -146,6 +152,9 @@ pub struct BranchState {
 
 /// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
 const RECHECK_INTERVAL: Millis = 10_000;
+
+/// How often it is read while a target has other unwritten changes, which can last.
+const UNWRITTEN_INTERVAL: Millis = 60_000;
 /// How often it is read while a pull request's branch exists, to notice the merge and changes of the parent.
 const PULL_REQUEST_INTERVAL: Millis = 60_000;
 
@@ -174,6 +183,8 @@ impl BranchState {
             recovery: Recovery::default(),
             saves: saves::Saves::default(),
             removals: Removals::default(),
+            deferred: deferred::DeferredEdits::default(),
+            changes: changes::Changes::default(),
             evictions: eviction::Evictions::default(),
             unpublished_deletions: unpublished_deletions::UnpublishedDeletions::default(),
             gaps: gaps::Gaps::default(),
@@ -192,6 +203,7 @@ impl BranchState {
         self.step_time = now;
         self.unpublished_deletions.note(&event);
         self.gaps.note(&event);
+        self.changes.note(&event);
         match event {
             Event::Recovered {
                 deliveries,
@@ -213,6 +225,7 @@ impl BranchState {
             Event::CycleLost => self.take_loss(now),
             Event::ShutDown => self.shut_down(now),
         }
+        self.resume_edits();
         self.resume_removals(now);
         self.close_window_if_due(now);
         self.close_window_if_full(now);
@@ -221,13 +234,19 @@ impl BranchState {
         let settled = self
             .saves
             .tidy(now, &self.targets, &self.writes, is_recovering);
-        self.settle_all(settled);
+        self.settle_saves(settled);
         self.advance_applies(now);
         effects.extend(
             self.applies
                 .take_occurrences()
                 .map(|it| Effect::Announce(Box::new(it))),
         );
+        for (key, target) in self.targets.all_mut() {
+            if !target.uncompared.is_empty() && self.applies.has_caught_up(key) {
+                target.uncompared.clear();
+            }
+            target.summarize_unwritten(now);
+        }
         self.settle_intake();
         self.report_settled(&mut effects);
         self.report_dropped(&mut effects);
@@ -272,7 +291,7 @@ impl BranchState {
 
     /// Returns the reports about changes since the last call, in order.
     pub fn take_change_reports(&mut self) -> Vec<status_store::ChangeReport> {
-        Vec::new()
+        self.changes.take_reports()
     }
 
     /// Returns the status of every save.
@@ -348,13 +367,19 @@ impl BranchState {
                 collection,
                 adoption,
             } => self.take_adoption(&target, &collection, adoption),
-            BranchMessage::AcknowledgeGaps(target) => self.gaps.acknowledge(&target),
+            BranchMessage::Record(key, request) => match (self.targets.get_mut(&key), request) {
+                (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
+                (Some(target), RecordRequest::Restore { entries, unnamed }) => {
+                    self.ls_remote_wanted |= target.restore(now, entries, unnamed);
+                }
+                (None, _) => {}
+            },
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
             BranchMessage::Save(accepted) => self.take_save(now, accepted),
             BranchMessage::ForgetSave(uid) => {
                 let settled = self.saves.forget(&uid);
-                self.settle_all(settled);
+                self.settle_saves(settled);
             }
             BranchMessage::Applier(claim, report) => {
                 let tip = self.tip().cloned();
@@ -397,6 +422,7 @@ impl BranchState {
         let interval = recheck
             .into_iter()
             .chain(is_proposed.then_some(PULL_REQUEST_INTERVAL))
+            .chain(self.targets.has_unwritten().then_some(UNWRITTEN_INTERVAL))
             .chain(self.settings.refresh_interval)
             .min();
         let refresh = match (&self.base, interval) {
@@ -446,6 +472,7 @@ impl BranchState {
         if self.stopped || !matches!(self.cycle, CycleState::Waits { .. }) {
             return;
         }
+        self.defer_later_drafts();
         let request = CycleRequest {
             evicted: self.evicted_writes(),
             trusted: self.trusted && self.unanswered.is_empty(),
@@ -548,12 +575,22 @@ impl BranchState {
         self.unpublished_deletions.oldest(target)
     }
 
-    pub(crate) fn open_gaps(&self, target: &TargetKey) -> BTreeMap<Collection, Gap> {
-        self.gaps.open(target)
+    pub(crate) fn open_gaps(
+        &self,
+        key: &TargetKey,
+        target: &TargetState,
+    ) -> BTreeMap<Collection, Gap> {
+        self.gaps.open(key, target)
     }
 
-    pub(crate) fn unobserved(&self, target: &TargetKey) -> Option<status_store::Unobserved> {
-        self.gaps.report(target)
+    pub(crate) fn uncompared(
+        &self,
+        key: &TargetKey,
+        target: &TargetState,
+    ) -> Option<status_store::Uncompared> {
+        let (count, first) = (target.uncompared.len(), target.uncompared.first().cloned());
+        (count > 0 || self.applies.awaits_apply(key))
+            .then_some(status_store::Uncompared { count, first })
     }
 
     pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {

@@ -1,18 +1,24 @@
 //! Applies the outcome of a cycle to the state.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{Collection, CommitId, FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
-use status_store::{CollectionProgress, FolderState, ProvedBy, PublicationErrorKind, PushView};
+use model::{CommitId, FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
+use status_store::{
+    CollectionProgress, FolderState, ProvedBy, PublicationErrorKind, PushView, Unwritten,
+    UnwrittenKind,
+};
 
+use super::changes::Outcome;
+use super::deferred::refused_folder;
+use super::unwritten::{Additions, entries};
 use super::writes::{Draft, PendingWrite, WriteSource};
 use super::{Base, BranchState, CycleState};
 use crate::cycle::{
     CycleError, CycleOutcome, DraftOutcome, DraftResult, ProvedBase, Published, Replay, Verdict,
 };
 use crate::effect::{DropReason, Effect, Occurrence};
-use crate::journal::Settlement;
+use crate::save::describe_refusals;
 
 /// Maximum number of objects named in the report of a commit.
 const NAMED_OBJECTS: usize = 10;
@@ -53,8 +59,12 @@ impl BranchState {
             self.targets.reconsider_refusals();
             self.foreign = outcome.foreign;
         }
+        for (key, objects) in &outcome.changed_by_others {
+            if let Some(target) = self.targets.get_mut(key) {
+                target.note_changed_by_others(objects);
+            }
+        }
         for scan in &outcome.folders {
-            self.gaps.resolve(&scan.target, scan.removed.iter());
             if let Some(target) = self.targets.get_mut(&scan.target) {
                 let is_news = target.note_scan(scan);
                 target.note_layout(now, scan.layout.clone(), scan.commit.clone());
@@ -66,13 +76,14 @@ impl BranchState {
             }
             self.take_folder(&scan.target, scan.state.clone(), effects);
         }
+        let has_moved = outcome.lost_races > 0;
         for replay in outcome.replayed {
-            self.take_replay(replay, effects);
+            self.take_replay(now, replay, has_moved, effects);
         }
         for decided in outcome.drafts {
-            self.take_draft(now, decided, effects);
+            self.take_draft(now, decided, has_moved, effects);
         }
-        if outcome.lost_races > 0 {
+        if has_moved {
             // A draft may have been refused on an older tip than the one that was scanned.
             self.targets.forget_write_refusals();
         }
@@ -84,7 +95,7 @@ impl BranchState {
             self.retry = None;
         }
         for scan in &outcome.folders {
-            self.check_owned(scan, effects);
+            self.check_documents(scan, effects);
         }
         match outcome.cycle_error {
             None => {
@@ -170,7 +181,13 @@ impl BranchState {
         target.folder = state;
     }
 
-    fn take_draft(&mut self, now: Now, outcome: DraftOutcome, effects: &mut Vec<Effect>) {
+    fn take_draft(
+        &mut self,
+        now: Now,
+        outcome: DraftOutcome,
+        has_moved: bool,
+        effects: &mut Vec<Effect>,
+    ) {
         let Some(position) = self
             .writes
             .drafts
@@ -184,10 +201,16 @@ impl BranchState {
         };
         match outcome.result {
             DraftResult::FolderRefused(issues) => {
-                self.defer_removals(draft.target_key(), &draft.numbers);
-                self.refuse_folder(&draft, issues, effects);
+                self.refuse_folder(&draft, issues, has_moved, effects);
             }
             DraftResult::Suspended => {
+                if let (Some(target), super::DraftKind::Window { entries, .. }) =
+                    (self.targets.get_mut(draft.target_key()), &draft.kind)
+                {
+                    for entry in entries {
+                        self.ls_remote_wanted |= target.note_suspended(now, entry);
+                    }
+                }
                 let numbers = draft.numbers.clone();
                 self.let_go(draft.target_key(), numbers, DropReason::Suspended);
                 for collection in draft.collections() {
@@ -198,28 +221,63 @@ impl BranchState {
         }
     }
 
-    /// The whole folder was refused: nothing of the draft is written, and a fresh snapshot has to bring it
-    /// back once the folder is accepted.
-    fn refuse_folder(&mut self, draft: &Draft, issues: Vec<Refusal>, effects: &mut Vec<Effect>) {
-        let key = draft.target_key().clone();
-        if let Some(target) = self.targets.get_mut(&key) {
-            target.lost.extend(draft.collections());
+    /// Defers a draft whose folder was refused. If the branch `has_moved`, the last scan is not of the tip that refused it.
+    fn refuse_folder(
+        &mut self,
+        draft: &Draft,
+        issues: Vec<Refusal>,
+        has_moved: bool,
+        effects: &mut Vec<Effect>,
+    ) {
+        let key = draft.target_key();
+        let may_wait = self.targets.get_mut(key).is_some_and(|target| {
             target.refused_by_write |= target.folder == FolderState::Accepted;
-        }
-        self.take_folder(&key, FolderState::Refused(issues), effects);
+            has_moved || !target.refused_by_write
+        });
+        self.defer(draft, refused_folder(&issues), may_wait);
+        self.take_folder(key, FolderState::Refused(issues), effects);
     }
 
     fn take_verdict(
         &mut self,
         now: Now,
-        draft: &Draft,
+        draft: &Arc<Draft>,
         verdict: Verdict,
         effects: &mut Vec<Effect>,
     ) {
         let requests = self.applies.note_verdict(draft, &verdict, &self.targets);
         self.carry_out(now, requests);
-        self.evaluate_gaps(draft, &verdict.retained, effects);
         let key = draft.target_key().clone();
+        let additions = match self.targets.get_mut(&key) {
+            Some(target) => target.record_verdict(now, draft, &verdict),
+            // The target has left, but the outcome of its last changes is still reported.
+            None => Additions {
+                news: verdict.refused.values().cloned().collect(),
+                ..Additions::default()
+            },
+        };
+        self.changes.note_verdict(draft, &verdict, &additions);
+        if let Some(cause) =
+            describe_refusals(additions.opaque_edits.values().map(|it| &it.refusal))
+        {
+            self.saves
+                .fail_writes(&key, |write| write == draft.id, &cause);
+        }
+        let is_refusal = |it: &Refusal| {
+            it.object
+                .as_ref()
+                .is_some_and(|id| verdict.refused.contains_key(id))
+        };
+        let (refusals, others): (Vec<_>, _) = additions.news.into_iter().partition(is_refusal);
+        effects.extend(
+            refusals
+                .into_iter()
+                .map(|it| report_refused(&key, it))
+                .chain(reported(&key, others)),
+        );
+        if let super::DraftKind::Resync(snapshot) = &draft.kind {
+            self.evaluate_gap(now, snapshot, &verdict.retained, effects);
+        }
         if let Some(target) = self.targets.get_mut(&key) {
             target.folder = FolderState::Accepted;
             target.refused_by_write = false;
@@ -234,65 +292,30 @@ impl BranchState {
             }
             note_retained(now, draft, verdict.retained, target);
         }
-        let is_refused = !verdict.refused.is_empty();
-        self.note_refusals(draft, verdict.refused, effects);
+        let has_refusals = !verdict.refused.is_empty();
         match verdict.write {
-            Some(write) => self.writes.pending.push_back(Arc::new(write)),
-            None if is_refused => self.settle(draft.numbers.clone(), Settlement::Refused),
-            None => self.settle(draft.numbers.clone(), Settlement::Unneeded),
+            Some(write) => {
+                if write.source == WriteSource::Live {
+                    self.deferred.windows.insert(write.id, Arc::clone(draft));
+                }
+                self.writes.pending.push_back(Arc::new(write));
+            }
+            None => self.settle_write(
+                draft.id,
+                &key,
+                draft.numbers.clone(),
+                &Outcome::NoCommit { has_refusals },
+            ),
         }
     }
 
-    /// Updates the refusals of the draft's objects. A refusal lasts until the object is written.
-    fn note_refusals(
+    fn take_replay(
         &mut self,
-        draft: &Draft,
-        refused: BTreeMap<ResourceId, Refusal>,
+        now: Now,
+        replay: Replay,
+        has_moved: bool,
         effects: &mut Vec<Effect>,
     ) {
-        let key = draft.target_key().clone();
-        let Some(target) = self.targets.get_mut(&key) else {
-            // The target has left, but the outcome of its last changes is still reported.
-            let reported = refused.into_values();
-            effects.extend(reported.map(|refusal| report_refused(&key, refusal)));
-            return;
-        };
-        let collection_of =
-            |id: &ResourceId| draft.collections().into_iter().find(|one| one.holds(id));
-        let is_covered = |id: &ResourceId| match &draft.kind {
-            super::DraftKind::Window { entries, .. } => entries
-                .iter()
-                .any(|entry| entry.object_id() == id && !is_partial(entry)),
-            super::DraftKind::Resync(snapshot) => snapshot.collection.holds(id),
-        };
-        if let super::DraftKind::Window { entries, .. } = &draft.kind {
-            // Writing some fields of an object does not show whether its other ones are still refused.
-            for entry in entries.iter().filter(|entry| is_partial(entry)) {
-                if target.refused.contains_key(entry.object_id())
-                    && !refused.contains_key(entry.object_id())
-                {
-                    target.lost.insert(entry.collection.clone());
-                }
-            }
-        }
-        let known = std::mem::take(&mut target.refused);
-        target.refused = known
-            .iter()
-            .filter(|(id, _)| !is_covered(id))
-            .map(|(id, why)| (id.clone(), why.clone()))
-            .collect();
-        for (id, refusal) in refused {
-            let news = known.get(&id).is_none_or(|(before, _)| *before != refusal);
-            if news {
-                let refusal = refusal.clone();
-                effects.push(report_refused(&key, refusal));
-            }
-            let collection: Option<Collection> = collection_of(&id);
-            target.refused.insert(id, (refusal, collection));
-        }
-    }
-
-    fn take_replay(&mut self, replay: Replay, effects: &mut Vec<Effect>) {
         let Some(position) = self
             .writes
             .pending
@@ -302,64 +325,72 @@ impl BranchState {
             return;
         };
         let before = Arc::clone(&self.writes.pending[position]);
-        let how = if replay.refusals.is_empty() {
-            Settlement::Unneeded
-        } else {
-            Settlement::Refused
-        };
-        let of_folder = |refusal: &Refusal| refusal.scope == RefusalScope::Folder;
-        let is_folder_refused = replay.refusals.iter().any(of_folder);
-        self.refuse_pending(&before, replay.refusals, effects);
-        match replay.write {
-            Some(write) => self.writes.pending[position] = Arc::new(write),
-            None => {
-                if is_folder_refused {
-                    self.defer_removals(&before.target.key, &before.numbers);
-                } else {
-                    self.settle(before.numbers.clone(), how);
-                }
-                self.writes.pending.remove(position);
-                self.applies.note_write_settled(before.id, false);
-                self.advance_published(&before);
+        let key = &before.target.key;
+        let has_refusals = !replay.refusals.is_empty();
+        if has_refusals {
+            for collection in &before.collections {
+                self.targets.note_lost(key, collection.clone());
             }
         }
+        if replay
+            .refusals
+            .iter()
+            .any(|it| it.scope == RefusalScope::Folder)
+        {
+            self.changes
+                .finish_snapshot(before.id, &refused_folder(&replay.refusals));
+            if self.targets.get(key).is_none() {
+                effects.extend(reported(key, replay.refusals.clone()));
+            }
+            match self.deferred.windows.remove(&before.id) {
+                Some(window) => self.refuse_folder(&window, replay.refusals, has_moved, effects),
+                None => self.take_folder(key, FolderState::Refused(replay.refusals), effects),
+            }
+        } else {
+            let prune = self.targets.config(key).map(|it| it.prune);
+            self.changes.note_replay(
+                &before.numbers,
+                &replay,
+                prune.is_none_or(|it| it == manifests::PruneMode::Never),
+            );
+            self.record_replay(now, &before, &replay.refusals);
+            effects.extend(reported(key, replay.refusals));
+            if let Some(write) = replay.write {
+                self.writes.pending[position] = Arc::new(write);
+                return;
+            }
+            self.settle_write(
+                before.id,
+                key,
+                before.numbers.clone(),
+                &Outcome::NoCommit { has_refusals },
+            );
+        }
+        self.writes.pending.remove(position);
+        self.applies.note_write_settled(before.id, false);
+        self.advance_published(&before);
     }
 
-    /// Handles a planned write that was partly or wholly refused on the newer tip. Only a fresh snapshot restores it.
-    fn refuse_pending(
-        &mut self,
-        write: &PendingWrite,
-        refusals: Vec<Refusal>,
-        effects: &mut Vec<Effect>,
-    ) {
-        if refusals.is_empty() {
-            return;
-        }
-        let key = write.target.key.clone();
-        let Some(target) = self.targets.get_mut(&key) else {
-            effects.extend(reported(&key, refusals));
+    /// Records that the objects of a write were compared with a newer tip, which refused some of them.
+    fn record_replay(&mut self, now: Now, write: &PendingWrite, refusals: &[Refusal]) {
+        let Some(target) = self.targets.get_mut(&write.target.key) else {
             return;
         };
-        target.lost.extend(write.collections.iter().cloned());
-        if refusals
-            .iter()
-            .any(|refusal| refusal.scope == RefusalScope::Folder)
-        {
-            return self.take_folder(&key, FolderState::Refused(refusals), effects);
-        }
-        for refusal in &refusals {
-            if let Some(object) = &refusal.object {
-                let collection = write
-                    .collections
-                    .iter()
-                    .find(|one| one.holds(object))
-                    .cloned();
-                target
-                    .refused
-                    .insert(object.clone(), (refusal.clone(), collection));
+        if target.config.coordination.is_none() {
+            for id in &write.objects {
+                target.uncompared.remove(id);
             }
         }
-        effects.extend(reported(&key, refusals));
+        let upserts: BTreeSet<_> = write.actions.upserts.iter().map(|it| it.id()).collect();
+        for refusal in refusals {
+            if let Some(id) = &refusal.object {
+                target.record.insert(Unwritten {
+                    is_deletion: !upserts.contains(id),
+                    author: write.author.clone(),
+                    ..entries::found(now, UnwrittenKind::Refused, refusal.clone())
+                });
+            }
+        }
     }
 
     fn take_publication(&mut self, now: Now, published: Published, effects: &mut Vec<Effect>) {
@@ -379,9 +410,14 @@ impl BranchState {
             .is_some_and(|write| write.id <= published.through)
         {
             if let Some(write) = self.writes.pending.pop_front() {
-                self.settle(write.numbers.clone(), Settlement::Published);
+                self.settle_write(
+                    write.id,
+                    &write.target.key,
+                    write.numbers.clone(),
+                    &Outcome::Pushed(write.commit.clone()),
+                );
                 let settled = self.saves.finish_published(now, &write);
-                self.settle_all(settled);
+                self.settle_saves(settled);
                 self.applies.note_write_settled(write.id, true);
                 self.advance_published(&write);
                 self.note_commit(&write.target.key, &write.commit);
@@ -433,10 +469,6 @@ fn reported(target: &TargetKey, refusals: Vec<Refusal>) -> impl Iterator<Item = 
         .into_iter()
         .take(NAMED_OBJECTS)
         .map(move |refusal| report_refused(&target, refusal))
-}
-
-fn is_partial(entry: &model::Delivery) -> bool {
-    matches!(&entry.change, model::Change::Upsert { object, .. } if object.changed_fields().is_some())
 }
 
 fn report_refused(target: &TargetKey, refusal: Refusal) -> Effect {

@@ -3,29 +3,17 @@
 //! The watches know which objects are owned, and a scan of the folder finds out which of those have a document.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use model::{Adoption, Collection, ResourceId, TargetKey};
-use status_store::FolderState;
+use model::{Adoption, Collection, RefusalCode, ResourceId, TargetKey};
+use status_store::{FolderState, Unwritten};
 
 use super::BranchState;
+use super::unwritten::entries;
 use crate::cycle::FolderScan;
 use crate::effect::{Effect, Occurrence};
 
-/// The owned objects of one target.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct OwnedObjects {
-    /// Those that have a document. Shared with the view.
-    pub(crate) documented: Arc<BTreeSet<ResourceId>>,
-    /// Those that no scan has looked for yet, and whether the running cycle does.
-    unchecked: BTreeMap<ResourceId, bool>,
-}
-
-impl OwnedObjects {
-    pub(super) fn retain(&mut self, keep: impl Fn(&ResourceId) -> bool) {
-        Arc::make_mut(&mut self.documented).retain(&keep);
-        self.unchecked.retain(|id, _| keep(id));
-    }
+fn is_owned(entry: &Unwritten) -> bool {
+    entry.refusal.code == RefusalCode::ControllerOwned
 }
 
 impl BranchState {
@@ -35,20 +23,27 @@ impl BranchState {
         collection: &Collection,
         adoption: Adoption,
     ) {
-        let Some(owned) = self.targets.get_mut(key).map(|target| &mut target.owned) else {
+        let Some(target) = self.targets.get_mut(key) else {
             return;
         };
         let objects = match adoption {
             Adoption::Listed(objects) => {
-                owned.retain(|id| !collection.holds(id) || objects.contains(id));
+                let is_released = |id: &ResourceId| collection.holds(id) && !objects.contains(id);
+                target.unchecked_owned.retain(|id, _| !is_released(id));
+                target.record.resolve_all(|it| {
+                    is_owned(it) && it.refusal.object.as_ref().is_some_and(is_released)
+                });
                 objects
             }
             Adoption::Adopted(id) => [id].into(),
-            Adoption::Released(id) => return owned.retain(|other| *other != id),
+            Adoption::Released(id) => {
+                target.unchecked_owned.remove(&id);
+                return target.record.resolve(&id, is_owned);
+            }
         };
         for id in objects {
-            if !owned.documented.contains(&id) {
-                owned.unchecked.entry(id).or_default();
+            if !target.record.has(&id, is_owned) {
+                target.unchecked_owned.entry(id).or_default();
                 self.ls_remote_wanted = true;
             }
         }
@@ -56,11 +51,13 @@ impl BranchState {
 
     /// Returns the objects whose documents the scans of the cycle that begins look for.
     pub(super) fn document_queries(&mut self) -> BTreeMap<TargetKey, Vec<ResourceId>> {
-        let mut queries = self.gaps.documents();
+        let mut queries: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (key, target) in self.targets.all_mut() {
-            let owned = &mut target.owned;
-            owned.unchecked.values_mut().for_each(|asked| *asked = true);
-            for id in owned.documented.iter().chain(owned.unchecked.keys()) {
+            target
+                .unchecked_owned
+                .values_mut()
+                .for_each(|asked| *asked = true);
+            for id in target.kept_documents().chain(target.unchecked_owned.keys()) {
                 queries.entry(key.clone()).or_default().push(id.clone());
             }
         }
@@ -68,7 +65,7 @@ impl BranchState {
     }
 
     /// Takes the answers of a scan. Called after the cycle's writes are settled.
-    pub(super) fn check_owned(&mut self, scan: &FolderScan, effects: &mut Vec<Effect>) {
+    pub(super) fn check_documents(&mut self, scan: &FolderScan, effects: &mut Vec<Effect>) {
         let key = &scan.target;
         // A document may still be on its way to the branch. The push ends with another scan.
         let is_writing =
@@ -77,17 +74,22 @@ impl BranchState {
         let Some(target) = target.filter(|_| scan.state == FolderState::Accepted) else {
             return;
         };
-        let owned = &mut target.owned;
+        if !is_writing {
+            target.note_removed_documents(&scan.removed);
+        }
         let missing: BTreeSet<&ResourceId> = scan.removed.iter().collect();
-        let documented = Arc::make_mut(&mut owned.documented);
-        documented.retain(|id| !missing.contains(id));
+
         let is_answered =
             |id: &ResourceId, asked: &mut bool| *asked && !(is_writing && missing.contains(id));
-        let answered = owned.unchecked.extract_if(.., is_answered);
+        let answered = target.unchecked_owned.extract_if(.., is_answered);
         let objects = answered.map(|(id, _)| id);
         let objects: BTreeSet<_> = objects.filter(|id| !missing.contains(id)).collect();
         if !objects.is_empty() {
-            documented.extend(objects.iter().cloned());
+            for id in &objects {
+                target
+                    .record
+                    .insert(entries::controller_owned(self.step_time, id));
+            }
             let target = key.clone();
             let occurrence = Occurrence::ControllerOwned { target, objects };
             effects.push(Effect::Announce(Box::new(occurrence)));

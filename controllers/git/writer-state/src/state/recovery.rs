@@ -11,10 +11,11 @@ use model::{Change, CommitId, Delivery, Millis, Now, ResourceId, Snapshot, Targe
 use status_store::PendingView;
 
 use super::BranchState;
+use super::changes::Outcome;
 use super::saves::SaveReplay;
 use crate::cycle::Unanswered;
 use crate::effect::DropReason;
-use crate::journal::{DeliveryNumber, Numbers, RecoveredDelivery, Sent, Settlement};
+use crate::journal::{DeliveryNumber, Numbers, RecoveredDelivery, Sent};
 use crate::message::{Accepted, BranchMessage, TargetConfig};
 
 /// How long writes wait for a target that does not come back.
@@ -128,7 +129,7 @@ impl Recovery {
             | BranchMessage::WithdrawTarget(_)
             | BranchMessage::EvictTarget(_)
             | BranchMessage::EvictRecovered { .. }
-            | BranchMessage::AcknowledgeGaps(_)
+            | BranchMessage::Record(..)
             | BranchMessage::Adoption { .. }
             | BranchMessage::ForgetCollection { .. } => {
                 if !self.is_unresolved {
@@ -221,7 +222,7 @@ impl BranchState {
             if landed.contains(&sent.commit) {
                 published.extend(&sent.numbers);
                 let settled = self.saves.finish_landed(now, &sent, &mut self.writes);
-                self.settle_all(settled);
+                self.settle_saves(settled);
             } else if sent.on == tip {
                 may_land.push(sent);
             }
@@ -269,10 +270,12 @@ impl BranchState {
             let landed = has_landed(&write.numbers);
             if landed {
                 settled.extend(&write.numbers);
+                self.deferred.windows.remove(&write.id);
+                self.applies.note_write_settled(write.id, true);
             }
             !landed
         });
-        self.settle(settled, Settlement::Published);
+        self.settle(settled, &Outcome::PushedEarlier);
     }
 
     /// Replays the recovered writes of a target that is now configured.

@@ -10,8 +10,9 @@ use model::{Change, Delivery, Now, ResourceId, Snapshot, TargetKey};
 use status_store::FolderState;
 
 use super::BranchState;
+use super::changes::Outcome;
 use crate::effect::DropReason;
-use crate::journal::{DeliveryNumber, Numbers, Settlement};
+use crate::journal::{DeliveryNumber, Numbers};
 use crate::message::Accepted;
 
 /// The unsettled deletes that are the latest known change of their objects.
@@ -79,12 +80,18 @@ impl BranchState {
         if let Some(&number) = objects.and_then(|objects| objects.get(id))
             && self.removals.forget(number).is_some()
         {
-            self.settle(Numbers::one(number), Settlement::Unneeded);
+            self.settle(
+                Numbers::one(number),
+                &Outcome::NoCommit {
+                    has_refusals: false,
+                },
+            );
         }
     }
 
-    /// Settles the changes of a write whose folder was refused, except the deletes, which are deferred.
-    pub(super) fn defer_removals(&mut self, target: &TargetKey, numbers: &Numbers) {
+    /// Defers the deletes of a write whose folder was refused, and returns its other changes.
+    #[must_use]
+    pub(super) fn defer_removals(&mut self, target: &TargetKey, numbers: &Numbers) -> Numbers {
         let is_on_branch = self.targets.config(target).is_some();
         let mut refused = Numbers::default();
         for number in numbers.iter() {
@@ -95,7 +102,7 @@ impl BranchState {
                 refused.insert(number);
             }
         }
-        self.settle(refused, Settlement::Refused);
+        refused
     }
 
     /// Queues the deferred deletes of every folder that can be written again, in their order and with their authors.
@@ -104,7 +111,9 @@ impl BranchState {
         for key in waiting {
             let target = self.targets.get_mut(&key);
             let writable = target.filter(|target| {
-                target.folder == FolderState::Accepted && !target.config.suspended
+                target.folder == FolderState::Accepted
+                    && !target.config.suspended
+                    && self.deferred.count(Some(&key)) == 0
             });
             let Some(config) = writable.map(|target| target.config.clone()) else {
                 continue;
@@ -128,8 +137,9 @@ impl BranchState {
         self.let_go(target, numbers, DropReason::TargetGone);
     }
 
-    /// Counts the deletes that wait for the target's folder to be accepted.
-    pub(crate) fn deferred_removals(&self, target: &TargetKey) -> usize {
+    /// Counts the changes that wait for the target's folder to be accepted.
+    pub(crate) fn deferred_changes(&self, target: &TargetKey) -> usize {
         self.removals.deferred.get(target).map_or(0, BTreeSet::len)
+            + self.deferred.count(Some(target))
     }
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use model::{Author, Millis, Now, RefusalCode, TargetKey, Uid};
-use status_store::FolderState;
+use status_store::{FolderState, UnwrittenKind};
 
 use super::{Draft, DraftKind, OpenWindow, PendingWrite, Targets, WriteId, WriteQueue};
 use crate::cycle::CycleOutcome;
@@ -406,12 +406,17 @@ impl Saves {
         }
     }
 
-    /// Moves the replayed saves that still wait from the journal's clock to the monotonic one.
+    /// Moves the replayed saves from the journal's clock to the monotonic one.
     pub(super) fn end_replay(&mut self, now: Now, mut replay: SaveReplay) {
         for waiting in &mut self.waiting {
             let left = waiting.until.saturating_sub(now.wall);
             let left = left.min(waiting.accepted.save.window.attach_timeout);
             waiting.until = now.monotonic.saturating_add(left);
+        }
+        for finished in self.finished.values_mut() {
+            finished.forget_at = finished
+                .forget_at
+                .min(now.monotonic.saturating_add(RETENTION));
         }
         self.waiting.append(&mut replay.set_aside);
     }
@@ -506,8 +511,10 @@ fn why_unwritable(targets: &Targets, key: &TargetKey) -> Option<String> {
     if let FolderState::Refused(issues) = &target.folder {
         return describe_refusals(issues);
     }
-    let refusals = target.refused.values().map(|(refusal, _)| refusal);
-    describe_refusals(refusals.filter(|one| one.code == RefusalCode::RenderDoesNotMatchLive))
+    let entries = target
+        .record
+        .of_reason(UnwrittenKind::Refused, RefusalCode::RenderDoesNotMatchLive);
+    describe_refusals(entries.map(|entry| &entry.refusal))
 }
 
 fn settled(number: DeliveryNumber, how: Settlement) -> Settled {

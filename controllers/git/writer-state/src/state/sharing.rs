@@ -4,8 +4,9 @@ use model::{Change, CommitId, Delivery, Now, TargetKey};
 use status_store::IntakeState;
 
 use super::applies::{BranchFacts, Classified, Decision, Released, Requests};
+use super::changes::Outcome;
+use super::unwritten::entries;
 use super::{BranchState, CycleState, WriteId};
-use crate::journal::Settlement;
 use crate::message::{Accepted, TargetConfig};
 
 impl BranchState {
@@ -79,7 +80,14 @@ impl BranchState {
     pub(super) fn take_classified(&mut self, now: Now, change: Classified) {
         let Accepted { number, delivery } = &change.accepted;
         let (key, id) = (&delivery.target, delivery.object_id());
-        match self.applies.decide(self.step_time.monotonic, &change) {
+        let decision = self.applies.decide(self.step_time.monotonic, &change);
+        if let Some(target) = self.targets.get_mut(key) {
+            target.supersede_unwritten(delivery);
+            if target.has_leftovers(id) {
+                target.set_leftovers(now, id, &self.applies.leftovers_of(key, id));
+            }
+        }
+        match decision {
             Decision::Write(edit) => {
                 if self.write_change(now, change.accepted) {
                     // The window that took the change gets this number or a later one, and a flush closes it first.
@@ -93,7 +101,6 @@ impl BranchState {
                     (&delivery.change, self.targets.get_mut(key))
                 {
                     target.forget_retained(now, std::slice::from_ref(id));
-                    self.gaps.resolve(key, std::iter::once(id));
                 }
                 if is_overwrite {
                     self.close_window_of(now, delivery);
@@ -101,9 +108,25 @@ impl BranchState {
             }
             Decision::Ignore => {}
         }
-        self.settle_one(*number, Settlement::Unneeded);
-        // The applier may have reverted a refused edit, or taken its fields over.
-        self.targets.recheck_refusal(key, id);
+        let withheld = change
+            .withheld
+            .map(|cause| entries::withheld_removal(now, delivery, &cause));
+        let outcome = withheld
+            .as_ref()
+            .map_or(Outcome::NotAnEdit, |it| Outcome::refused(&it.refusal));
+        self.settle_one(*number, &outcome);
+        if let Some(target) = self.targets.get_mut(key) {
+            // The applier may have reverted a refused edit, or taken its fields over.
+            target.recheck(id);
+            match withheld {
+                Some(entry)
+                    if entry.is_deletion && target.config.prune == manifests::PruneMode::Never => {}
+                Some(entry) => self.ls_remote_wanted |= target.record.insert(entry),
+                None => {
+                    target.uncompared.remove(id);
+                }
+            }
+        }
     }
 
     pub(super) fn carry_out(&mut self, now: Now, requests: Requests) {

@@ -173,11 +173,13 @@ impl BranchState {
             if stopping.is_retiring {
                 let push_error = self.retry.as_ref().map(|retry| retry.message.as_str());
                 let settled = self.saves.give_up(now, push_error);
-                self.settle_all(settled);
+                self.settle_saves(settled);
                 self.report_settled(effects);
             }
-            let unpublished =
-                unpublished + self.removals.deferred_count() + self.applies.parked_count(None);
+            let unpublished = unpublished
+                + self.removals.deferred_count()
+                + self.deferred.count(None)
+                + self.applies.parked_count(None);
             effects.push(Effect::Stopped { unpublished });
         }
     }

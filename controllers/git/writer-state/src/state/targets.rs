@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{
-    Collection, CommitId, FolderPath, Layout, Millis, Now, Refusal, ResourceId, TargetKey,
-};
-use status_store::{CollectionProgress, FolderState, LayoutView, Retention};
+use model::{Collection, CommitId, FolderPath, Layout, Millis, Now, ResourceId, TargetKey};
+use status_store::{CollectionProgress, FolderState, LayoutView, Retention, UnwrittenKind};
 
+use super::unwritten::{Baselines, Record, is_planned};
 use crate::cycle::FolderScan;
 use crate::message::TargetConfig;
 
@@ -21,8 +20,16 @@ pub struct TargetState {
     pub layout: Option<LayoutView>,
     /// Its encrypted files with outdated recipients, as of the last scan.
     pub stale_recipients: Option<status_store::StaleRecipients>,
-    /// Current refusals of individual objects.
-    pub refused: BTreeMap<ResourceId, (Refusal, Option<Collection>)>,
+    /// What differs and is not written.
+    pub(crate) record: Record,
+    /// The record's unobserved deletions, and their gaps by collection.
+    pub(crate) unobserved: Option<status_store::Unobserved>,
+    pub(super) reported_gaps: BTreeMap<Collection, model::Gap>,
+    pub(super) baselines: Baselines,
+    /// The objects whose documents others have changed, until they are compared or applied.
+    pub(super) uncompared: BTreeSet<ResourceId>,
+    /// The last write that was published or needed no commit.
+    pub(super) last_written: Option<super::WriteId>,
     /// Progress of each collection's first snapshot. Shared with the view, which is rebuilt after every event.
     pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
     /// Objects that are gone and whose documents the prune mode kept, by collection.
@@ -33,8 +40,8 @@ pub struct TargetState {
     pub last_commit: Option<CommitId>,
     /// Collections of which a change was dropped, so that only a fresh snapshot brings it back.
     pub lost: BTreeSet<Collection>,
-    /// The objects that a controller owns.
-    pub(crate) owned: super::owned::OwnedObjects,
+    /// The controller-owned objects whose documents no scan has looked for yet, and whether the running cycle does.
+    pub(super) unchecked_owned: BTreeMap<ResourceId, bool>,
     /// The commit at which the folder was last scanned.
     scanned_at: Option<CommitId>,
     /// Whether a write was refused although the scan before it accepted the folder.
@@ -108,8 +115,21 @@ impl Targets {
     pub(super) fn has_refusals(&self) -> bool {
         self.states.values().any(|state| {
             let is_refused = matches!(state.folder, FolderState::Refused(_));
-            !state.config.suspended && (is_refused || !state.refused.is_empty())
+            !state.config.suspended
+                && (is_refused
+                    || state
+                        .record
+                        .of_kind(UnwrittenKind::Refused)
+                        .next()
+                        .is_some())
         })
+    }
+
+    /// Returns whether the record of a target that is not suspended has entries.
+    pub(super) fn has_unwritten(&self) -> bool {
+        self.states
+            .values()
+            .any(|it| !it.config.suspended && !it.record.is_empty())
     }
 
     /// Lets the next scan of each folder count again.
@@ -136,15 +156,6 @@ impl Targets {
         })
     }
 
-    /// Asks for a snapshot that shows whether a refused object is still refused.
-    pub(super) fn recheck_refusal(&mut self, key: &TargetKey, id: &ResourceId) {
-        if let Some(state) = self.states.get_mut(key)
-            && let Some((_, Some(collection))) = state.refused.get(id)
-        {
-            state.lost.insert(collection.clone());
-        }
-    }
-
     pub(super) fn get_mut(&mut self, key: &TargetKey) -> Option<&mut TargetState> {
         self.states.get_mut(key)
     }
@@ -158,8 +169,18 @@ impl Targets {
         Arc::make_mut(&mut state.collections).remove(collection);
         state.retained.remove(collection);
         state.lost.remove(collection);
-        state.owned.retain(|id| !collection.holds(id));
-        state.refused.retain(|id, _| !collection.holds(id));
+        state.unchecked_owned.retain(|id, _| !collection.holds(id));
+        state.uncompared.retain(|id| !collection.holds(id));
+        state.baselines.forget(|id| collection.holds(id));
+        // A collection that replaces this one would not find the stored entries again.
+        state.record.resolve_all(|it| {
+            (is_planned(it) || !it.must_be_stored())
+                && it
+                    .refusal
+                    .object
+                    .as_ref()
+                    .is_some_and(|id| collection.holds(id))
+        });
     }
 
     /// Records a new snapshot of the collection, which restores its dropped changes.
@@ -199,7 +220,7 @@ impl Targets {
     pub(super) fn reconsider_refusals(&mut self) {
         self.states
             .values_mut()
-            .for_each(TargetState::reconsider_refusals);
+            .for_each(|state| state.reconsider(UnwrittenKind::Refused));
     }
 }
 
@@ -210,25 +231,53 @@ impl TargetState {
             folder: FolderState::NotChecked,
             layout: None,
             stale_recipients: None,
-            refused: BTreeMap::new(),
+            record: Record::default(),
+            unobserved: None,
+            reported_gaps: BTreeMap::new(),
+            baselines: Baselines::default(),
+            uncompared: BTreeSet::new(),
+            last_written: None,
             collections: Arc::default(),
             retained: BTreeMap::new(),
             retention_changed_at: 0,
             last_commit: None,
             lost: BTreeSet::new(),
-            owned: super::owned::OwnedObjects::default(),
+            unchecked_owned: BTreeMap::new(),
             scanned_at: None,
             refused_by_write: false,
         }
     }
 
-    /// What was refused may be writable now, so a fresh snapshot of its collections is asked for.
+    /// Asks for snapshots of the objects with entries of this kind, which may be writable now.
+    pub(super) fn reconsider(&mut self, kind: UnwrittenKind) {
+        let objects = || {
+            self.record
+                .of_kind(kind)
+                .filter_map(|it| it.refusal.object.as_ref())
+        };
+        let affected = self
+            .collections
+            .keys()
+            .filter(|it| objects().any(|id| it.holds(id)));
+        self.lost.extend(affected.cloned());
+    }
+
+    /// With other settings, everything that the planner did not write may be writable.
     fn reconsider_refusals(&mut self) {
-        let reconsidered = self
-            .refused
-            .values()
-            .filter_map(|(_, collection)| collection.clone());
-        self.lost.extend(reconsidered);
+        self.reconsider(UnwrittenKind::Refused);
+        self.reconsider(UnwrittenKind::Omitted);
+    }
+
+    /// Asks for a snapshot that shows whether the planner still leaves an object unwritten.
+    pub(super) fn recheck(&mut self, id: &ResourceId) {
+        if self.record.has(id, is_planned) {
+            self.request_snapshot_of(id);
+        }
+    }
+
+    pub(super) fn request_snapshot_of(&mut self, id: &ResourceId) {
+        self.lost
+            .extend(self.collections.keys().filter(|it| it.holds(id)).cloned());
     }
 
     /// Records a scan and returns whether its result applies. A scan cannot detect refusals that only a write triggers,
@@ -316,8 +365,8 @@ impl TargetState {
 #[cfg(test)]
 mod tests {
     use model::{
-        Actor, FolderPath, Namespace, ObjectName, RefusalCode, RefusalScope, Scope, Selector,
-        TypeId,
+        Actor, FolderPath, Namespace, ObjectName, Refusal, RefusalCode, RefusalScope, Scope,
+        Selector, TypeId,
     };
 
     use super::*;
@@ -366,16 +415,19 @@ mod tests {
             code: RefusalCode::EncryptionNotConfigured,
             scope: RefusalScope::Object,
             issue: None,
-            object: Some(id.clone()),
+            object: Some(id),
             at: None,
             actor: Actor::Platform,
             message: "a sensitive object needs encryption".to_owned(),
             remedy: "set spec.encryption".to_owned(),
         };
         let state = targets.get_mut(&key).unwrap();
-        state
-            .refused
-            .insert(id, (refusal, Some(collection.clone())));
+        state.advance(&collection, CollectionProgress::Published);
+        state.record.insert(crate::state::unwritten::entries::found(
+            Now::default(),
+            UnwrittenKind::Refused,
+            refusal,
+        ));
         targets.configure(config(None));
         let needed = |targets: &mut Targets| targets.get_mut(&key).unwrap().resync_needed();
         assert_eq!(needed(&mut targets), [], "nothing is different");

@@ -3,10 +3,12 @@
 mod applies;
 mod checkpoints;
 mod eviction;
+mod outcomes;
 mod owned;
 mod refused_folder;
 mod saves;
 mod shutdown;
+mod unwritten;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -151,6 +153,7 @@ struct Simulation {
     accepted: DeliveryNumber,
     /// The number of restarts so far.
     kills: u64,
+    reports: outcomes::Reports,
 }
 
 /// A commit, the write that it came from, and the version of each object that it holds.
@@ -207,6 +210,7 @@ impl Simulation {
             sent: Vec::new(),
             accepted: DeliveryNumber::default(),
             kills: 0,
+            reports: outcomes::Reports::default(),
         };
         sim.feed(Event::Deadline);
         sim.send(config("a"));
@@ -266,7 +270,7 @@ impl Simulation {
 
     fn feed(&mut self, event: Event) {
         let bare = without_content(&event);
-        let effects = self.state.step(self.now, event);
+        let effects = self.reports.step(&mut self.state, self.now, event);
         self.record
             .push((self.now, bare, effects_without_content(&effects)));
         for effect in effects {
@@ -407,7 +411,7 @@ impl Simulation {
                 id: draft.id,
                 result: DraftResult::Classified(Box::new(Verdict {
                     findings: crate::applier::Findings::default(),
-                    left_out: None,
+                    details: crate::cycle::Details::default(),
                     tally: Tally::default(),
                     write: Some(write.clone()),
                     refused: BTreeMap::new(),
@@ -560,6 +564,8 @@ fn an_idle_window_closes_and_its_write_is_published() {
 #[test]
 fn a_refusal_under_outdated_settings_requests_a_resync() {
     let mut sim = Simulation::settled();
+    sim.snapshot(None, &[]);
+    sim.drain();
     sim.send(delivery("a", "x", 1, "alice"));
     sim.advance(5_001);
     let draft = sim.running.clone().unwrap().drafts[0].id;
@@ -584,7 +590,7 @@ fn a_refusal_under_outdated_settings_requests_a_resync() {
             id: draft,
             result: DraftResult::Classified(Box::new(Verdict {
                 findings: crate::applier::Findings::default(),
-                left_out: None,
+                details: crate::cycle::Details::default(),
                 write: None,
                 refused: BTreeMap::from([(id, refusal)]),
                 retained: BTreeSet::new(),

@@ -7,10 +7,11 @@ use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, Resourc
 
 use super::BranchState;
 use super::applies::Admission;
+use super::changes::Outcome;
 use super::saves::{Registration, is_by};
 use super::writes::{Draft, DraftKind};
 use crate::effect::DropReason;
-use crate::journal::{DeliveryNumber, Numbers, Settlement};
+use crate::journal::{DeliveryNumber, Numbers};
 use crate::message::{Accepted, TargetConfig};
 use crate::save::{AcceptedSave, Save};
 
@@ -154,14 +155,14 @@ impl BranchState {
                 .removals
                 .contains(&delivery.target, delivery.object_id());
         if is_repeated || self.recovery.has_seen(delivery) {
-            return self.settle_one(*number, Settlement::Unneeded);
+            return self.settle_one(*number, &Outcome::NotAnEdit);
         }
         let step = self.step_time.monotonic;
         match self.applies.admit_change(step, accepted, is_replayed) {
             Admission::Unshared(accepted) => {
                 self.write_change(now, accepted);
             }
-            Admission::Obsolete(number) => self.settle_one(number, Settlement::Unneeded),
+            Admission::Obsolete(number) => self.settle_one(number, &Outcome::NotAnEdit),
             Admission::Parked => self.release_parked(now, None),
             Admission::Classified(change) => self.take_classified(now, change),
         }
@@ -176,6 +177,9 @@ impl BranchState {
             return false;
         };
         if target.suspended {
+            if let Some(state) = self.targets.get_mut(&delivery.target) {
+                self.ls_remote_wanted |= state.note_suspended(now, delivery);
+            }
             self.supersede_removal(&delivery.target, delivery.object_id());
             self.targets
                 .note_lost(&delivery.target, delivery.collection.clone());
@@ -214,7 +218,7 @@ impl BranchState {
 
     pub(super) fn take_save(&mut self, now: Now, accepted: AcceptedSave) {
         match self.saves.register(now, accepted, self.window.as_ref()) {
-            Registration::Ended(settled) => self.settle_all(settled),
+            Registration::Ended(settled) => self.settle_saves(settled),
             Registration::Waiting { closes_window } => {
                 if closes_window {
                     self.close_window(now);
@@ -248,9 +252,14 @@ impl BranchState {
         {
             self.close_window(now);
         }
+        // A replay runs on the journal's clock.
+        let ahead = now.monotonic.saturating_sub(self.step_time.monotonic);
         let parked_since = |save: &Save| {
-            self.applies
-                .parked_since(&save.target, |it| is_by(save, it))
+            Some(
+                self.applies
+                    .parked_since(&save.target, |it| is_by(save, it))?
+                    + ahead,
+            )
         };
         let settled = self.saves.expire_waiting(
             now,
@@ -259,7 +268,7 @@ impl BranchState {
             self.settings.item_charge,
             parked_since,
         );
-        self.settle_all(settled);
+        self.settle_saves(settled);
     }
 
     pub(super) fn close_window_if_full(&mut self, now: Now) {
@@ -291,7 +300,7 @@ impl BranchState {
         }));
     }
 
-    pub(super) fn settle_one(&mut self, number: DeliveryNumber, how: Settlement) {
-        self.settle(Numbers::one(number), how);
+    pub(super) fn settle_one(&mut self, number: DeliveryNumber, outcome: &Outcome) {
+        self.settle(Numbers::one(number), outcome);
     }
 }

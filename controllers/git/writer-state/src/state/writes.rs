@@ -10,8 +10,9 @@ use model::{
 use serde::{Deserialize, Serialize};
 
 use super::BranchState;
+use super::changes::Outcome;
 use crate::effect::{DropReason, Dropped, Effect, Occurrence};
-use crate::journal::{Numbers, Settled, Settlement};
+use crate::journal::{Numbers, Settled};
 use crate::message::TargetConfig;
 
 /// Numbers the writes of one branch in the order in which they were closed.
@@ -258,7 +259,6 @@ impl BranchState {
         self.targets
             .note_queued(&snapshot.target, &snapshot.collection);
         if target.suspended {
-            self.gaps.forget(&snapshot.target, &snapshot.collection);
             self.targets
                 .note_lost(&snapshot.target, snapshot.collection);
             return;
@@ -278,24 +278,45 @@ impl BranchState {
         }));
     }
 
-    /// Marks accepted changes as settled.
-    pub(super) fn settle(&mut self, numbers: Numbers, how: Settlement) {
-        if numbers.is_empty() {
-            return;
-        }
+    /// Gives accepted changes their outcome, which takes them out of the journal.
+    pub(super) fn settle(&mut self, numbers: Numbers, outcome: &Outcome) {
         for number in numbers.iter() {
             self.removals.forget(number);
             self.unpublished_deletions.settle(number);
+            self.changes.finish(number, outcome);
         }
-        match self.settled.last_mut() {
-            Some(last) if last.how == how => last.numbers.extend(&numbers),
-            _ => self.settled.push(Settled { numbers, how }),
-        }
+        self.release(Settled {
+            numbers,
+            how: outcome.settlement(),
+        });
     }
 
-    pub(super) fn settle_all(&mut self, settled: impl IntoIterator<Item = Settled>) {
-        for Settled { numbers, how } in settled {
-            self.settle(numbers, how);
+    /// Gives the changes or the snapshot of a write their outcome.
+    pub(super) fn settle_write(
+        &mut self,
+        write: WriteId,
+        target: &TargetKey,
+        numbers: Numbers,
+        outcome: &Outcome,
+    ) {
+        if let Some(target) = self.targets.get_mut(target) {
+            target.last_written = target.last_written.max(Some(write));
+        }
+        self.deferred.windows.remove(&write);
+        self.changes.finish_snapshot(write, outcome);
+        self.settle(numbers, outcome);
+    }
+
+    /// Takes saves out of the journal. They have their outcomes in [`Saves`](super::saves::Saves).
+    pub(super) fn settle_saves(&mut self, settled: impl IntoIterator<Item = Settled>) {
+        settled.into_iter().for_each(|it| self.release(it));
+    }
+
+    fn release(&mut self, settled: Settled) {
+        match self.settled.last_mut() {
+            _ if settled.numbers.is_empty() => {}
+            Some(last) if last.how == settled.how => last.numbers.extend(&settled.numbers),
+            _ => self.settled.push(settled),
         }
     }
 
@@ -313,7 +334,7 @@ impl BranchState {
                 self.unpublished_deletions.hold_until_snapshot(number);
             }
         }
-        self.settle(numbers, Settlement::Dropped);
+        self.settle(numbers, &Outcome::Dropped(why));
         self.count_dropped(target, why, count);
     }
 

@@ -70,13 +70,14 @@ impl Cycle<'_> {
         let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
         let files = &snapshot.files;
-        let outcome = match target.coordination {
+        let mut outcome = match target.coordination {
             Some(_) => self.plan_shared(draft, files, &mut intents, &policy, &mut findings)?,
             None => self.plan(files, &intents, &policy, &target.key, draft.closed_at)?,
         };
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
         }
+        let details = super::details::details(draft, &mut outcome, &kept);
         let mut retained = retained(&outcome);
         retained.extend(kept);
         retained.extend(findings.unswept.iter().cloned());
@@ -90,13 +91,6 @@ impl Cycle<'_> {
                 edited.filter(|id| refused.contains_key(*id)),
             );
         }
-        let left_out = outcome
-            .decisions
-            .iter()
-            .find_map(|one| match &one.decision {
-                Decision::LeftOut { why } => Some((one.id.clone(), why.to_string())),
-                _ => None,
-            });
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
@@ -114,8 +108,8 @@ impl Cycle<'_> {
                 refused,
                 retained,
                 tally,
+                details,
                 findings,
-                left_out,
             }))),
             Err((CommitError::Store(error), folder)) => refuse_folder(&error, &folder),
             Err((CommitError::CycleError(cycle_error), _)) => Err(cycle_error),

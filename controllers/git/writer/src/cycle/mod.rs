@@ -7,6 +7,7 @@
 mod batch;
 mod cycle_error;
 mod decide;
+mod details;
 mod eviction;
 mod git_context;
 mod history;

@@ -115,7 +115,12 @@ impl Cycle<'_> {
             write.closed_at,
         )?;
         let refusals = if outcome.folder.is_accepted() {
-            outcome.refusals().cloned().collect()
+            let left_out = outcome
+                .decisions
+                .iter()
+                .filter(|it| matches!(it.decision, manifests::Decision::LeftOut { .. }));
+            let omitted = left_out.filter_map(|it| outcome.differences.omitted.get(&it.id));
+            outcome.refusals().chain(omitted).cloned().collect()
         } else {
             outcome.folder.issues().to_vec()
         };

@@ -18,7 +18,7 @@ use crate::applier::{OperationFacts, RemovalAnswer, RemovalQuery};
 use crate::effect::Occurrence;
 use crate::journal::DeliveryNumber;
 use crate::message::Accepted;
-use crate::state::{Targets, WriteId};
+use crate::state::{Draft, DraftKind, Targets, WriteId};
 
 /// How long a removal waits for the dispatcher to read the applier, or for the object to be recreated.
 const WAIT: Millis = 5_000;
@@ -46,6 +46,8 @@ pub(in crate::state) struct Classified {
     pub(in crate::state) accepted: Accepted,
     /// Whether it comes from the journal or the watch history.
     pub(in crate::state) is_recovered: bool,
+    /// Why a removal that may be a user's is not written.
+    pub(in crate::state) withheld: Option<String>,
     writer: Writer,
 }
 
@@ -222,6 +224,7 @@ impl Applies {
         }
         Admission::Classified(Classified {
             writer: delivery.writer,
+            withheld: None,
             accepted,
             is_recovered,
         })
@@ -260,9 +263,9 @@ impl Applies {
         let release = |(parked, writer): (Parked, Writer)| match parked.item {
             Item::Change(accepted) => {
                 let delivery = &accepted.delivery;
-                if let (Some(cause), Some(RemovalAnswer::Unexplained)) =
-                    (parked.evidence.objection, parked.answer)
-                {
+                let is_unexplained = parked.answer == Some(RemovalAnswer::Unexplained);
+                let withheld = parked.evidence.objection.filter(|_| is_unexplained);
+                if let Some(cause) = withheld.clone() {
                     self.occurrences.push(Occurrence::RemovalWithheld {
                         target: delivery.target.clone(),
                         object: delivery.object_id().clone(),
@@ -273,6 +276,7 @@ impl Applies {
                 Released::Change(Classified {
                     accepted,
                     is_recovered: parked.is_recovered,
+                    withheld,
                     writer,
                 })
             }
@@ -335,6 +339,23 @@ impl Applies {
             // The journal does not keep the applier's writes.
             is_overwritten: new.is_recovered,
         }));
+    }
+
+    /// Records the edits of a draft that has waited for its folder. An apply may have reverted them meanwhile.
+    pub(in crate::state) fn record_deferred(&mut self, draft: &Draft) {
+        if let DraftKind::Window { entries, .. } = &draft.kind {
+            for entry in entries {
+                let key = (entry.target.clone(), entry.object_id().clone());
+                self.record_edit(
+                    NewEdit {
+                        key,
+                        fields: fields_of(&entry.change),
+                        is_recovered: true,
+                    },
+                    draft.id,
+                );
+            }
+        }
     }
 
     /// Returns when the oldest parked change arrived that a save of this author has to wait for.

@@ -317,6 +317,25 @@ impl Applies {
         self.all().next().is_none()
     }
 
+    /// Returns whether the folder is shared and its appliers have applied the commits of others.
+    pub(super) fn has_caught_up(&self, target: &TargetKey) -> bool {
+        self.get(target).is_some_and(|it| !it.is_git_ahead())
+    }
+
+    /// Returns whether a snapshot was compared with an older commit, and the newer ones are not applied yet.
+    pub(super) fn awaits_apply(&self, target: &TargetKey) -> bool {
+        self.get(target)
+            .is_some_and(|it| it.is_git_ahead() && it.owed.iter().any(|(of, _)| of == target))
+    }
+
+    pub(super) fn leftovers_of(&self, target: &TargetKey, id: &ResourceId) -> Vec<&Leftover> {
+        let (all, name) = (
+            self.get(target).into_iter().flat_map(|it| &it.leftovers),
+            id.to_string(),
+        );
+        all.filter(|it| it.object == name).collect()
+    }
+
     pub(super) fn claims(&self) -> Vec<ClaimKey> {
         self.appliers.keys().cloned().collect()
     }

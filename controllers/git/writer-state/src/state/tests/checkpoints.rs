@@ -8,7 +8,7 @@ use super::*;
 const GAP: Gap = Gap { from: 1, to: 2 };
 
 impl Simulation {
-    fn target_view(&self) -> status_store::TargetView {
+    pub(super) fn target_view(&self) -> status_store::TargetView {
         self.state.view().targets[&target("a")].clone()
     }
 
@@ -20,7 +20,7 @@ impl Simulation {
     }
 
     /// Sends an empty snapshot, which finds the documents of these objects.
-    fn snapshot(&mut self, gap: Option<Gap>, documents: &[&str]) {
+    pub(super) fn snapshot(&mut self, gap: Option<Gap>, documents: &[&str]) {
         self.retained = documents
             .iter()
             .map(|name| object(name, 1).id().clone())
@@ -111,7 +111,10 @@ fn a_gap_reports_the_documents_that_it_left_until_they_are_resolved() {
     sim.send(delivery("a", "x", 30, "alice"));
     sim.drain();
     assert_eq!(sim.unobserved(), ["y"]);
-    sim.send(BranchMessage::AcknowledgeGaps(target("a")));
+    sim.send(BranchMessage::Record(
+        target("a"),
+        RecordRequest::Acknowledge,
+    ));
     sim.snapshot(None, &["old", "y"]);
     sim.drain();
     assert_eq!(

@@ -32,7 +32,11 @@ fn scan(sim: &mut Simulation, documents: &[&str]) -> Vec<String> {
     });
     sim.feed(Event::CycleDone(Box::new(outcome)));
     let view = sim.state.view();
-    let owned = view.targets[&target("a")].controller_owned.iter();
+    let owned = view.targets[&target("a")]
+        .unwritten
+        .entries
+        .iter()
+        .filter_map(|it| it.refusal.object.as_ref());
     owned.map(|id| id.name.to_string()).collect()
 }
 

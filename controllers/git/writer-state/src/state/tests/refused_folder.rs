@@ -16,7 +16,7 @@ pub(super) fn removal(name: &str, by: &str) -> BranchMessage {
     message
 }
 
-fn issues() -> Vec<model::Refusal> {
+pub(super) fn issues() -> Vec<model::Refusal> {
     vec![model::Refusal {
         code: model::RefusalCode::UnsupportedContent,
         scope: model::RefusalScope::Folder,
@@ -90,17 +90,18 @@ impl Simulation {
 }
 
 #[test]
-fn a_refused_delete_survives_a_restart_and_lands_with_its_author() {
+fn changes_of_a_refused_folder_survive_a_restart_and_land_with_their_authors() {
     let mut sim = Simulation::settled();
     sim.send(delivery("a", "edited", 1, "alice"));
     sim.send(removal("x", "alice"));
     sim.send(removal("y", "bob"));
     sim.refuse_all();
-    assert_eq!(sim.unsettled.len(), 2, "a snapshot restores the edit");
-    assert_eq!(sim.state.view().targets[&target("a")].pending_objects, 2);
+    assert_eq!(sim.unsettled.len(), 3);
+    assert_eq!(sim.state.view().targets[&target("a")].pending_objects, 3);
     sim.kill(false);
     sim.refuse_all();
-    let expected = [("x", "alice"), ("y", "bob")].map(|(name, by)| (name.to_owned(), author(by)));
+    let expected = [("edited", "alice"), ("x", "alice"), ("y", "bob")]
+        .map(|(name, by)| (name.to_owned(), author(by)));
     assert_eq!(sim.fix_folder(), expected);
     sim.end_cycle(End::Works);
     assert!(sim.unsettled.is_empty());
@@ -135,10 +136,10 @@ fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() 
         gap: None,
     })));
     sim.refuse_all();
-    assert_eq!(sim.unsettled.len(), 1);
+    assert_eq!(sim.unsettled.len(), 2, "the creation and the last deletion");
     sim.send(BranchMessage::WithdrawTarget(target("a")));
     assert!(sim.unsettled.is_empty());
-    assert_eq!(sim.dropped, [(DropReason::TargetGone, 1)]);
+    assert_eq!(sim.dropped, [(DropReason::TargetGone, 2)]);
 }
 
 #[test]
@@ -152,4 +153,22 @@ fn rescanning_the_same_commit_does_not_clear_a_refusal_found_by_a_write() {
     let folder = sim.state.view().targets[&target("a")].folder.clone();
     assert_eq!(folder, FolderState::Refused(issues()));
     assert_eq!(sim.fix_folder().len(), 1);
+}
+
+#[test]
+fn edits_beyond_the_limit_are_refused_and_pause_no_other_target() {
+    let mut sim = Simulation::settled();
+    for version in 1..=100 {
+        sim.send(delivery("a", "x", version, "alice"));
+        sim.refuse_all();
+    }
+    assert!((50..64).contains(&sim.unsettled.len()));
+    assert_eq!(
+        [1, 100].map(|it| sim.reports.shown(it)),
+        ["Pending", "UnsupportedContent"]
+    );
+    assert_eq!(
+        (sim.state.intake(), sim.state.view().buffered_bytes),
+        (IntakeState::Open, 0)
+    );
 }

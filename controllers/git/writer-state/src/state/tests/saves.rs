@@ -179,7 +179,7 @@ fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed(
         id: request.saves[0].write,
         result: DraftResult::Classified(Box::new(Verdict {
             findings: crate::applier::Findings::default(),
-            left_out: None,
+            details: crate::cycle::Details::default(),
             write: None,
             refused: BTreeMap::new(),
             retained: BTreeSet::new(),
@@ -212,10 +212,14 @@ fn a_save_of_an_object_that_is_left_out_fails_with_the_reason() {
     );
     if let DraftResult::Classified(verdict) = &mut outcome.drafts[0].result {
         verdict.write = None;
-        verdict.left_out = Some((
-            object("x", 1).id().clone(),
-            "it may come from a chart".to_owned(),
-        ));
+        let cause = status_store::Cause {
+            message: "it may come from a chart".to_owned(),
+            ..Default::default()
+        };
+        verdict
+            .details
+            .left_out
+            .insert(object("x", 1).id().clone(), cause);
     }
     sim.feed(Event::CycleDone(Box::new(outcome)));
     let failure = "configmaps team-a/x was not written: it may come from a chart".to_owned();

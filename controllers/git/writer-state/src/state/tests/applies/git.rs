@@ -316,7 +316,7 @@ impl Git {
             refused: BTreeMap::new(),
             retained: std::collections::BTreeSet::new(),
             findings,
-            left_out: None,
+            details: crate::cycle::Details::default(),
         }
     }
 }

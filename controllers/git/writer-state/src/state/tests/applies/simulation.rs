@@ -25,6 +25,7 @@ pub(super) struct Operation {
 
 pub(super) struct Simulation {
     pub(super) state: BranchState,
+    reports: super::super::outcomes::Reports,
     now: Now,
     pub(super) cluster: Cluster,
     pub(super) git: Git,
@@ -74,6 +75,7 @@ impl Simulation {
     pub(super) fn shared(objects: &Objects, takes_over: bool, is_claimed: bool) -> Self {
         let mut sim = Self {
             state: super::super::Simulation::new_state(),
+            reports: super::super::outcomes::Reports::default(),
             now: Now {
                 monotonic: 1_000,
                 wall: 1_000,
@@ -202,7 +204,7 @@ impl Simulation {
             ApplyPhase::Idle | ApplyPhase::Classifying
         );
         let mut is_permit_requested = false;
-        for effect in self.state.step(self.now, event) {
+        for effect in self.reports.step(&mut self.state, self.now, event) {
             match effect {
                 Effect::RequestPermit => is_permit_requested = true,
                 Effect::RunCycle(request) => self.running = Some(*request),

@@ -1,0 +1,284 @@
+//! Follows each accepted change to its outcome. A change leaves the journal only with an [`Outcome`].
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{Author, CommitId, Delivery, Millis, Refusal, ResourceId, Writer};
+use status_store::{Cause, ChangeReport, ChangeState, ChangeSubject};
+
+use super::unwritten::{Additions, entries};
+use super::{Draft, DraftKind, PendingWrite, WriteId};
+use crate::cycle::{Replay, Verdict};
+use crate::effect::DropReason;
+use crate::journal::{DeliveryNumber, Numbers, Settlement};
+use crate::message::{BranchMessage, Event};
+
+/// How the changes of a write end, as far as their plan has not decided otherwise for single objects.
+#[derive(Debug, Clone)]
+pub(super) enum Outcome {
+    Pushed(CommitId),
+    /// A previous process pushed them, and only Git knows what became of each.
+    PushedEarlier,
+    /// Their plan needs no commit.
+    NoCommit {
+        has_refusals: bool,
+    },
+    /// They are an applier's, or repeat other changes.
+    NotAnEdit,
+    Refused(Arc<Cause>),
+    Dropped(DropReason),
+}
+
+impl Outcome {
+    pub(super) fn refused(refusal: &Refusal) -> Self {
+        Self::Refused(Arc::new(refusal.into()))
+    }
+
+    pub(super) fn settlement(&self) -> Settlement {
+        match self {
+            Self::Pushed(_) | Self::PushedEarlier => Settlement::Published,
+            Self::NoCommit {
+                has_refusals: false,
+            }
+            | Self::NotAnEdit => Settlement::Unneeded,
+            Self::NoCommit { has_refusals: true } | Self::Refused(_) => Settlement::Refused,
+            Self::Dropped(_) => Settlement::Dropped,
+        }
+    }
+}
+
+/// The changes and snapshots without an outcome, and the reports that the shell has not taken yet.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Changes {
+    last_id: u64,
+    open: BTreeMap<DeliveryNumber, Open>,
+    snapshots: BTreeMap<WriteId, Open>,
+    reports: Vec<ChangeReport>,
+}
+
+#[derive(Debug, Clone)]
+struct Open {
+    report: ChangeReport,
+    plan: Plan,
+}
+
+/// What the last plan did with a change's object.
+#[derive(Debug, Clone, Default)]
+struct Plan {
+    is_written: bool,
+    /// Why it is not written, or only in part.
+    cause: Option<Arc<Cause>>,
+    is_autoscalers: bool,
+}
+
+impl Open {
+    fn finish(self, outcome: &Outcome) -> ChangeReport {
+        let commit = match outcome {
+            Outcome::Pushed(commit) if self.plan.is_written => Some(commit.clone()),
+            _ => None,
+        };
+        let cause = match outcome {
+            Outcome::Refused(cause) => Some(Arc::clone(cause)),
+            Outcome::Dropped(why) => Some(Arc::new(why.cause())),
+            _ => self.plan.cause,
+        };
+        let state = match (outcome, cause, commit) {
+            (Outcome::PushedEarlier | Outcome::NotAnEdit, ..) => ChangeState::Ignored,
+            (_, Some(cause), commit) => ChangeState::NotWritten { cause, commit },
+            (_, None, Some(commit)) => ChangeState::Pushed(commit),
+            (_, None, None) if self.plan.is_autoscalers => ChangeState::Ignored,
+            (_, None, None) => ChangeState::Unchanged,
+        };
+        ChangeReport {
+            state,
+            ..self.report
+        }
+    }
+}
+
+impl Changes {
+    /// Opens the changes that an event brings, wherever they wait afterwards.
+    pub(super) fn note(&mut self, event: &Event) {
+        match event {
+            Event::Recovered { deliveries, .. } => {
+                for it in deliveries {
+                    self.open(it.number, &it.delivery, it.arrived);
+                }
+            }
+            Event::Received {
+                arrived,
+                message: BranchMessage::Deliver(it),
+            } => {
+                self.open(it.number, &it.delivery, arrived.wall);
+            }
+            _ => {}
+        }
+    }
+
+    fn open(&mut self, number: DeliveryNumber, delivery: &Delivery, at: Millis) {
+        let change = &delivery.change;
+        self.last_id += 1;
+        let report = ChangeReport {
+            id: self.last_id,
+            target: delivery.target.clone(),
+            subject: ChangeSubject::Object(delivery.object_id().clone(), change.operation()),
+            served: Arc::clone(change.served()),
+            resource_version: change.resource_version().to_owned(),
+            author: delivery.author.clone(),
+            fields: entries::field_names(change),
+            at,
+            state: ChangeState::Pending,
+        };
+        if delivery.writer != Writer::Applier {
+            self.reports.push(report.clone());
+        }
+        self.open.insert(
+            number,
+            Open {
+                report,
+                plan: Plan::default(),
+            },
+        );
+    }
+
+    pub(super) fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict, additions: &Additions) {
+        if let DraftKind::Resync(snapshot) = &draft.kind {
+            let cause = additions.news.first().map(|refusal| {
+                let mut cause = Cause::from(refusal);
+                let object = refusal.object.as_ref().map(|id| format!("{id}: "));
+                cause.message.insert_str(0, &object.unwrap_or_default());
+                Arc::new(cause)
+            });
+            if verdict.write.is_none() && cause.is_none() {
+                return;
+            }
+            self.last_id += 1;
+            let report = ChangeReport {
+                id: self.last_id,
+                target: snapshot.target.clone(),
+                subject: ChangeSubject::Snapshot(snapshot.collection.clone()),
+                served: Arc::clone(&snapshot.served),
+                resource_version: snapshot.resource_version.clone(),
+                author: Author::Operator,
+                fields: Vec::new(),
+                at: draft.closed_at.wall,
+                state: ChangeState::Pending,
+            };
+            self.reports.push(report.clone());
+            let plan = Plan {
+                is_written: true,
+                cause,
+                is_autoscalers: false,
+            };
+            self.snapshots.insert(draft.id, Open { report, plan });
+            return;
+        }
+        let (written, details) = (objects_of(verdict.write.as_ref()), &verdict.details);
+        self.update(&draft.numbers, |id, Open { report, plan }| {
+            let opaque = additions.opaque_edits.get(id);
+            let refusal = verdict
+                .refused
+                .get(id)
+                .or(details.omitted.get(id))
+                .or(opaque.map(|it| &it.refusal));
+            let cause = (refusal.map(Cause::from))
+                .or_else(|| details.left_out.get(id).cloned())
+                .or_else(|| verdict.retained.contains(id).then(retained));
+            *plan = Plan {
+                is_written: written.contains(id),
+                cause: cause.map(Arc::new),
+                is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
+            };
+            if report.fields.is_empty() {
+                let fields = opaque
+                    .map(|it| &it.fields)
+                    .into_iter()
+                    .chain(details.fields.get(id));
+                report.fields = fields.flatten().cloned().collect();
+            }
+        });
+    }
+
+    /// Takes the plan of a write on a newer tip. Under `keeps_documents`, that has left out its deletions.
+    pub(super) fn note_replay(
+        &mut self,
+        numbers: &Numbers,
+        replay: &Replay,
+        keeps_documents: bool,
+    ) {
+        let written = objects_of(replay.write.as_ref());
+        let refusals = replay.refusals.iter();
+        let refused: BTreeMap<_, _> = refusals
+            .filter_map(|it| Some((it.object.as_ref()?, it)))
+            .collect();
+        self.update(numbers, |id, Open { report, plan }| {
+            let is_deletion = matches!(
+                report.subject,
+                ChangeSubject::Object(_, model::Operation::Delete)
+            );
+            let is_retained =
+                keeps_documents && is_deletion && plan.is_written && !written.contains(id);
+            let cause = refused
+                .get(id)
+                .map(|it| Cause::from(*it))
+                .or_else(|| is_retained.then(retained));
+            plan.cause = cause.map(Arc::new).or(plan.cause.take());
+            plan.is_written = written.contains(id);
+        });
+        if let (Some(open), Some(refusal)) =
+            (self.snapshots.get_mut(&replay.id), replay.refusals.first())
+        {
+            open.plan.cause = Some(Arc::new(refusal.into()));
+        }
+    }
+
+    /// Splits changes into those of these entries' objects, and the others.
+    pub(super) fn split(&self, numbers: &Numbers, entries: &[Delivery]) -> (Numbers, Numbers) {
+        let objects: BTreeSet<_> = entries.iter().map(Delivery::object_id).collect();
+        let (mut inside, mut outside) = (Numbers::default(), Numbers::default());
+        for number in numbers.iter() {
+            match self.open.get(&number).map(|it| &it.report.subject) {
+                Some(ChangeSubject::Object(id, _)) if objects.contains(id) => inside.insert(number),
+                _ => outside.insert(number),
+            }
+        }
+        (inside, outside)
+    }
+
+    fn update(&mut self, numbers: &Numbers, mut update: impl FnMut(&ResourceId, &mut Open)) {
+        for number in numbers.iter() {
+            if let Some(open) = self.open.get_mut(&number)
+                && let ChangeSubject::Object(id, _) = open.report.subject.clone()
+            {
+                update(&id, open);
+            }
+        }
+    }
+
+    pub(super) fn finish(&mut self, number: DeliveryNumber, outcome: &Outcome) {
+        self.reports
+            .extend(self.open.remove(&number).map(|it| it.finish(outcome)));
+    }
+
+    /// Finishes a write's snapshot, if it has one.
+    pub(super) fn finish_snapshot(&mut self, write: WriteId, outcome: &Outcome) {
+        self.reports
+            .extend(self.snapshots.remove(&write).map(|it| it.finish(outcome)));
+    }
+
+    pub(super) fn take_reports(&mut self) -> Vec<ChangeReport> {
+        std::mem::take(&mut self.reports)
+    }
+}
+
+fn objects_of(write: Option<&PendingWrite>) -> BTreeSet<&ResourceId> {
+    write.into_iter().flat_map(|it| &it.objects).collect()
+}
+
+fn retained() -> Cause {
+    Cause {
+        reason: "PruneNever".to_owned(),
+        message: "the prune mode keeps the documents of deleted objects".to_owned(),
+        remedy: "remove the document in Git".to_owned(),
+    }
+}

@@ -1,0 +1,213 @@
+//! When the entries of the record begin and end.
+
+use manifests::plan::{OpaqueDigests, OpaqueValues};
+use model::RefusalCode;
+use status_store::{MAX_EXPLAINED, Unwritten};
+
+use super::outcomes::{refusal, suspension};
+use super::refused_folder::removal;
+use super::*;
+
+fn id(name: &str) -> ResourceId {
+    object(name, 1).id().clone()
+}
+
+fn listed() -> Simulation {
+    let mut sim = Simulation::settled();
+    sim.snapshot(None, &[]);
+    sim.drain();
+    sim
+}
+
+impl Simulation {
+    /// Plans the waiting draft without a commit.
+    fn plan(&mut self, change: impl FnOnce(&mut Verdict)) {
+        self.advance(5_000);
+        let request = CycleRequest {
+            publish: false,
+            ..self.running.take().unwrap()
+        };
+        let mut outcome = self.outcome(&request, End::Works);
+        if let DraftResult::Classified(verdict) = &mut outcome.drafts[0].result {
+            verdict.write = None;
+            change(verdict);
+        }
+        self.feed(Event::CycleDone(Box::new(outcome)));
+    }
+
+    fn omit(&mut self, names: impl IntoIterator<Item = impl AsRef<str>>) {
+        let ids = names.into_iter().map(|name| id(name.as_ref()));
+        let omitted = ids.map(|id| (id.clone(), refusal(RefusalCode::UnknownType, &id)));
+        self.plan(|verdict| verdict.details.omitted.extend(omitted));
+    }
+
+    /// Takes somebody's commit that changes and removes documents.
+    fn fetch(&mut self, changed: &[&str], removed: &[&str]) {
+        self.send(BranchMessage::Refresh);
+        self.running.take().unwrap();
+        let objects = changed.iter().chain(removed).map(|name| id(name));
+        self.feed(Event::CycleDone(Box::new(CycleOutcome {
+            changed_by_others: [(target("a"), objects.collect())].into(),
+            folders: vec![FolderScan {
+                target: target("a"),
+                commit: None,
+                state: FolderState::Accepted,
+                layout: None,
+                stale_recipients: None,
+                removed: removed.iter().map(|name| id(name)).collect(),
+            }],
+            ..CycleOutcome::default()
+        })));
+    }
+
+    fn entries(&self) -> Vec<Unwritten> {
+        self.target_view()
+            .unwritten
+            .entries
+            .iter()
+            .map(|it| Unwritten::clone(it))
+            .collect()
+    }
+
+    fn reasons(&self) -> Vec<&'static str> {
+        self.entries()
+            .iter()
+            .map(|it| it.refusal.code.as_str())
+            .collect()
+    }
+}
+
+#[test]
+fn an_omitted_edit_is_recorded_with_its_author_until_it_is_written() {
+    let mut sim = listed();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.omit(["x"]);
+    assert_eq!(
+        (&sim.entries()[0].author, sim.reports.shown(1)),
+        (&author("alice"), "UnknownType")
+    );
+    sim.send(delivery("a", "x", 2, "bob"));
+    sim.drain();
+    assert_eq!((sim.entries(), sim.reports.shown(2)), (vec![], "Pushed"));
+}
+
+#[test]
+fn an_omitted_object_causes_no_snapshot_that_would_revert_a_commit() {
+    for (changed, is_rechecked) in [("x", true), ("other", false)] {
+        let mut sim = listed();
+        sim.send(delivery("a", "x", 1, "alice"));
+        sim.omit(["x"]);
+        sim.fetch(&[changed], &[]);
+        assert_eq!(!sim.target_view().resync_needed.is_empty(), is_rechecked);
+    }
+}
+
+#[test]
+fn a_pushed_change_is_uncompared_until_its_object_is_planned() {
+    let mut sim = listed();
+    sim.fetch(&["x", "y"], &[]);
+    sim.send(delivery("a", "x", 1, "pipeline"));
+    sim.plan(|_| {});
+    assert_eq!(sim.target_view().uncompared.unwrap().first, Some(id("y")));
+    sim.snapshot(None, &[]);
+    sim.drain();
+    assert_eq!(sim.target_view().uncompared, None);
+}
+
+#[test]
+fn an_opaque_value_is_recorded_while_it_differs_from_the_applied_one() {
+    let mut sim = listed();
+    let cases = [
+        (1, 1, 0, "Unchanged"),
+        (1, 2, 1, "UnknownType"),
+        (1, 2, 1, "Unchanged"),
+        (1, 1, 0, "Unchanged"),
+        (2, 3, 0, "Unchanged"),
+    ];
+    for (version, (git, live, entries, outcome)) in (1..).zip(cases) {
+        sim.send(delivery("a", "x", version, "alice"));
+        let values = OpaqueValues {
+            refusal: refusal(RefusalCode::UnknownType, &id("x")),
+            digests: [(".data.host".to_owned(), OpaqueDigests { git, live })].into(),
+        };
+        sim.plan(|verdict| verdict.details.opaque = [(id("x"), values)].into());
+        assert_eq!(
+            (sim.entries().len(), sim.reports.shown(version)),
+            (entries, outcome),
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn a_refused_deletion_outlasts_a_snapshot_and_ends_with_its_document() {
+    let mut sim = listed();
+    sim.send(removal("x", "alice"));
+    sim.plan(|verdict| {
+        verdict.refused = [(
+            id("x"),
+            refusal(RefusalCode::WriteBoundaryRefused, &id("x")),
+        )]
+        .into()
+    });
+    sim.snapshot(None, &["x"]);
+    sim.drain();
+    assert_eq!(sim.reasons(), ["WriteBoundaryRefused"]);
+    sim.fetch(&[], &["x"]);
+    assert_eq!(
+        (sim.entries(), sim.target_view().uncompared),
+        (vec![], None)
+    );
+}
+
+#[test]
+fn deletions_during_a_suspension_are_restored_after_a_restart_and_a_period_ends_after_a_day() {
+    let mut sim = listed();
+    sim.send(suspension(true));
+    sim.send(removal("gone", "alice"));
+    sim.send(removal("back", "alice"));
+    assert_eq!(sim.target_view().unwritten.to_store, 2);
+    let entries = sim.entries();
+    sim.kill(false);
+    sim.snapshot(None, &["gone"]);
+    sim.drain();
+    let restore = BranchMessage::Record(
+        target("a"),
+        RecordRequest::Restore {
+            entries,
+            unnamed: 3,
+        },
+    );
+    sim.send(restore.clone());
+    assert_eq!(sim.reasons(), ["Suspended", "RecordTruncated"]);
+    sim.advance(86_400_000);
+    sim.drain();
+    assert_eq!(sim.reasons(), ["Suspended"]);
+    sim.send(BranchMessage::Record(
+        target("a"),
+        RecordRequest::Acknowledge,
+    ));
+    sim.send(restore);
+    assert_eq!(sim.entries(), []);
+}
+
+#[test]
+fn the_view_of_a_large_record_is_bounded_has_every_reason_and_is_not_rebuilt_by_other_edits() {
+    let mut sim = listed();
+    sim.snapshot(None, &[]);
+    sim.omit((0..5_000).map(|it| format!("x{it}")));
+    sim.send(delivery("a", "z", 1, "alice"));
+    sim.plan(|verdict| {
+        verdict.refused = [(
+            id("z"),
+            refusal(RefusalCode::WriteBoundaryRefused, &id("z")),
+        )]
+        .into()
+    });
+    let view = sim.target_view().unwritten;
+    assert_eq!((view.total(), view.entries.len()), (5_001, MAX_EXPLAINED));
+    assert!(sim.reasons().contains(&"WriteBoundaryRefused"));
+    sim.send(delivery("a", "y", 2, "alice"));
+    sim.drain();
+    assert!(Arc::ptr_eq(&view, &sim.target_view().unwritten));
+}

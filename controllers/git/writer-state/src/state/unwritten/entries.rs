@@ -1,0 +1,183 @@
+//! The entries that the branch writer makes itself, with their wording.
+
+use model::{
+    Actor, Author, Change, Delivery, Gap, Leftover, Now, Operation, Refusal, RefusalCode,
+    RefusalScope, ResourceId,
+};
+use status_store::{Unwritten, UnwrittenKind};
+
+/// How many fields an entry or a report names.
+const NAMED_FIELDS: usize = 10;
+
+const ACKNOWLEDGE: &str =
+    "set the annotation reconcile.configbutler.ai/requestedAt on the GitTarget";
+
+/// Returns an entry without fields, as a snapshot finds it.
+pub(crate) fn found(now: Now, kind: UnwrittenKind, refusal: Refusal) -> Unwritten {
+    Unwritten {
+        refusal,
+        kind,
+        is_deletion: kind == UnwrittenKind::Deletion,
+        fields: Vec::new(),
+        author: Author::Operator,
+        since: now.wall,
+        period: None,
+    }
+}
+
+/// Returns the entry for an observed change.
+pub(crate) fn observed(
+    now: Now,
+    kind: UnwrittenKind,
+    refusal: Refusal,
+    change: &Delivery,
+) -> Unwritten {
+    Unwritten {
+        is_deletion: change.change.operation() == Operation::Delete,
+        fields: field_names(&change.change),
+        author: change.author.clone(),
+        ..found(now, kind, refusal)
+    }
+}
+
+/// Returns the first fields that a change is restricted to.
+pub(crate) fn field_names(change: &Change) -> Vec<String> {
+    let Change::Upsert { object, .. } = change else {
+        return Vec::new();
+    };
+    let names = object
+        .changed_fields()
+        .unwrap_or_default()
+        .iter()
+        .map(ToString::to_string);
+    first_fields(names)
+}
+
+pub(super) fn first_fields(names: impl Iterator<Item = String>) -> Vec<String> {
+    names
+        .filter(|name| !name.is_empty())
+        .take(NAMED_FIELDS)
+        .collect()
+}
+
+fn refusal(code: RefusalCode, object: Option<&ResourceId>, message: &str, remedy: &str) -> Refusal {
+    Refusal {
+        code,
+        issue: None,
+        scope: object.map_or(RefusalScope::Target, |_| RefusalScope::Object),
+        object: object.cloned(),
+        at: None,
+        actor: Actor::Author,
+        message: message.to_owned(),
+        remedy: remedy.to_owned(),
+    }
+}
+
+/// Returns the report for a document that stays although its object is gone.
+pub fn kept_document(code: RefusalCode, id: &ResourceId, cause: &str) -> Refusal {
+    refusal(
+        code,
+        Some(id),
+        &format!("the object is gone and its document is kept, because {cause}"),
+        &format!("remove the document in Git or, to keep it, {ACKNOWLEDGE}"),
+    )
+}
+
+pub(crate) fn withheld_removal(now: Now, change: &Delivery, cause: &str) -> Unwritten {
+    let (code, id) = (RefusalCode::RemovalWithheld, change.object_id());
+    if change.change.operation() == Operation::Delete {
+        return observed(
+            now,
+            UnwrittenKind::Deletion,
+            kept_document(code, id, cause),
+            change,
+        );
+    }
+    let message = format!("the object lost fields and its document keeps them, because {cause}");
+    let remedy = format!("remove them in Git or, to keep them, {ACKNOWLEDGE}");
+    observed(
+        now,
+        UnwrittenKind::Fields,
+        refusal(code, Some(id), &message, &remedy),
+        change,
+    )
+}
+
+pub(super) fn suspended_deletion(now: Now, change: &Delivery) -> Unwritten {
+    let refusal = kept_document(
+        RefusalCode::Suspended,
+        change.object_id(),
+        "the GitTarget was suspended",
+    );
+    observed(now, UnwrittenKind::Deletion, refusal, change)
+}
+
+pub(crate) fn unobserved_deletion(now: Now, id: &ResourceId, gap: Gap) -> Unwritten {
+    let cause = "no watch history shows whether it was deleted";
+    let refusal = kept_document(RefusalCode::HistoryUnavailable, id, cause);
+    Unwritten {
+        period: Some(gap),
+        ..found(now, UnwrittenKind::Deletion, refusal)
+    }
+}
+
+pub(crate) fn unobserved_period(now: Now, gap: Gap) -> Unwritten {
+    let refusal = refusal(
+        RefusalCode::HistoryUnavailable,
+        None,
+        "there is no watch history for a period, so edits that the applier reverted in it are unknown",
+        &format!("repeat such edits, then {ACKNOWLEDGE}; this report also ends after a day"),
+    );
+    Unwritten {
+        period: Some(gap),
+        ..found(now, UnwrittenKind::Period, refusal)
+    }
+}
+
+pub(super) fn truncated(now: Now, count: usize) -> Unwritten {
+    let refusal = refusal(
+        RefusalCode::RecordTruncated,
+        None,
+        &format!(
+            "{count} more change(s) from before a restart are not written, and the status had no room to name them"
+        ),
+        &format!(
+            "find them with kubectl reverser diff --prune, then {ACKNOWLEDGE}; this report also ends after a day"
+        ),
+    );
+    found(now, UnwrittenKind::Period, refusal)
+}
+
+pub(crate) fn controller_owned(now: Now, id: &ResourceId) -> Unwritten {
+    let refusal = refusal(
+        RefusalCode::ControllerOwned,
+        Some(id),
+        "a controller owns the object, so its document is not updated",
+        "edit the document in Git, or remove it if the controller creates the object",
+    );
+    found(now, UnwrittenKind::State, refusal)
+}
+
+pub(super) fn leftover<'a>(
+    now: Now,
+    id: &ResourceId,
+    leftovers: impl Iterator<Item = &'a Leftover>,
+) -> Unwritten {
+    let fields = first_fields(leftovers.map(|it| it.field.clone()));
+    let message = match fields.is_empty() {
+        true => "the object was removed in Git and is still in the cluster",
+        false => "fields were removed in Git and are still in the cluster",
+    };
+    let remedy = "make the same removal in the cluster, or undo it in Git";
+    let refusal = refusal(RefusalCode::Leftover, Some(id), message, remedy);
+    Unwritten {
+        fields,
+        ..found(now, UnwrittenKind::State, refusal)
+    }
+}
+
+/// Adds how to end a report that no comparison can end.
+pub(super) fn acknowledgeable(mut refusal: Refusal) -> Refusal {
+    refusal.remedy += &format!("; to end this report, {ACKNOWLEDGE}");
+    refusal
+}

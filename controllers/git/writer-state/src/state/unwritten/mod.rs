@@ -1,0 +1,167 @@
+//! The record of what differs between the cluster and a folder, and is not written.
+//!
+//! [`record`] stores the entries and [`entries`] words them. [`planned`] takes the planner's results; this file has
+//! the other rules by which entries begin and end.
+
+pub(super) mod entries;
+mod opaque;
+mod planned;
+mod record;
+
+use std::collections::BTreeSet;
+
+use manifests::PruneMode;
+use model::{Change, Delivery, Leftover, Millis, Now, RefusalCode, ResourceId};
+use status_store::{Unwritten, UnwrittenKind};
+
+use super::TargetState;
+pub(super) use opaque::Baselines;
+pub(super) use planned::Additions;
+pub(super) use record::Record;
+
+/// How long a period is reported.
+const PERIOD_LIFETIME: Millis = 86_400_000;
+
+/// Returns whether each plan of the whole object decides about the entry again.
+pub(super) fn is_planned(entry: &Unwritten) -> bool {
+    matches!(entry.kind, UnwrittenKind::Refused | UnwrittenKind::Omitted)
+}
+
+/// Returns whether the entry is about a document that is kept as it is, and so ends with that document.
+fn ends_with_document(entry: &Unwritten) -> bool {
+    entry.kind == UnwrittenKind::Deletion || entry.refusal.code == RefusalCode::ControllerOwned
+}
+
+fn is_leftover(entry: &Unwritten) -> bool {
+    entry.refusal.code == RefusalCode::Leftover
+}
+
+impl TargetState {
+    /// Ends the entries that a later change of their object outdates, whoever made it.
+    pub(super) fn supersede_unwritten(&mut self, delivery: &Delivery) {
+        self.record.resolve(delivery.object_id(), |entry| {
+            match (entry.kind, &delivery.change) {
+                (UnwrittenKind::Deletion, Change::Upsert { .. })
+                | (UnwrittenKind::Fields, Change::Remove { .. }) => true,
+                (UnwrittenKind::Fields, Change::Upsert { object, .. }) => {
+                    let changed = object.changed_fields().unwrap_or_default();
+                    let is_changed =
+                        |field: &String| changed.iter().any(|it| it.overlaps_text(field));
+                    !entry.fields.is_empty() && entry.fields.iter().all(is_changed)
+                }
+                _ => false,
+            }
+        });
+    }
+
+    /// Takes a change that is dropped because the target is suspended. Returns whether the folder must be scanned.
+    pub(super) fn note_suspended(&mut self, now: Now, delivery: &Delivery) -> bool {
+        self.supersede_unwritten(delivery);
+        // The snapshot after the suspension writes every other change.
+        matches!(delivery.change, Change::Remove { .. })
+            && self.config.prune != PruneMode::Never
+            && self
+                .record
+                .insert(entries::suspended_deletion(now, delivery))
+    }
+
+    /// Replaces the entry about an object's leftovers.
+    pub(super) fn set_leftovers(&mut self, now: Now, id: &ResourceId, leftovers: &[&Leftover]) {
+        if leftovers.is_empty() {
+            self.record.resolve(id, is_leftover);
+        } else {
+            self.record
+                .insert(entries::leftover(now, id, leftovers.iter().copied()));
+        }
+    }
+
+    pub(super) fn has_leftovers(&self, id: &ResourceId) -> bool {
+        self.record.has(id, is_leftover)
+    }
+
+    /// Returns the objects whose entries end with their documents.
+    pub(super) fn kept_documents(&self) -> impl Iterator<Item = &ResourceId> {
+        let owned = self
+            .record
+            .of_reason(UnwrittenKind::State, RefusalCode::ControllerOwned);
+        let entries = self.record.of_kind(UnwrittenKind::Deletion).chain(owned);
+        entries.filter_map(|entry| entry.refusal.object.as_ref())
+    }
+
+    pub(super) fn note_removed_documents(&mut self, objects: &[ResourceId]) {
+        for id in objects {
+            self.record.resolve(id, ends_with_document);
+        }
+    }
+
+    /// Takes the objects whose documents somebody else's commit has changed.
+    pub(super) fn note_changed_by_others(&mut self, objects: &BTreeSet<ResourceId>) {
+        for id in objects {
+            let is_watched = self.collections.keys().any(|it| it.holds(id));
+            let is_kept = self.record.has(id, ends_with_document)
+                || self.retained.values().any(|it| it.contains(id));
+            if is_watched && !is_kept {
+                self.uncompared.insert(id.clone());
+            }
+            self.record
+                .resolve(id, |entry| entry.kind == UnwrittenKind::Fields);
+            if self.has_leftovers(id) {
+                self.request_snapshot_of(id);
+            }
+        }
+        // A snapshot of a folder that is not shared would revert what the commit did to other objects.
+        let mut others = self
+            .uncompared
+            .iter()
+            .filter(|id| !self.record.has(id, is_planned));
+        if self.config.coordination.is_some() || others.next().is_none() {
+            self.reconsider(UnwrittenKind::Omitted);
+        }
+    }
+
+    /// Ends the entries that no comparison can end, because a user has seen them.
+    pub(super) fn acknowledge(&mut self) {
+        self.record
+            .resolve_all(|entry| entry.is_deletion || entry.must_be_stored());
+        self.baselines.accept();
+    }
+
+    /// Adds the entries that the status has kept, unless a snapshot has outdated them. Returns whether there are any.
+    pub(super) fn restore(&mut self, now: Now, stored: Vec<Unwritten>, unnamed: usize) -> bool {
+        if !self.record.begin_restore() {
+            return false;
+        }
+        for entry in stored {
+            let is_outdated = entry.refusal.object.as_ref().is_some_and(|id| {
+                let mut listed = self
+                    .retained
+                    .iter()
+                    .filter(|(collection, _)| collection.holds(id));
+                self.record
+                    .has(id, |known| known.refusal.code == entry.refusal.code)
+                    || listed.any(|(_, absent)| absent.contains(id) != entry.is_deletion)
+            });
+            if !is_outdated {
+                self.record.insert(entry);
+            }
+        }
+        if unnamed > 0 {
+            self.record.insert(entries::truncated(now, unnamed));
+        }
+        self.kept_documents().next().is_some()
+    }
+
+    /// Ends old periods and updates what is derived from the record. Called at the end of every step.
+    pub(super) fn summarize_unwritten(&mut self, now: Now) {
+        self.record.resolve_periods(|entry| {
+            entry
+                .period
+                .map_or(entry.since, |it| it.to)
+                .saturating_add(PERIOD_LIFETIME)
+                <= now.wall
+        });
+        if self.record.summarize() {
+            self.summarize_gaps();
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! Updates the record with the result of planning a draft.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{Change, Delivery, Leftover, Now, Operation, Refusal, ResourceId, Snapshot};
+use status_store::{Unwritten, UnwrittenKind};
+
+use super::{entries, is_leftover, is_planned};
+use crate::cycle::Verdict;
+use crate::state::{Draft, DraftKind, TargetState};
+
+/// What a draft has added to the record.
+#[derive(Default)]
+pub(in crate::state) struct Additions {
+    /// The entries that are new, or have another cause than before.
+    pub(in crate::state) news: Vec<Refusal>,
+    /// The edits of values that the planner cannot compare.
+    pub(in crate::state) opaque_edits: BTreeMap<ResourceId, Unwritten>,
+}
+
+/// One object of a planned draft.
+#[derive(Clone, Copy)]
+struct Planned<'a> {
+    now: Now,
+    id: &'a ResourceId,
+    /// `None` in a snapshot.
+    change: Option<&'a Delivery>,
+    verdict: &'a Verdict,
+}
+
+impl Planned<'_> {
+    fn entry(self, kind: UnwrittenKind, refusal: Refusal) -> Unwritten {
+        let mut entry = match self.change {
+            Some(change) => entries::observed(self.now, kind, refusal, change),
+            None => entries::found(self.now, kind, refusal),
+        };
+        if let Some(fields) = self.verdict.details.fields.get(self.id) {
+            entry.fields.clone_from(fields);
+        }
+        entry
+    }
+
+    /// Returns the entry that the planner's result calls for.
+    fn unwritten(self) -> Option<Unwritten> {
+        if let Some(refusal) = self.verdict.refused.get(self.id) {
+            return Some(self.entry(UnwrittenKind::Refused, refusal.clone()));
+        }
+        let kind = match self.change.map(|it| it.change.operation()) {
+            Some(Operation::Delete) => UnwrittenKind::Deletion,
+            _ => UnwrittenKind::Omitted,
+        };
+        Some(self.entry(kind, self.verdict.details.omitted.get(self.id)?.clone()))
+    }
+}
+
+impl TargetState {
+    pub(in crate::state) fn record_verdict(
+        &mut self,
+        now: Now,
+        draft: &Draft,
+        verdict: &Verdict,
+    ) -> Additions {
+        let mut additions = Additions::default();
+        let mut objects: BTreeMap<&ResourceId, Option<&Delivery>> = match &draft.kind {
+            DraftKind::Window { entries, .. } => entries
+                .iter()
+                .map(|it| (it.object_id(), Some(it)))
+                .collect(),
+            DraftKind::Resync(snapshot) => {
+                self.record_snapshot(now, snapshot, verdict);
+                snapshot.objects.iter().map(|it| (it.id(), None)).collect()
+            }
+        };
+        for id in verdict.refused.keys().chain(verdict.details.omitted.keys()) {
+            objects.entry(id).or_default();
+        }
+        for (id, change) in objects {
+            let planned = Planned {
+                now,
+                id,
+                change,
+                verdict,
+            };
+            self.record_object(planned, &mut additions);
+            if self.config.coordination.is_none() {
+                if let Some(change) = change {
+                    self.supersede_unwritten(change);
+                }
+                self.uncompared.remove(id);
+                self.record_opaque(planned, &mut additions);
+            }
+        }
+        additions
+    }
+
+    fn record_object(&mut self, planned: Planned<'_>, additions: &mut Additions) {
+        let (id, entry) = (planned.id, planned.unwritten());
+        let is_partial = planned.change.is_some_and(
+            |it| matches!(&it.change, Change::Upsert { object, .. } if object.changed_fields().is_some()),
+        );
+        if is_partial && entry.is_none() {
+            // Writing some fields of an object does not show whether its other ones are still unwritten.
+            return self.recheck(id);
+        }
+        let reason = entry.as_ref().map(|it| (it.kind, it.refusal.code));
+        self.record.resolve(id, |known| {
+            is_planned(known) && reason != Some((known.kind, known.refusal.code))
+        });
+        if let Some(entry) = entry {
+            let refusal = entry.refusal.clone();
+            if self.record.insert(entry) {
+                additions.news.push(refusal);
+            }
+        }
+    }
+
+    fn record_opaque(&mut self, planned: Planned<'_>, additions: &mut Additions) {
+        let (id, none) = (planned.id, BTreeMap::new());
+        let values = planned.verdict.details.opaque.get(id);
+        if values.is_none() && planned.verdict.refused.contains_key(id) {
+            return;
+        }
+        let comparison = self
+            .baselines
+            .compare(id, values.map_or(&none, |it| &it.digests));
+        let Some(values) = values.filter(|_| !comparison.edited.is_empty()) else {
+            if comparison.was_edited || values.is_none() {
+                self.record
+                    .resolve(id, |it| it.kind == UnwrittenKind::Fields);
+            }
+            return;
+        };
+        let planned = Planned {
+            change: planned.change.filter(|_| comparison.is_new),
+            ..planned
+        };
+        let refusal = entries::acknowledgeable(values.refusal.clone());
+        let entry = Unwritten {
+            fields: entries::first_fields(comparison.edited.into_iter()),
+            ..planned.entry(UnwrittenKind::Fields, refusal.clone())
+        };
+        if comparison.is_new {
+            additions.opaque_edits.insert(id.clone(), entry.clone());
+        }
+        if self.record.insert(entry) {
+            additions.news.push(refusal);
+        }
+    }
+
+    /// Takes what a snapshot shows about which objects exist, and about leftovers.
+    fn record_snapshot(&mut self, now: Now, snapshot: &Snapshot, verdict: &Verdict) {
+        let live: BTreeSet<_> = snapshot.objects.iter().map(|it| it.id()).collect();
+        let left_out: BTreeSet<_> = snapshot.protected.iter().collect();
+        let written: BTreeSet<_> = verdict.write.iter().flat_map(|it| &it.objects).collect();
+        let is_listed = |id: &ResourceId| snapshot.collection.holds(id);
+        let is_shared = self.config.coordination.is_some();
+        let ended = self.record.resolve_all(|entry| {
+            let Some(id) = entry.refusal.object.as_ref().filter(|id| is_listed(id)) else {
+                return false;
+            };
+            match entry.kind {
+                UnwrittenKind::Refused | UnwrittenKind::Omitted => {
+                    !live.contains(id) && !verdict.refused.contains_key(id)
+                }
+                UnwrittenKind::Deletion => {
+                    live.contains(id) || left_out.contains(id) || written.contains(id)
+                }
+                UnwrittenKind::Fields => !live.contains(id) || (is_shared && written.contains(id)),
+                UnwrittenKind::State | UnwrittenKind::Period => {
+                    is_leftover(entry) && !live.contains(id)
+                }
+            }
+        });
+        // A snapshot does not repeat a refused deletion. It only finds a document without an object.
+        for entry in ended.into_iter().filter(|it| it.is_deletion) {
+            if entry
+                .refusal
+                .object
+                .as_ref()
+                .is_some_and(|id| verdict.retained.contains(id))
+            {
+                let mut entry = Arc::unwrap_or_clone(entry);
+                (entry.kind, entry.refusal) = (
+                    UnwrittenKind::Deletion,
+                    entries::acknowledgeable(entry.refusal),
+                );
+                self.record.insert(entry);
+            }
+        }
+        self.baselines
+            .forget(|id| is_listed(id) && !live.contains(id));
+        if !verdict.findings.was_stale {
+            self.uncompared.retain(|id| !is_listed(id));
+        }
+        let mut leftovers: BTreeMap<&str, Vec<&Leftover>> = BTreeMap::new();
+        for leftover in &verdict.findings.leftovers {
+            leftovers
+                .entry(&leftover.object)
+                .or_default()
+                .push(leftover);
+        }
+        for id in live {
+            let found = (!leftovers.is_empty()).then(|| leftovers.remove(id.to_string().as_str()));
+            self.set_leftovers(now, id, &found.flatten().unwrap_or_default());
+        }
+    }
+}

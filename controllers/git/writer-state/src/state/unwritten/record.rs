@@ -1,0 +1,145 @@
+//! The entries of one target, and their published summary.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::{Author, Gap, RefusalCode, ResourceId};
+use status_store::{MAX_EXPLAINED, Unwritten, UnwrittenKind, UnwrittenView};
+
+/// The entries of one kind and reason, by object.
+type Group = BTreeMap<Option<ResourceId>, Arc<Unwritten>>;
+
+/// What differs between the cluster and one folder, and is not written.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Record {
+    /// No group is empty.
+    groups: BTreeMap<(UnwrittenKind, RefusalCode), Group>,
+    to_store: usize,
+    is_restored: bool,
+    view: Arc<UnwrittenView>,
+    is_view_stale: bool,
+}
+
+impl Record {
+    /// Adds an entry, and returns whether it is news. One that is found again keeps its time and its author.
+    pub(crate) fn insert(&mut self, mut entry: Unwritten) -> bool {
+        let group = self
+            .groups
+            .entry((entry.kind, entry.refusal.code))
+            .or_default();
+        let known = group.get(&entry.refusal.object);
+        let is_news = known.is_none_or(|known| known.refusal != entry.refusal);
+        if let Some(known) = known {
+            entry.since = known.since;
+            entry.period = Gap::covering(known.period.into_iter().chain(entry.period));
+            if entry.author == Author::Operator {
+                entry.author = known.author.clone();
+            }
+            if entry == **known {
+                return false;
+            }
+            self.to_store -= usize::from(known.must_be_stored());
+        }
+        self.to_store += usize::from(entry.must_be_stored());
+        group.insert(entry.refusal.object.clone(), Arc::new(entry));
+        self.is_view_stale = true;
+        is_news
+    }
+
+    /// Removes the matching entries of one object.
+    pub(crate) fn resolve(&mut self, id: &ResourceId, matches: impl Fn(&Unwritten) -> bool) {
+        if !self.groups.is_empty() {
+            let key = Some(id.clone());
+            self.remove(key.clone()..=key, matches);
+        }
+    }
+
+    /// Removes and returns all matching entries.
+    pub(crate) fn resolve_all(
+        &mut self,
+        matches: impl Fn(&Unwritten) -> bool,
+    ) -> Vec<Arc<Unwritten>> {
+        self.remove(.., matches)
+    }
+
+    /// Removes the matching entries that have no object.
+    pub(super) fn resolve_periods(&mut self, matches: impl Fn(&Unwritten) -> bool) {
+        self.remove(..=None, matches);
+    }
+
+    fn remove(
+        &mut self,
+        objects: impl std::ops::RangeBounds<Option<ResourceId>> + Clone,
+        matches: impl Fn(&Unwritten) -> bool,
+    ) -> Vec<Arc<Unwritten>> {
+        let mut removed = Vec::new();
+        self.groups.retain(|_, group| {
+            removed.extend(
+                group
+                    .extract_if(objects.clone(), |_, entry| matches(entry))
+                    .map(|(_, entry)| entry),
+            );
+            !group.is_empty()
+        });
+        self.to_store -= removed.iter().filter(|it| it.must_be_stored()).count();
+        self.is_view_stale |= !removed.is_empty();
+        removed
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
+    /// Returns whether an object has a matching entry.
+    pub(crate) fn has(&self, id: &ResourceId, matches: impl Fn(&Unwritten) -> bool) -> bool {
+        let mut groups = self.groups.values();
+        groups.any(|group| group.get(&Some(id.clone())).is_some_and(|it| matches(it)))
+    }
+
+    pub(crate) fn of_kind(&self, kind: UnwrittenKind) -> impl Iterator<Item = &Unwritten> {
+        let groups = self.groups.iter().filter(move |((of, _), _)| *of == kind);
+        groups.flat_map(|(_, group)| group.values().map(AsRef::as_ref))
+    }
+
+    pub(crate) fn of_reason(
+        &self,
+        kind: UnwrittenKind,
+        code: RefusalCode,
+    ) -> impl Iterator<Item = &Unwritten> {
+        let group = self.groups.get(&(kind, code)).into_iter();
+        group.flat_map(|group| group.values().map(AsRef::as_ref))
+    }
+
+    /// Returns `true` only the first time.
+    pub(super) fn begin_restore(&mut self) -> bool {
+        self.is_view_stale = true;
+        !std::mem::replace(&mut self.is_restored, true)
+    }
+
+    pub(crate) fn view(&self) -> Arc<UnwrittenView> {
+        Arc::clone(&self.view)
+    }
+
+    /// Updates the view, and returns whether that was necessary. Large groups share what the small ones leave.
+    pub(super) fn summarize(&mut self) -> bool {
+        if !std::mem::take(&mut self.is_view_stale) {
+            return false;
+        }
+        let mut groups: Vec<_> = self.groups.values().collect();
+        groups.sort_by_key(|group| group.len());
+        let mut entries = Vec::new();
+        for (done, group) in groups.iter().enumerate() {
+            let share = (MAX_EXPLAINED - entries.len()) / (groups.len() - done);
+            entries.extend(group.values().take(share).cloned());
+        }
+        entries.sort_by(|a, b| (a.kind, &a.refusal.object).cmp(&(b.kind, &b.refusal.object)));
+        let counts = self.groups.iter().map(|(key, group)| (*key, group.len()));
+        self.view = Arc::new(UnwrittenView {
+            entries,
+            counts: counts.collect(),
+            to_store: self.to_store,
+            is_restored: self.is_restored,
+        });
+        true
+    }
+}

@@ -1,0 +1,63 @@
+//! Reduces a plan to what the state machine reports about single objects.
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::LazyLock;
+
+use manifests::{Decision, Outcome};
+use model::{RefusalCode, ResourceId};
+use status_store::Cause;
+use writer_state::cycle::Details;
+
+use crate::state::{Draft, WriteSource, kept_document};
+
+/// The step record contains the digests, and a short secret could be guessed from one without a key.
+static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// Takes the differences out of a plan. `kept` are the recovered deletions that were not planned.
+pub(super) fn details(
+    draft: &Draft,
+    outcome: &mut Outcome,
+    kept: &BTreeSet<ResourceId>,
+) -> Details {
+    let differences = std::mem::take(&mut outcome.differences);
+    let mut details = Details {
+        fields: differences.fields,
+        omitted: differences.omitted,
+        opaque: differences.opaque,
+        scaled: outcome.scaled.iter().map(|it| it.id.clone()).collect(),
+        ..Details::default()
+    };
+    for digests in details
+        .opaque
+        .values_mut()
+        .flat_map(|it| it.digests.values_mut())
+    {
+        (digests.git, digests.live) = (KEY.hash_one(digests.git), KEY.hash_one(digests.live));
+    }
+    for id in kept
+        .iter()
+        .filter(|_| draft.target.prune != manifests::PruneMode::Never)
+    {
+        let cause = "somebody else may have changed the document after the deletion";
+        details.omitted.insert(
+            id.clone(),
+            kept_document(RefusalCode::DocumentChanged, id, cause),
+        );
+    }
+    for one in outcome
+        .decisions
+        .iter()
+        .filter(|_| draft.source() == WriteSource::Live)
+    {
+        if let Decision::LeftOut { why } = &one.decision {
+            let cause = Cause {
+                reason: why.reason().to_owned(),
+                message: why.to_string(),
+                remedy: why.remedy(),
+            };
+            details.left_out.insert(one.id.clone(), cause);
+        }
+    }
+    details
+}
