@@ -340,8 +340,14 @@ fn read_response(
     const MAX_WARNINGS: usize = 32;
     const MAX_LENGTH: usize = 512;
     let mut response = json_response(&reply.value, options.pretty || request.is_from_a_person());
-    let warnings = resource.warnings().into_iter().chain(reply.warnings);
-    for warning in warnings.take(MAX_WARNINGS) {
+    let mut warnings = [resource.warnings(), reply.warnings].concat();
+    if warnings.len() > MAX_WARNINGS {
+        let more = warnings.split_off(MAX_WARNINGS - 1).len();
+        warnings.push(format!(
+            "{more} more warnings; narrow the request to see them"
+        ));
+    }
+    for warning in warnings {
         let quoted = warning.replace(['\\', '"'], "'");
         let quoted = quoted.replace(char::is_control, " ");
         let quoted: String = quoted.chars().take(MAX_LENGTH).collect();

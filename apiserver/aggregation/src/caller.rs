@@ -1,21 +1,25 @@
 //! The authenticated caller, and access to restricted content.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::sync::Arc;
 
+use futures::future::join_all;
 use serde_json::{Map, Value};
 
 use crate::authorize::{AccessReview, Attributes, Decision, ResourceAttributes, decide_locally};
 use crate::identity::UserInfo;
 use crate::selector::{FieldSelector, LabelSelector};
-use crate::snapshot::Versioned;
+use crate::snapshot::{Object, Versioned};
+
+/// How many access reviews one request has in progress.
+const CONCURRENT_REVIEWS: usize = 8;
 
 /// A more detailed body of an object, for callers with an additional permission.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Restricted {
     /// The required permission.
     pub requires: Permission,
-    /// Replaces the body for such a caller. Selectors and table cells must not depend on it.
+    /// Replaces the body for such a caller. The resource declares which selectors and cells depend on it.
     pub body: Map<String, Value>,
 }
 
@@ -43,38 +47,73 @@ pub struct Caller {
     pub access: Arc<dyn AccessReview>,
 }
 
+/// The permissions that a caller was found to have.
+pub(crate) struct Granted {
+    permissions: HashSet<Permission>,
+    /// Names the first one that is missing.
+    pub(crate) warning: Option<String>,
+}
+
+impl Granted {
+    /// Returns the object with its restricted body, if it has one that the caller may see.
+    pub(crate) fn reveal(&self, object: &Object) -> Option<Object> {
+        let requires = &object.restricted.as_ref()?.requires;
+        let mut full = self
+            .permissions
+            .contains(requires)
+            .then(|| object.clone())?;
+        full.body = full.restricted.take()?.body;
+        Some(full)
+    }
+}
+
 impl Caller {
     /// Gives each entry the body that the caller may see. Returns a warning if anything stays hidden.
     pub async fn reveal(&self, entries: &mut [Arc<Versioned>]) -> Option<String> {
-        let mut answers = HashMap::new();
-        let mut missing = None;
+        let granted = self.review(entries).await;
         for entry in entries {
-            let Some(restricted) = &entry.object.restricted else {
-                continue;
-            };
-            // Most roles cover all names, so one review usually serves a whole list.
-            let requires = &restricted.requires;
-            let allowed = self.may(attributes(requires, false), &mut answers).await
-                || self.may(attributes(requires, true), &mut answers).await;
-            if allowed {
-                let mut full = Versioned::clone(entry);
-                full.object.body.clone_from(&restricted.body);
-                *entry = Arc::new(full);
-            } else {
-                missing.get_or_insert_with(|| warning(requires));
+            if let Some(object) = granted.reveal(&entry.object) {
+                let revision = entry.revision;
+                *entry = Arc::new(Versioned { object, revision });
             }
         }
-        missing
+        granted.warning
+    }
+
+    /// Reviews each permission that the entries require once.
+    pub(crate) async fn review(&self, entries: &[Arc<Versioned>]) -> Granted {
+        let mut missing: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| Some(&entry.object.restricted.as_ref()?.requires))
+            .collect();
+        let mut permissions = HashSet::new();
+        // Most roles cover all names, so one review for each type and namespace usually serves a whole list.
+        for by_name in [false, true] {
+            let asked: HashSet<_> = missing.iter().map(|it| attributes(it, by_name)).collect();
+            let (asked, mut allowed) = (Vec::from_iter(asked), HashSet::new());
+            for batch in asked.chunks(CONCURRENT_REVIEWS) {
+                let answers = join_all(batch.iter().map(|it| self.may(it))).await;
+                allowed.extend(
+                    batch
+                        .iter()
+                        .zip(answers)
+                        .filter_map(|(it, may)| may.then_some(it)),
+                );
+            }
+            let held = missing.extract_if(.., |it| allowed.contains(&attributes(it, by_name)));
+            permissions.extend(held.cloned());
+        }
+        Granted {
+            permissions,
+            warning: missing.first().copied().map(warning),
+        }
     }
 
     /// A failed review counts as a denial.
-    async fn may(&self, attributes: Attributes, answers: &mut HashMap<Attributes, bool>) -> bool {
-        if let Some(known) = answers.get(&attributes) {
-            return *known;
-        }
-        let decision = match decide_locally(&self.user, &attributes) {
+    async fn may(&self, attributes: &Attributes) -> bool {
+        let decision = match decide_locally(&self.user, attributes) {
             Some(decision) => Ok(decision),
-            None => self.access.review(&self.user, &attributes).await,
+            None => self.access.review(&self.user, attributes).await,
         };
         if let Err(error) = &decision {
             tracing::warn!(
@@ -82,9 +121,7 @@ impl Caller {
                 "access review failed; content stays hidden"
             );
         }
-        let allowed = matches!(decision, Ok(Decision::Allowed));
-        answers.insert(attributes, allowed);
-        allowed
+        matches!(decision, Ok(Decision::Allowed))
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::list_options::{Freshness, IncludeObject, ListOptions};
 use crate::negotiation::{MetaVersion, Representation};
-use crate::paging::{Continue, ListQuery};
+use crate::paging::{Continue, ListQuery, Page, page_of};
 use crate::resource::{ApiGroup, Definition, Resource};
 use crate::snapshot::{Object, ObjectKey, Versioned};
 use crate::status::Status;
@@ -37,11 +37,18 @@ pub struct Reply {
 }
 
 impl ReadRequest<'_> {
-    /// Reveals restricted content, unless the representation has no bodies anyway.
-    pub(crate) async fn reveal(&self, entries: &mut [Arc<Versioned>]) -> Option<String> {
+    /// Reveals restricted content, unless the representation shows none of it.
+    pub(crate) async fn reveal(
+        &self,
+        resource: &dyn Resource,
+        entries: &mut [Arc<Versioned>],
+    ) -> Option<String> {
         let has_bodies = match self.representation {
             Representation::Plain => true,
-            Representation::Table(_) => self.options.include_object == IncludeObject::Object,
+            Representation::Table(_) => {
+                self.options.include_object == IncludeObject::Object
+                    || resource.has_restricted_cells()
+            }
             Representation::Partial(_) => false,
         };
         if has_bodies {
@@ -92,10 +99,15 @@ pub async fn list(
         options,
         selects: &selects,
     };
-    let mut page = resource.list(query).await?;
+    let mut page = if selects_restricted(resource, options) {
+        page_as_seen_by(request.caller, resource, query).await?
+    } else {
+        resource.list(query).await?
+    };
     check_freshness(options.freshness, page.revision)?;
     page.warnings
-        .extend(request.reveal(&mut page.entries).await);
+        .extend(request.reveal(resource, &mut page.entries).await);
+    page.warnings.dedup();
     let entries: Vec<&Versioned> = page.entries.iter().map(AsRef::as_ref).collect();
     let list_of = |kind: String, api_version: String, items: Vec<Value>| {
         let mut list = json!({"kind": kind, "apiVersion": api_version});
@@ -134,6 +146,32 @@ pub async fn list(
     })
 }
 
+/// Selects among the bodies that the caller may see. That precedes paging, or a token would reveal a hidden match.
+async fn page_as_seen_by(
+    caller: &Caller,
+    resource: &dyn Resource,
+    query: ListQuery<'_>,
+) -> Result<Page, Status> {
+    resource.refresh().await;
+    let snapshot = resource.snapshot();
+    let mut public = query.options.clone();
+    public
+        .fields
+        .0
+        .retain(|term| !resource.restricted_fields().contains(&term.field.as_str()));
+    let candidates: Vec<_> = snapshot
+        .in_namespace(query.namespace)
+        .filter(|entry| selects(resource, &entry.object, &public))
+        .cloned()
+        .collect();
+    let granted = caller.review(&candidates).await;
+    let selects =
+        &|object: &Object| (query.selects)(granted.reveal(object).as_ref().unwrap_or(object));
+    let mut page = page_of(snapshot, ListQuery { selects, ..query })?;
+    page.warnings.extend(granted.warning);
+    Ok(page)
+}
+
 /// Answers a get.
 pub async fn get(
     group: &ApiGroup,
@@ -146,7 +184,7 @@ pub async fn get(
     let plural = resource.definition().plural;
     let entry = entry.ok_or_else(|| Status::object_not_found(group.name(), plural, &key.name))?;
     let mut entries = [entry];
-    let warning = request.reveal(&mut entries).await;
+    let warning = request.reveal(resource, &mut entries).await;
     Ok(Reply {
         value: request.render(group, resource, &entries[0]),
         warnings: Vec::from_iter(warning),
@@ -199,6 +237,12 @@ pub(crate) fn check_fields(definition: &Definition, options: &ListOptions) -> Re
         }
     }
     Ok(())
+}
+
+/// Tells whether the selection depends on what the caller may see.
+pub(crate) fn selects_restricted(resource: &dyn Resource, options: &ListOptions) -> bool {
+    let mut terms = options.fields.0.iter();
+    terms.any(|term| resource.restricted_fields().contains(&term.field.as_str()))
 }
 
 pub(crate) fn selects(resource: &dyn Resource, object: &Object, options: &ListOptions) -> bool {

@@ -83,6 +83,16 @@ pub trait Resource: Send + Sync {
         None
     }
 
+    /// Returns the selectable fields that only a restricted body has, for a resource that publishes snapshots.
+    fn restricted_fields(&self) -> &[&str] {
+        &[]
+    }
+
+    /// Tells whether cells show a part of the restricted body, so that a table needs access reviews.
+    fn has_restricted_cells(&self) -> bool {
+        false
+    }
+
     /// Returns warnings to send with the data, such as its age.
     fn warnings(&self) -> Vec<String> {
         Vec::new()

@@ -16,7 +16,7 @@ use crate::caller::Caller;
 use crate::history::Change;
 use crate::list_options::{Freshness, ListOptions};
 use crate::negotiation::Representation;
-use crate::reads::{ReadRequest, check_fields, selects};
+use crate::reads::{ReadRequest, check_fields, selects, selects_restricted};
 use crate::resource::{ApiGroup, Resource};
 use crate::snapshot::Versioned;
 use crate::status::Status;
@@ -49,7 +49,7 @@ pub struct WatchRequest {
 /// An open watch.
 pub struct Watch {
     request: WatchRequest,
-    /// The initial objects that are not sent yet, last first.
+    /// The initial objects that are not selected and sent yet, last first.
     initial: Vec<Arc<Versioned>>,
     owes_initial_bookmark: bool,
     /// Every change up to this version has been dealt with.
@@ -78,8 +78,7 @@ impl Watch {
                 return Err(Status::version_too_large(position, snapshot.revision()));
             }
             position = snapshot.revision();
-            let all = snapshot.in_namespace(None);
-            initial.extend(all.filter(|entry| request.selects(entry)).cloned());
+            initial.extend(snapshot.in_namespace(request.namespace.as_deref()).cloned());
             initial.reverse();
         }
         let now = Instant::now();
@@ -108,8 +107,10 @@ impl Watch {
         if self.has_ended || self.request.stop.is_cancelled() {
             return None;
         }
-        if let Some(entry) = self.initial.pop() {
-            return Some(self.event("ADDED", entry).await);
+        while let Some(entry) = self.initial.pop() {
+            if self.request.selected(Some(&entry)).await.is_some() {
+                return Some(self.event("ADDED", entry).await);
+            }
         }
         if std::mem::take(&mut self.owes_initial_bookmark) {
             let mut bookmark = self.bookmark();
@@ -122,7 +123,7 @@ impl Watch {
                 self.has_ended = true;
                 return bookmarks.then(|| self.bookmark());
             }
-            match self.advance() {
+            match self.advance().await {
                 Ok(Some((kind, entry))) => return Some(self.event(kind, entry).await),
                 Ok(None) => {}
                 Err(status) => {
@@ -144,12 +145,12 @@ impl Watch {
     }
 
     /// Moves to the next change that concerns this watch, or to the end of the history.
-    fn advance(&mut self) -> Result<Option<(&'static str, Arc<Versioned>)>, Status> {
+    async fn advance(&mut self) -> Result<Option<(&'static str, Arc<Versioned>)>, Status> {
         let snapshot = self.request.resource.snapshot();
         let changes = snapshot.changes_after(self.position);
         for change in changes.ok_or_else(|| Status::expired(self.position))? {
             self.position = change.revision;
-            if let Some(event) = self.request.event_of(change) {
+            if let Some(event) = self.request.event_of(change).await {
                 return Ok(Some(event));
             }
         }
@@ -166,7 +167,7 @@ impl Watch {
         };
         // The headers are sent, so there is no place for the warning.
         let mut entries = [entry];
-        read.reveal(&mut entries).await;
+        read.reveal(request.resource.as_ref(), &mut entries).await;
         let mut object = read.render(&request.group, request.resource.as_ref(), &entries[0]);
         let is_table = matches!(request.representation, Representation::Table(_));
         if is_table && std::mem::replace(&mut self.has_sent_columns, true) {
@@ -192,15 +193,21 @@ impl Watch {
 }
 
 impl WatchRequest {
-    fn selects(&self, entry: &Versioned) -> bool {
-        (self.namespace.is_none() || entry.object.key.namespace == self.namespace)
-            && selects(self.resource.as_ref(), &entry.object, &self.options)
+    /// Returns the entry if the watch selects what the caller may see of it.
+    async fn selected<'a>(&self, entry: Option<&'a Arc<Versioned>>) -> Option<&'a Arc<Versioned>> {
+        let entry = entry
+            .filter(|it| self.namespace.is_none() || it.object.key.namespace == self.namespace)?;
+        let mut seen = [Arc::clone(entry)];
+        if selects_restricted(self.resource.as_ref(), &self.options) {
+            self.caller.reveal(&mut seen).await;
+        }
+        selects(self.resource.as_ref(), &seen[0].object, &self.options).then_some(entry)
     }
 
     /// An object that enters the selection is added, and one that leaves it is deleted.
-    fn event_of(&self, change: &Change) -> Option<(&'static str, Arc<Versioned>)> {
-        let before = change.before.as_ref().filter(|entry| self.selects(entry));
-        let after = change.after.as_ref().filter(|entry| self.selects(entry));
+    async fn event_of(&self, change: &Change) -> Option<(&'static str, Arc<Versioned>)> {
+        let before = self.selected(change.before.as_ref()).await;
+        let after = self.selected(change.after.as_ref()).await;
         match (before, after) {
             (None, None) => None,
             (None, Some(after)) => Some(("ADDED", Arc::clone(after))),

@@ -53,6 +53,10 @@ impl Resource for MutableResource {
         Vec::new()
     }
 
+    fn restricted_fields(&self) -> &[&str] {
+        &["status.phase"]
+    }
+
     fn field(&self, object: &Object, _: &str) -> Option<String> {
         object.body["status"]["phase"].as_str().map(str::to_owned)
     }
@@ -292,6 +296,7 @@ async fn restricted_content_needs_its_permission_in_lists_and_watches() {
         let mut object = widget("red", owner, 1, "Turning");
         let mut body = object.body.clone();
         body["spec"]["title"] = json!(format!("diary of {owner}"));
+        body["status"]["phase"] = json!("Writing");
         let requires = Permission {
             verb: "get",
             group: String::new(),
@@ -308,6 +313,18 @@ async fn restricted_content_needs_its_permission_in_lists_and_watches() {
     let events = json!([watch.next().await, watch.next().await]);
     for text in [list.to_string(), events.to_string()] {
         assert!(text.contains("diary of jane") && !text.contains("diary of john"));
+    }
+    for (operator, selected) in [("%3D", "jane"), ("!%3D", "john")] {
+        let query = format!("fieldSelector=status.phase{operator}Writing");
+        let (_, page, _) = server.send(&format!("{query}&limit=1"), None).await;
+        assert_eq!(page["items"][0]["metadata"]["name"], selected);
+        assert!(page["metadata"]["continue"].is_null(), "{page}");
+        let mut watch = server.watch(&query).await;
+        assert_eq!(
+            watch.next().await.unwrap()["object"]["metadata"]["name"],
+            selected
+        );
+        assert_eq!(watch.next().now_or_never(), None);
     }
 }
 
