@@ -8,6 +8,7 @@ use model::{BranchName, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, R
 use tokio::sync::watch;
 
 use crate::branch_view::BranchView;
+use crate::change_log::{ChangeLog, ChangeReader};
 use crate::publish::Reader;
 use crate::source_view::SourceView;
 
@@ -45,6 +46,7 @@ pub struct Directory {
 pub struct DirectoryWriter {
     current: Arc<ArcSwap<Directory>>,
     revision: watch::Sender<u64>,
+    changes: ChangeLog,
 }
 
 /// Read side of the directory.
@@ -52,6 +54,7 @@ pub struct DirectoryWriter {
 pub struct DirectoryReader {
     current: Arc<ArcSwap<Directory>>,
     revision: watch::Receiver<u64>,
+    changes: ChangeLog,
 }
 
 impl DirectoryWriter {
@@ -60,6 +63,7 @@ impl DirectoryWriter {
         Self {
             current: Arc::default(),
             revision: watch::Sender::new(0),
+            changes: ChangeLog::default(),
         }
     }
 
@@ -69,10 +73,16 @@ impl DirectoryWriter {
         self.revision.send_modify(|revision| *revision += 1);
     }
 
+    /// Returns the change log, which outlasts the branch writers.
+    pub fn changes(&self) -> &ChangeLog {
+        &self.changes
+    }
+
     pub fn reader(&self) -> DirectoryReader {
         DirectoryReader {
             current: Arc::clone(&self.current),
             revision: self.revision.subscribe(),
+            changes: self.changes.clone(),
         }
     }
 }
@@ -87,6 +97,11 @@ impl DirectoryReader {
     /// Returns the directory as it is now.
     pub fn now(&self) -> Arc<Directory> {
         self.current.load_full()
+    }
+
+    /// Returns a reader of the change log.
+    pub fn changes(&self) -> ChangeReader {
+        self.changes.reader()
     }
 
     /// Waits until an actor is added or removed. Returns `false` once the writer is dropped.

@@ -10,6 +10,7 @@
 pub mod applier_view;
 pub mod branch_view;
 pub mod change;
+pub mod change_log;
 pub mod directory;
 pub mod explanation;
 pub mod metrics;

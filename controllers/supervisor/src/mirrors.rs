@@ -1,6 +1,6 @@
 //! Read-only access to each target for previews. Nothing here can send a message to an actor.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -8,12 +8,16 @@ use manifests::Encryption;
 use model::TargetKey;
 use source::{Connection, TypeCatalogView};
 use status_store::{Reader, SourceView};
+use tokio::sync::watch;
 use writer::TargetConfig;
 use writer::cycle::{Catalogs, Inspection};
 
 /// The targets whose branch writer and source both run. Cloning is cheap, and clones share their content.
 #[derive(Clone, Default)]
-pub struct Mirrors(Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>);
+pub struct Mirrors {
+    running: Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>,
+    existing: watch::Sender<BTreeSet<TargetKey>>,
+}
 
 /// One target, between its source and its branch.
 pub struct Mirror {
@@ -43,10 +47,24 @@ pub struct Mirror {
 impl Mirrors {
     /// Returns the targets as they are now.
     pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<Mirror>>> {
-        self.0.load_full()
+        self.running.load_full()
+    }
+
+    /// Returns every GitTarget, also those without a mirror.
+    pub fn targets(&self) -> Vec<TargetKey> {
+        self.existing.borrow().iter().cloned().collect()
+    }
+
+    pub(crate) fn add_target(&self, target: &TargetKey) {
+        self.existing
+            .send_if_modified(|all| all.insert(target.clone()));
+    }
+
+    pub(crate) fn remove_target(&self, target: &TargetKey) {
+        self.existing.send_if_modified(|all| all.remove(target));
     }
 
     pub(crate) fn set(&self, mirrors: BTreeMap<TargetKey, Arc<Mirror>>) {
-        self.0.store(Arc::new(mirrors));
+        self.running.store(Arc::new(mirrors));
     }
 }

@@ -139,6 +139,8 @@ pub(crate) enum Command {
     Mirror(Box<MirrorOrder>),
     Withdraw(TargetKey),
     Evict(TargetKey),
+    NoteTarget(TargetKey),
+    ForgetTarget(TargetKey),
     EvictRecovered(GitBranchKey, BTreeSet<TargetKey>),
     Resync(TargetKey, Option<Collection>),
     DropStrayStores(BTreeSet<Uid>),
@@ -370,6 +372,22 @@ impl SupervisorHandle {
     /// Fails when the supervisor has stopped.
     pub async fn evict(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
         self.send(Command::Evict(target.clone())).await
+    }
+
+    /// Tells the views that a GitTarget exists, whether or not it can be mirrored.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn note_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.send(Command::NoteTarget(target.clone())).await
+    }
+
+    /// Evicts a deleted GitTarget, and removes it from the views.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn forget_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.send(Command::ForgetTarget(target.clone())).await
     }
 
     /// Drops what the previous process left in a branch's journal, except the writes of these targets.

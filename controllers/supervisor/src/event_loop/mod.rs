@@ -175,6 +175,11 @@ impl Supervisor {
             Command::Mirror(order) => self.mirror(*order).await,
             Command::Withdraw(target) => self.withdraw(&target).await,
             Command::Evict(target) => self.evict(&target).await,
+            Command::NoteTarget(target) => self.publish_existence(&target),
+            Command::ForgetTarget(target) => {
+                self.evict(&target).await;
+                self.publish_deletion(&target);
+            }
             Command::EvictRecovered(key, except) => {
                 if let Some(slot) = self.branches.get(&key) {
                     let message = BranchMessage::EvictRecovered { except };
@@ -301,7 +306,10 @@ impl Supervisor {
         let calls = self.calls.child_token();
         self.lookups.keys.sign(&key, order.signing.as_ref());
         match enlist_branch(&order, incarnation, &self.settings, &self.lookups, calls) {
-            Ok((actor, slot)) => {
+            Ok((mut actor, slot)) => {
+                let proposed_on = slot.proposal.is_some().then(|| key.clone());
+                actor
+                    .report_changes_to(self.directory.changes().recorder(incarnation, proposed_on));
                 let cancel = slot.cancel.clone();
                 let name = key.clone();
                 let ended = async move {
@@ -369,6 +377,7 @@ impl Supervisor {
     }
 
     async fn mirror(&mut self, order: MirrorOrder) {
+        self.publish_existence(&order.config.key);
         let source = order.source.clone();
         if let Some(before) = self.placements.set(order) {
             self.take_away(&before).await;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::GitBranchKey;
+use model::{GitBranchKey, TargetKey};
 use status_store::{BranchEntry, Directory, SourceEntry};
 
 use super::Supervisor;
@@ -13,6 +13,16 @@ impl Supervisor {
     /// Keeps `mirrors` up to date once the supervisor runs.
     pub fn publish_mirrors_to(&mut self, mirrors: Mirrors) {
         self.lookups.mirrors = mirrors;
+    }
+
+    pub(super) fn publish_existence(&self, target: &TargetKey) {
+        self.lookups.mirrors.add_target(target);
+        self.directory.changes().add_target(target);
+    }
+
+    pub(super) fn publish_deletion(&self, target: &TargetKey) {
+        self.lookups.mirrors.remove_target(target);
+        self.directory.changes().remove_target(target);
     }
 
     fn publish_mirrors(&self, settings: &Arc<source::Settings>) {

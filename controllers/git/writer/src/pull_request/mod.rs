@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use model::{CommitId, PullRequest, PullRequestState};
 use pull_requests::{Branches, Host, HostError, HostErrorKind};
+use status_store::change_log::ProposalEvent;
 use status_store::{
     BranchRecord, PullRequestFailure, PullRequestLink, PullRequestProgress, PullRequestView,
 };
@@ -54,6 +55,10 @@ pub(crate) struct State {
     /// The last tip that the pull request of `reading` is known to contain.
     proposed: Option<CommitId>,
     request: ReadRequest,
+    /// What the Git job has found, until the writer passes it to the change log.
+    pub(crate) events: Vec<ProposalEvent>,
+    /// The pull request that those events last dealt with.
+    pub(crate) reported: Option<PullRequestLink>,
 }
 
 /// What the last cycle found, and wants from the host.
@@ -92,6 +97,8 @@ impl Proposal {
             has_stale_failure: false,
             proposed: None,
             request: ReadRequest::None,
+            events: Vec::new(),
+            reported: None,
         };
         Self {
             state: Mutex::new(state),

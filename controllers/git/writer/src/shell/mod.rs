@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use model::{Millis, Now, Sensitivity};
+use status_store::change_log::ChangeRecorder;
 use status_store::{BranchView, DrainState, IntakeState, Publisher, Reader};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use tokio::task::JoinError;
@@ -93,6 +94,7 @@ pub struct BranchActor {
     /// A cycle was requested but cannot be started.
     cannot_start: bool,
     proposal: Option<Arc<Proposal>>,
+    changes: Option<ChangeRecorder>,
     spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
 
@@ -185,9 +187,15 @@ impl BranchActor {
             permits: None,
             job: None,
             cannot_start: false,
+            changes: None,
             spare: dependencies.spare,
         };
         (actor, handle, reader)
+    }
+
+    /// Reports the state of each change to a change log.
+    pub fn report_changes_to(&mut self, changes: ChangeRecorder) {
+        self.changes = Some(changes);
     }
 
     /// Runs until the machine has stopped. Cancelling the token asks it to publish what it has and stop.
@@ -393,6 +401,7 @@ impl BranchActor {
         let recorded = self.recorder.as_ref().map(|_| without_content(&event));
         let had_window = self.state.open_window().is_some();
         let effects = self.state.step(now, event);
+        self.report_changes();
         if let Some(proposal) = &self.proposal
             && !had_window
             && self.state.open_window().is_some()
@@ -425,6 +434,24 @@ impl BranchActor {
             changed
         });
         ended
+    }
+
+    fn report_changes(&mut self) {
+        let events = self
+            .proposal
+            .as_ref()
+            .map(|it| std::mem::take(&mut it.state().events));
+        let reports = self.state.take_change_reports();
+        let Some(changes) = &self.changes else {
+            return;
+        };
+        // A cycle decides on a reading from before its push, so its events do not concern its own commits.
+        for event in events.iter().flatten() {
+            changes.follow(event);
+        }
+        for report in reports {
+            changes.record(report);
+        }
     }
 
     fn publish(&self) {

@@ -2,10 +2,11 @@
 //!
 //! [`commits`] answers the life cycle's questions, [`update`] changes the branch, and [`changes`] lists the objects for
 //! the description. A failure here shows in the pull request's condition and holds back no write.
-//! [`unmerged`] refuses edits of objects that are outdated on the branch.
+//! [`unmerged`] refuses edits of objects that are outdated on the branch. [`events`] feeds the change log.
 
 mod changes;
 mod commits;
+mod events;
 mod unmerged;
 mod update;
 
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use model::{BranchName, CommitId};
 use pull_requests::Branches;
 use repository::Advertisement;
+use status_store::change_log::{ProposalEvent, ProposalState};
 use status_store::{BranchRecord, PublicationErrorKind, PullRequestFailure, PullRequestProgress};
 use writer_state::pull_request::{
     HostCall, Reading, Refs, Situation, Step, Waiting, follow_tip, next,
@@ -113,6 +115,11 @@ impl Cycle<'_> {
         let before = state.record.tip.replace(tip.clone());
         if is_created {
             state.record.is_created = true;
+            if before.is_some() {
+                state
+                    .events
+                    .push(ProposalEvent::BranchGone(ProposalState::Withdrawn));
+            }
             self.outcome.lost = self.outcome.lost.take().or(before);
         }
         state.was_edited |= self.pending.iter().any(|it| it.source == WriteSource::Live);
@@ -213,10 +220,12 @@ impl Cycle<'_> {
                 waiting,
                 was_edited,
             };
-            match (next(situation, self)?, &self.pull_request.failure) {
+            let step = next(situation, self)?;
+            self.report_pull_request(proposal, situation, &step);
+            match (step, &self.pull_request.failure) {
                 (Step::Rest(progress, call), _) => return Ok((progress, call)),
                 (Step::Update(_), Some(failure)) => return Err(Error::Permanent(failure.clone())),
-                (Step::Update(update), None) => self.update_branch(proposal, &refs, update)?,
+                (Step::Update(update), None) => self.update_and_report(proposal, &refs, update)?,
             }
         }
         Err(Error::Transient(super::order::contended(

@@ -1,0 +1,100 @@
+//! The recent changes of every target, in memory.
+//!
+//! Each branch writer adds its reports through a [`ChangeRecorder`]. `rows` decides what is kept, and `proposal`
+//! follows commits through their pull requests.
+
+mod proposal;
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::{GitBranchKey, TargetKey};
+use tokio::sync::watch;
+
+use crate::ChangeReport;
+pub use proposal::{ProposalEvent, ProposalState, ProposedCommit};
+pub use rows::Row;
+use rows::Rows;
+
+/// The log of a process. Clones share it.
+///
+/// All branch writers change it under the channel's lock, because they share one memory budget.
+#[derive(Debug, Clone, Default)]
+pub struct ChangeLog(watch::Sender<Rows>);
+
+/// The reading side of the log.
+#[derive(Debug)]
+pub struct ChangeReader(watch::Receiver<Rows>);
+
+/// One branch writer's access to the log. Dropping it, also in a crash, ends that writer's pending rows.
+#[derive(Debug)]
+pub struct ChangeRecorder {
+    log: ChangeLog,
+    writer: u64,
+    /// The branch, if it has pull requests.
+    proposed_on: Option<Arc<GitBranchKey>>,
+}
+
+impl ChangeLog {
+    /// Notes that a GitTarget exists. Other targets have only pending rows.
+    pub fn add_target(&self, target: &TargetKey) {
+        self.0.send_modify(|rows| rows.add_target(target));
+    }
+
+    /// Removes the rows of a deleted GitTarget.
+    pub fn remove_target(&self, target: &TargetKey) {
+        self.0.send_modify(|rows| rows.remove_target(target));
+    }
+
+    /// Returns a recorder. `writer` must be above that of every earlier one.
+    pub fn recorder(&self, writer: u64, proposed_on: Option<GitBranchKey>) -> ChangeRecorder {
+        ChangeRecorder {
+            log: self.clone(),
+            writer,
+            proposed_on: proposed_on.map(Arc::new),
+        }
+    }
+
+    pub fn reader(&self) -> ChangeReader {
+        ChangeReader(self.0.subscribe())
+    }
+}
+
+impl ChangeReader {
+    /// Returns the rows of each target, oldest first. An unchanged row keeps its address.
+    pub fn now(&self) -> BTreeMap<TargetKey, Vec<Arc<Row>>> {
+        self.0.borrow().listed()
+    }
+
+    /// Waits until the rows may have changed. Returns `false` once the log is dropped.
+    pub async fn changed(&mut self) -> bool {
+        self.0.changed().await.is_ok()
+    }
+}
+
+impl ChangeRecorder {
+    pub fn record(&self, report: ChangeReport) {
+        let row = Row {
+            writer: self.writer,
+            report,
+            proposal: self.proposed_on.clone().map(ProposedCommit::on),
+        };
+        self.log.0.send_modify(|rows| rows.record(row));
+    }
+
+    /// Applies an event to the commits that were recorded for this branch, also by earlier writers.
+    pub fn follow(&self, event: &ProposalEvent) {
+        if let Some(branch) = &self.proposed_on {
+            self.log.0.send_modify(|rows| rows.follow(branch, event));
+        }
+    }
+}
+
+impl Drop for ChangeRecorder {
+    fn drop(&mut self) {
+        self.log.0.send_modify(|rows| rows.interrupt(self.writer));
+    }
+}

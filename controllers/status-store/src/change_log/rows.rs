@@ -1,0 +1,240 @@
+//! Decides which changes the log keeps.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{Author, CommitId, GitBranchKey, TargetKey};
+
+use super::{ProposalEvent, ProposedCommit};
+use crate::{Cause, ChangeReport, ChangeState, ChangeSubject};
+
+/// How many changes of a target are listed.
+const MAX_ROWS: usize = 200;
+/// About how much memory the rows of all targets may take, together with their views.
+const MAX_BYTES: usize = 32 << 20;
+/// A row and its view, without the texts of unbounded length. The view is most of it.
+const ROW_BYTES: usize = 8 << 10;
+
+/// One change in its latest state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Row {
+    pub(super) writer: u64,
+    pub report: ChangeReport,
+    /// Set on a branch with pull requests. It has a meaning once there is a commit.
+    pub proposal: Option<ProposedCommit>,
+}
+
+/// The writer and the id of its report, which sort rows by age.
+type RowKey = (u64, u64);
+
+#[derive(Debug, Default)]
+pub(super) struct Rows {
+    targets: BTreeMap<TargetKey, TargetRows>,
+    by_size: BTreeSet<(usize, TargetKey)>,
+    bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct TargetRows {
+    exists: bool,
+    /// Limited separately, so that an applier's writes, which end as `Ignored`, evict no outcome.
+    pending: BTreeMap<RowKey, Arc<Row>>,
+    ended: BTreeMap<RowKey, Arc<Row>>,
+    /// The ended rows that the next writer may report again from the journal.
+    interrupted: BTreeSet<RowKey>,
+    /// No row up to this one comes back.
+    evicted: Option<RowKey>,
+    bytes: usize,
+}
+
+impl Row {
+    /// Returns the commit that has the change, or a part of it.
+    pub fn commit(&self) -> Option<&CommitId> {
+        match &self.report.state {
+            ChangeState::Pushed(commit) => Some(commit),
+            ChangeState::NotWritten { commit, .. } => commit.as_ref(),
+            ChangeState::Pending | ChangeState::Unchanged | ChangeState::Ignored => None,
+        }
+    }
+
+    /// Identifies the row within the log.
+    pub fn key(&self) -> (u64, u64) {
+        (self.writer, self.report.id)
+    }
+
+    fn is_listed(&self) -> bool {
+        match self.report.subject {
+            ChangeSubject::Object(..) => self.report.state != ChangeState::Ignored,
+            ChangeSubject::Snapshot(_) => self.commit().is_some(),
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let fields = self.report.fields.iter();
+        let mut text: usize = fields.map(|it| size_of::<String>() + it.len()).sum();
+        if let ChangeState::NotWritten { cause, .. } = &self.report.state {
+            text += cause.message.len() + cause.remedy.len();
+        }
+        if let Author::Actor(identity) = &self.report.author {
+            text += identity.username.len();
+        }
+        // The view has two bodies.
+        ROW_BYTES + 3 * text
+    }
+}
+
+impl Rows {
+    pub(super) fn add_target(&mut self, target: &TargetKey) {
+        self.edit(target.clone(), |rows| rows.exists = true);
+    }
+
+    pub(super) fn remove_target(&mut self, target: &TargetKey) {
+        self.edit(target.clone(), |rows| *rows = TargetRows::default());
+    }
+
+    pub(super) fn record(&mut self, row: Row) {
+        self.edit(row.report.target.clone(), |rows| rows.record(row));
+        self.keep_budget();
+    }
+
+    pub(super) fn follow(&mut self, branch: &GitBranchKey, event: &ProposalEvent) {
+        for row in self
+            .targets
+            .values_mut()
+            .flat_map(|it| it.ended.values_mut())
+        {
+            if let Some((before, commit)) = row.proposal.as_ref().zip(row.commit())
+                && before.branch.as_deref() == Some(branch)
+            {
+                let after = before.clone().after(event, commit);
+                if after != *before {
+                    Arc::make_mut(row).proposal = Some(after);
+                }
+            }
+        }
+    }
+
+    /// Ends the pending rows of a writer that has stopped.
+    pub(super) fn interrupt(&mut self, writer: u64) {
+        let cause = Arc::new(Cause {
+            reason: "WriterStopped".to_owned(),
+            message: "the branch writer stopped before it confirmed a push of this change".to_owned(),
+            remedy: "check the GitBranch; once it is ready, the change is written from the journal or by a resync".to_owned(),
+        });
+        let pending = self.targets.values().flat_map(|it| it.pending.values());
+        let pending: Vec<_> = pending
+            .filter(|row| row.writer == writer)
+            .cloned()
+            .collect();
+        for mut row in pending.into_iter().map(Arc::unwrap_or_clone) {
+            row.report.state = ChangeState::NotWritten {
+                cause: Arc::clone(&cause),
+                commit: None,
+            };
+            self.edit(row.report.target.clone(), |rows| {
+                let key = row.key();
+                rows.record(row);
+                if rows.ended.contains_key(&key) {
+                    rows.interrupted.insert(key);
+                }
+            });
+        }
+        self.keep_budget();
+    }
+
+    pub(super) fn listed(&self) -> BTreeMap<TargetKey, Vec<Arc<Row>>> {
+        let newest = |rows: &TargetRows| {
+            let mut all: Vec<_> = rows
+                .ended
+                .values()
+                .chain(rows.pending.values())
+                .cloned()
+                .collect();
+            all.sort_by_key(|row| row.key());
+            all.split_off(all.len().saturating_sub(MAX_ROWS))
+        };
+        let targets = self.targets.iter().filter(|(_, rows)| rows.bytes > 0);
+        targets
+            .map(|(key, rows)| (key.clone(), newest(rows)))
+            .collect()
+    }
+
+    /// Evicts from the largest target, so that each keeps at least an equal share.
+    fn keep_budget(&mut self) {
+        while self.bytes > MAX_BYTES
+            && let Some((_, largest)) = self.by_size.last()
+        {
+            self.edit(largest.clone(), TargetRows::evict_oldest);
+        }
+    }
+
+    fn edit(&mut self, target: TargetKey, edit: impl FnOnce(&mut TargetRows)) {
+        let rows = self.targets.entry(target.clone()).or_default();
+        let before = (rows.bytes, target);
+        edit(rows);
+        self.by_size.remove(&before);
+        let (bytes, target) = before;
+        self.bytes = self.bytes - bytes + rows.bytes;
+        if rows.bytes > 0 {
+            self.by_size.insert((rows.bytes, target));
+        } else if !rows.exists {
+            self.targets.remove(&target);
+        }
+    }
+}
+
+impl TargetRows {
+    fn record(&mut self, row: Row) {
+        let (key, is_pending) = (row.key(), row.report.state == ChangeState::Pending);
+        self.remove(key);
+        if let Some(earlier) = self.find_interrupted(&row.report) {
+            self.remove(earlier);
+        }
+        if !row.is_listed() || Some(key) <= self.evicted || !(self.exists || is_pending) {
+            return;
+        }
+        self.bytes += row.bytes();
+        let rows = if is_pending {
+            &mut self.pending
+        } else {
+            &mut self.ended
+        };
+        rows.insert(key, Arc::new(row));
+        if rows.len() > MAX_ROWS
+            && let Some(&oldest) = rows.keys().next()
+        {
+            self.remove(oldest);
+        }
+    }
+
+    fn find_interrupted(&self, report: &ChangeReport) -> Option<RowKey> {
+        let mut rows = self
+            .interrupted
+            .iter()
+            .filter_map(|key| self.ended.get(key));
+        let same = rows.find(|row| {
+            row.report.resource_version == report.resource_version
+                && row.report.subject == report.subject
+        });
+        same.map(|row| row.key())
+    }
+
+    fn evict_oldest(&mut self) {
+        let firsts = self.pending.keys().take(1).chain(self.ended.keys().take(1));
+        if let Some(&oldest) = firsts.min() {
+            self.evicted = Some(oldest);
+            self.remove(oldest);
+        }
+    }
+
+    fn remove(&mut self, key: RowKey) {
+        if let Some(row) = self
+            .pending
+            .remove(&key)
+            .or_else(|| self.ended.remove(&key))
+        {
+            self.bytes -= row.bytes();
+            self.interrupted.remove(&key);
+        }
+    }
+}
