@@ -12,7 +12,7 @@ use model::{
     TypeId,
 };
 use serde_json::{Map, Value};
-use status_store::ApiHealth;
+use status_store::{ApiHealth, RuleResolution, TargetStreams};
 use supervisor::Mirror;
 use views::planner::{PlanError, Question};
 
@@ -93,7 +93,31 @@ fn collections(mirror: &Mirror) -> Result<BTreeMap<Collection, ServedType>, Plan
     }
     let streams = source.targets.get(&mirror.config.key);
     let streams = streams.ok_or_else(not_discovered)?;
-    Ok(streams.served.clone())
+    match &source.api {
+        _ if !streams.served.is_empty() => Ok(streams.served.clone()),
+        ApiHealth::Reachable { .. } => Ok(BTreeMap::new()),
+        ApiHealth::AwaitingDiscovery | ApiHealth::Unreachable { .. } => Err(not_discovered()),
+        ApiHealth::AuthenticationFailed { message } | ApiHealth::AccessDenied { message } => Err(
+            unavailable(format!("its source cluster refuses access: {message}")),
+        ),
+    }
+}
+
+/// Says why a target watches nothing, or less than its rules name.
+pub(crate) fn omissions(streams: &TargetStreams) -> Vec<String> {
+    let mut omissions = Vec::new();
+    for resolution in streams.rules.values() {
+        match resolution {
+            RuleResolution::Resolved { unresolved, .. } => omissions.extend_from_slice(unresolved),
+            RuleResolution::Overlaps { message } | RuleResolution::NotAllowed { message } => {
+                omissions.push(message.clone())
+            }
+        }
+    }
+    if streams.served.is_empty() {
+        omissions.push("no rule selects anything for it yet; see its WatchRules".to_owned());
+    }
+    omissions
 }
 
 /// Reads the live object of a submitted manifest, if the folder is shared and the target selects the object.

@@ -59,13 +59,19 @@ impl Previewer {
 
 impl Planner for Previewer {
     fn targets(&self) -> Vec<TargetKey> {
-        self.mirrors.now().keys().cloned().collect()
+        self.mirrors.targets()
     }
 
     fn collections(&self, target: &TargetKey) -> Option<Vec<Collection>> {
         let source = self.mirror(target)?.source.now();
         let streams = source.targets.get(target).into_iter();
         Some(streams.flat_map(|one| one.served.keys().cloned()).collect())
+    }
+
+    fn omissions(&self, target: &TargetKey) -> Vec<String> {
+        let source = self.mirror(target).map(|mirror| mirror.source.now());
+        let streams = source.as_ref().and_then(|it| it.targets.get(target));
+        streams.map(|it| input::omissions(it)).unwrap_or_default()
     }
 
     fn mirrors_own_cluster(&self, target: &TargetKey) -> bool {
@@ -90,7 +96,12 @@ impl Planner for Previewer {
 
     fn plan(&self, target: &TargetKey, question: &Question) -> Result<Plan, PlanError> {
         let mirror = self.mirror(target);
-        let mirror = mirror.ok_or_else(|| unavailable("the target is not active"))?;
+        let mirror = mirror.ok_or_else(|| {
+            let TargetKey { namespace, name } = target;
+            unavailable(format!(
+                "it is not active; see kubectl describe gittarget {name} -n {namespace}"
+            ))
+        })?;
         let input = input::gather(&mirror, question)?;
         let new_folder = || Folder::new(mirror.config.folder.clone());
         let mut folder = self.take_folder(target).unwrap_or_else(new_folder);

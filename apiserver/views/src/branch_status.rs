@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use status_store::{
     BranchEntry, BranchView, FolderState, IntakeState, JournalState, ProvedBy, Publication,
-    PublicationErrorKind,
+    PublicationErrorKind, UnwrittenKind,
 };
 
 use crate::Views;
@@ -520,17 +520,20 @@ fn target_of(name: &str, target: &status_store::TargetView) -> Target {
         FolderState::Accepted => ("Accepted", &[][..]),
         FolderState::Refused(issues) => ("Refused", issues.as_slice()),
     };
-    let refusals = issues.iter().chain(&target.refused);
+    let entries = target.unwritten.entries.iter();
+    let refused = entries.filter(|entry| entry.kind == UnwrittenKind::Refused);
+    let refusals = issues.iter().chain(refused.map(|entry| &entry.refusal));
+    let counts = target.unwritten.counts.iter();
+    let counts = counts.filter(|((kind, _), _)| *kind == UnwrittenKind::Refused);
     Target {
         name: name.to_owned(),
         folder: folder.to_owned(),
         pending_objects: target.pending_objects,
         refused: refusals
-            .clone()
             .take(SPELLED_OUT)
             .map(ToString::to_string)
             .collect(),
-        refused_count: refusals.count(),
+        refused_count: issues.len() + counts.map(|(_, count)| count).sum::<usize>(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Fields that several kinds share. Their comments are what `kubectl explain` prints.
 
 use aggregation::{Column, ColumnType, Object};
-use model::{CommitId, ResourceId, ServedType};
+use model::{Author, CommitId, ResourceId, ServedType};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -192,6 +192,25 @@ struct Fix {
     /// The new value of that setting; absent if it is to be removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<String>,
+}
+
+impl Content {
+    /// Returns the username of an author, which counts as content.
+    pub(crate) fn author(self, author: &Author) -> Option<String> {
+        match author {
+            Author::Actor(identity) if self == Self::Shown => Some(identity.username.clone()),
+            Author::Actor(_) | Author::Operator | Author::Unresolved => None,
+        }
+    }
+
+    /// Returns names of fields. They count as content if the type may be sensitive, since they list a Secret's keys.
+    pub(crate) fn field_names(self, names: &[String], served: Option<&ServedType>) -> Vec<String> {
+        if self == Self::Shown || served.is_some_and(|it| !it.sensitive) {
+            names.to_vec()
+        } else {
+            Vec::new()
+        }
+    }
 }
 
 impl ObjectRef {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use aggregation::{Object, ObjectKey, Permission, Restricted};
-use model::{Collection, Namespace, ObjectName, ResourceId, Scope, TargetKey};
+use model::{Collection, Millis, Namespace, ObjectName, ResourceId, Scope, TargetKey};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use uuid::Uuid;
@@ -28,6 +28,24 @@ pub(crate) fn of_issue(target: &TargetKey, issue: &str, identity: &str) -> Strin
     let issue = issue.to_lowercase().replace('_', "-");
     let full = format!("{}.folder.{issue}.{}", target.name, hash(identity));
     shortened(full, MAX_NAME)
+}
+
+/// Returns a name that differs from `name`, and for each `identity`.
+pub(crate) fn variant(name: &str, identity: &str) -> String {
+    shortened(format!("{name}.{}", hash(identity)), MAX_NAME)
+}
+
+/// Returns the name of a change. Lists are sorted by name, so those of a target sort by time.
+pub(crate) fn of_change(target: &TargetKey, at: Millis, id: u64) -> String {
+    let suffix: String = base36(at, 8).chain(base36(id, 3)).collect();
+    let target = shortened(target.name.to_string(), MAX_NAME - suffix.len() - 1);
+    format!("{target}.{suffix}")
+}
+
+/// Returns the last digits of a number.
+fn base36(number: u64, digits: u32) -> impl Iterator<Item = char> {
+    let digit = move |place| char::from_digit((number / 36_u64.pow(place) % 36) as u32, 36);
+    (0..digits).rev().filter_map(digit)
 }
 
 /// Says whether a name can be one of a target's.

@@ -159,6 +159,12 @@ impl PlacementPreviews {
                     }
                 },
             };
+            let omissions = self.views.planner.omissions(&target).join("; ");
+            if within.is_none() && !omissions.is_empty() {
+                page.warnings.push(format!(
+                    "incomplete preview for GitTarget {target}: {omissions}"
+                ));
+            }
             let rows = &listing.rows;
             let first = within.map_or(0, |(_, last)| rows.partition_point(|row| row.0 <= *last));
             for (name, planned) in &rows[first..] {
@@ -180,21 +186,29 @@ impl PlacementPreviews {
 
     /// Returns the objects of a target that a name can stand for. Names hold dots, so there may be several.
     async fn candidates(&self, target: &TargetKey, name: &str) -> Result<Vec<ResourceId>, Status> {
-        if names::may_be_shortened(name) {
+        let collections = self.views.planner.collections(target).unwrap_or_default();
+        // Without collections, the listing tells a target that is not ready from one that selects nothing.
+        if collections.is_empty() || names::may_be_shortened(name) {
             let listing = self.listing(target).await?;
             let listing = listing.map_err(|error| Status::unavailable(failure(target, &error)))?;
             let rows = listing.rows.iter().filter(|row| row.0 == name);
             return Ok(rows.map(|(_, planned)| planned.id.clone()).collect());
         }
-        let collections = self.views.planner.collections(target).unwrap_or_default();
         let object_in = |collection| names::object_in(name, target, collection);
         Ok(collections.iter().filter_map(object_in).collect())
     }
 
     async fn find(&self, key: &ObjectKey) -> Result<Option<Object>, Status> {
         let Views { planner, queue, .. } = &self.views;
+        let mut not_found = Ok(None);
         for target in self.targets(key.namespace.as_deref(), Some(&key.name)) {
-            for id in self.candidates(&target, &key.name).await? {
+            // The name may also belong to a later target.
+            let candidates = self.candidates(&target, &key.name).await;
+            let candidates = candidates.unwrap_or_else(|status| {
+                not_found = Err(status);
+                Vec::new()
+            });
+            for id in candidates {
                 let slot = queue.slot().await?;
                 let plan = slot.plan(planner, &target, Question::Live(id)).await;
                 let plan = plan.map_err(|error| Status::unavailable(failure(&target, &error)))?;
@@ -209,7 +223,7 @@ impl PlacementPreviews {
                 return Ok(Some(object));
             }
         }
-        Ok(None)
+        not_found
     }
 }
 

@@ -10,11 +10,14 @@ use status_store::{Explanation, Explanations};
 
 /// Plans what a target would write, and writes nothing.
 pub trait Planner: Send + Sync {
-    /// Returns the targets that are mirrored or suspended.
+    /// Returns every target, also those that cannot be planned.
     fn targets(&self) -> Vec<TargetKey>;
 
-    /// Returns what the rules of a target select, or `None` if it is not one of [`Self::targets`].
+    /// Returns what the rules of a target select, or `None` if it is neither mirrored nor suspended.
     fn collections(&self, target: &TargetKey) -> Option<Vec<Collection>>;
+
+    /// Says why the rules of a target select nothing, or less than they name.
+    fn omissions(&self, target: &TargetKey) -> Vec<String>;
 
     /// Says whether a target mirrors the cluster that serves the views.
     fn mirrors_own_cluster(&self, target: &TargetKey) -> bool;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aggregation::{ObjectKey, Revisions, SnapshotPublisher, SnapshotReader};
@@ -9,10 +10,12 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use jiff::Timestamp;
 use model::{GitBranchKey, TargetKey};
+use status_store::change_log::ChangeReader;
 use status_store::{BranchEntry, BranchView, Directory, DirectoryReader, Explanations, Reader};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use crate::change_projection::ChangeProjection;
 use crate::listings::Listings;
 use crate::queue::Queue;
 use crate::{Planner, branch_status, refusal_explanation};
@@ -29,6 +32,9 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Views {
     pub(crate) branch_statuses: SnapshotReader,
     pub(crate) refusals: SnapshotReader,
+    pub(crate) changes: SnapshotReader,
+    /// The change log is not projected before its first reader, because a view is much larger than its row.
+    are_changes_read: Arc<AtomicBool>,
     pub(crate) planner: Arc<dyn Planner>,
     pub(crate) queue: Arc<Queue>,
     pub(crate) listings: Arc<Listings>,
@@ -47,6 +53,11 @@ impl Views {
         if self.readers.send(reader).await.is_ok() {
             let _ended = projected.await;
         }
+    }
+
+    pub(crate) async fn refresh_with_changes(&self) {
+        self.are_changes_read.store(true, Ordering::SeqCst);
+        self.refresh().await;
     }
 
     /// Has the projector follow the status store until a view has a version above the given one.
@@ -73,6 +84,7 @@ pub struct Projector {
     views: Views,
     branch_statuses: SnapshotPublisher,
     refusals: SnapshotPublisher,
+    changes: ChangeProjection,
     readers: mpsc::Receiver<oneshot::Sender<()>>,
     shown_directory: Arc<Directory>,
     branches: BTreeMap<GitBranchKey, Branch>,
@@ -101,10 +113,13 @@ impl Projector {
         let revisions = Arc::new(Revisions::new());
         let branch_statuses = SnapshotPublisher::new(Arc::clone(&revisions), now());
         let refusals = SnapshotPublisher::new(Arc::clone(&revisions), now());
+        let changes = SnapshotPublisher::new(Arc::clone(&revisions), now());
         let (sender, readers) = mpsc::channel(READERS);
         let views = Views {
             branch_statuses: branch_statuses.reader(),
             refusals: refusals.reader(),
+            changes: changes.reader(),
+            are_changes_read: Arc::default(),
             planner,
             queue: Arc::new(Queue::new()),
             listings: Arc::default(),
@@ -115,6 +130,7 @@ impl Projector {
             watch_began: Arc::default(),
         };
         let projector = Self {
+            changes: ChangeProjection::new(directory.changes(), changes),
             directory,
             views: views.clone(),
             branch_statuses,
@@ -136,7 +152,12 @@ impl Projector {
             let for_watches = async {
                 self.views.until_watched().await;
                 tokio::time::sleep_until(not_before).await;
-                status_store_changed(&mut self.directory, &mut self.branches).await;
+                status_store_changed(
+                    &mut self.directory,
+                    &mut self.changes.log,
+                    &mut self.branches,
+                )
+                .await;
             };
             tokio::select! {
                 () = cancel.cancelled() => return self.project(),
@@ -186,6 +207,9 @@ impl Projector {
         }
         self.branch_statuses.replace(old.statuses, statuses, now);
         self.refusals.replace(old.refusals, refusals, now);
+        if self.views.are_changes_read.load(Ordering::SeqCst) {
+            self.changes.project(self.views.planner.as_ref(), now);
+        }
         self.shown_directory = directory;
     }
 }
@@ -222,7 +246,7 @@ impl Branch {
                 shown.explanations.as_ref().map(Arc::as_ptr)
                     == explanations.as_ref().map(Arc::as_ptr)
                     && self.view.targets.get(key).is_some_and(|before| {
-                        before.folder == target.folder && before.refused == target.refused
+                        before.folder == target.folder && before.unwritten == target.unwritten
                     })
             });
             if is_same {
@@ -243,9 +267,10 @@ impl Branch {
     }
 }
 
-/// Waits until the directory or a branch publishes something.
+/// Waits until the directory, the change log or a branch publishes something.
 async fn status_store_changed(
     directory: &mut DirectoryReader,
+    log: &mut ChangeReader,
     branches: &mut BTreeMap<GitBranchKey, Branch>,
 ) {
     let readers = branches.values_mut().map(|branch| branch.reader.changed());
@@ -261,6 +286,7 @@ async fn status_store_changed(
     };
     tokio::select! {
         true = directory.changed() => {}
+        true = log.changed() => {}
         true = of_a_branch => {}
         else => std::future::pending().await,
     }

@@ -1,5 +1,6 @@
 //! `RefusalExplanation`: one current refusal, with its cause and fix.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aggregation::openapi::schema_of;
@@ -7,11 +8,13 @@ use aggregation::table::age;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use model::{Refusal, RefusalScope, TargetKey};
+use model::{Refusal, RefusalScope, ResourceId, TargetKey};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
-use status_store::{Explanation, Explanations, FolderState, MAX_EXPLAINED, TargetView};
+use status_store::{
+    Explanation, Explanations, FolderState, MAX_EXPLAINED, TargetView, Unwritten, UnwrittenKind,
+};
 
 use crate::fields::{
     Content, ObjectRef, RefusalStatus, Subject, at, column, subject_name, text_at,
@@ -39,9 +42,26 @@ pub struct RefusalExplanations {
 #[derive(Serialize, JsonSchema)]
 struct Body {
     /// The target, and the object if the refusal is about one.
-    spec: Subject,
+    spec: Spec,
     /// Why it is refused, and what to do.
     status: Status,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Spec {
+    #[serde(flatten)]
+    subject: Subject,
+    /// The username of whoever made the change, if it is known and you may see the content of the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    author: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Period {
+    /// When it began.
+    from: String,
+    /// When it ended.
+    to: String,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -49,10 +69,16 @@ struct Body {
 struct Status {
     #[serde(flatten)]
     refusal: RefusalStatus,
+    /// The names of the first fields that are not written; absent for a whole object, or if they are not known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    fields: Vec<String>,
+    /// The period in which changes may have been missed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    period: Option<Period>,
     /// The commit that it was last refused on.
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
-    /// When the running operator first refused it.
+    /// When it was first recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<String>,
     /// True if fields are left out because you may not see the content of the object or folder.
@@ -79,6 +105,7 @@ impl RefusalExplanations {
                 "spec.object.kind",
                 "spec.object.namespace",
                 "spec.object.name",
+                "spec.author",
                 "status.reason",
                 "status.scope",
             ],
@@ -107,6 +134,7 @@ impl Resource for RefusalExplanations {
 
     fn cells(&self, object: &Object, now: Timestamp) -> Vec<Value> {
         let subject = match text_at(object, "spec.object.kind") {
+            "" if at(object, "status.period").is_object() => "(period)".to_owned(),
             "" => "(folder)".to_owned(),
             kind => format!("{kind} {}", subject_name(object)),
         };
@@ -122,6 +150,10 @@ impl Resource for RefusalExplanations {
             json!(object.created.map(|created| age(created, now))),
             json!(text_at(object, "status.message")),
         ]
+    }
+
+    fn restricted_fields(&self) -> &[&str] {
+        &["spec.author"]
     }
 
     fn field(&self, object: &Object, label: &str) -> Option<String> {
@@ -140,40 +172,85 @@ pub(crate) fn project(
         FolderState::Refused(issues) => issues.as_slice(),
         FolderState::NotChecked | FolderState::Accepted => &[],
     };
-    let refusals = issues.iter().chain(&view.refused).take(MAX_EXPLAINED);
-    let project_one = |refusal: &Refusal| match explanations.and_then(|all| all.of(refusal)) {
-        Some(explanation) => object_of(planner, target, explanation),
-        None => object_of(planner, target, &Explanation::bare(refusal.clone())),
-    };
-    refusals.map(project_one).collect()
+    let mut entries: Vec<&Unwritten> = view.unwritten.entries.iter().map(AsRef::as_ref).collect();
+    // Refused content comes first, and so has the plain name of its object.
+    entries.sort_by_key(|entry| entry.kind);
+    let entries = entries
+        .into_iter()
+        .map(|entry| (&entry.refusal, Some(entry)));
+    let issues = issues.iter().take(MAX_EXPLAINED).map(|issue| (issue, None));
+    let (mut taken, mut objects) = (BTreeSet::new(), Vec::new());
+    for (refusal, entry) in issues.chain(entries) {
+        let preferred = name_of(target, refusal, entry);
+        let mut name = preferred.clone();
+        while !taken.insert(name.clone()) {
+            name = names::variant(&preferred, &name);
+        }
+        let bare = Explanation::bare(refusal.clone());
+        let explanation = explanations
+            .and_then(|all| all.of(refusal))
+            .unwrap_or(&bare);
+        objects.push(object_of(planner, target, name, explanation, entry));
+    }
+    objects
 }
 
-fn object_of(planner: &dyn Planner, target: &TargetKey, explanation: &Explanation) -> Object {
-    let refusal = &explanation.refusal;
-    let id = refusal.object.as_ref();
-    let id = id.filter(|_| refusal.scope != RefusalScope::Folder);
-    let spec = Subject {
-        git_target: target.name.to_string(),
-        object: id.map(|id| ObjectRef::new(id, planner.served(target, &id.type_id).as_ref())),
+fn subject_of(refusal: &Refusal) -> Option<&ResourceId> {
+    refusal
+        .object
+        .as_ref()
+        .filter(|_| refusal.scope != RefusalScope::Folder)
+}
+
+fn name_of(target: &TargetKey, refusal: &Refusal, entry: Option<&Unwritten>) -> String {
+    let Some(id) = subject_of(refusal) else {
+        let issue = refusal
+            .issue
+            .map_or(refusal.code.as_str(), |issue| issue.as_str());
+        // A period keeps its name while it grows.
+        let start = entry.and_then(|it| it.period).map(|it| it.from.to_string());
+        return names::of_issue(target, issue, &start.unwrap_or_else(|| refusal.to_string()));
     };
-    let body = |content| Body {
-        spec: spec.clone(),
+    let name = names::of_object(target, id);
+    match entry.map(|it| it.kind) {
+        None | Some(UnwrittenKind::Refused | UnwrittenKind::Deletion) => name,
+        Some(kind) => names::variant(&name, &format!("{kind:?}/{}", refusal.code)),
+    }
+}
+
+fn object_of(
+    planner: &dyn Planner,
+    target: &TargetKey,
+    name: String,
+    explanation: &Explanation,
+    entry: Option<&Unwritten>,
+) -> Object {
+    let id = subject_of(&explanation.refusal);
+    let served = id.and_then(|id| planner.served(target, &id.type_id));
+    let since = entry.map(|it| it.since).or(explanation.since);
+    let fields = entry.map(|it| it.fields.as_slice()).unwrap_or_default();
+    let body = |content: Content| Body {
+        spec: Spec {
+            subject: Subject {
+                git_target: target.name.to_string(),
+                object: id.map(|id| ObjectRef::new(id, served.as_ref())),
+            },
+            author: entry.and_then(|it| content.author(&it.author)),
+        },
         status: Status {
             refusal: RefusalStatus::new(explanation, content),
+            fields: content.field_names(fields, served.as_ref()),
+            period: entry.and_then(|it| it.period).map(|it| Period {
+                from: text(it.from),
+                to: text(it.to),
+            }),
             commit: explanation.commit.as_ref().map(ToString::to_string),
-            since: explanation.since.map(text),
+            since: since.map(text),
             content_hidden: None,
         },
     };
-    let name = match (id, refusal.issue) {
-        (Some(id), _) => names::of_object(target, id),
-        (None, issue) => {
-            let issue = issue.map_or(refusal.code.as_str(), |issue| issue.as_str());
-            names::of_issue(target, issue, &refusal.to_string())
-        }
-    };
     let mut object = names::view(KIND, target, name, &body(Content::Hidden));
-    object.created = explanation.since.map(timestamp);
+    object.created = since.map(timestamp);
     let requires = access::to_content(planner, target, id);
     names::restrict(&mut object, requires, &body(Content::Shown));
     object

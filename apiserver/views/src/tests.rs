@@ -16,7 +16,7 @@ use model::{
 use serde_json::Value;
 use status_store::{
     BranchEntry, BranchView, Directory, DirectoryWriter, Explanations, IntakeState, JournalState,
-    Publication, Publisher,
+    Publication, Publisher, TargetView, Unwritten, UnwrittenKind,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -51,6 +51,11 @@ impl Planner for FakePlanner {
             scope: Scope::AllNamespaces,
             selector: Selector::everything(),
         }])
+    }
+
+    fn omissions(&self, _: &TargetKey) -> Vec<String> {
+        let is_empty = self.objects.lock().unwrap().is_empty();
+        Vec::from_iter(is_empty.then(|| "no rule".to_owned()))
     }
 
     fn mirrors_own_cluster(&self, target: &TargetKey) -> bool {
@@ -306,4 +311,65 @@ async fn an_open_watch_receives_changes_without_further_requests() {
         assert_eq!(changed().await, 0);
         cancel.cancel();
     });
+}
+
+#[tokio::test]
+async fn an_empty_list_of_previews_says_why_for_each_target() {
+    let page = page(&previews_of(&[]).2, None).await.unwrap();
+    assert_eq!(page.warnings.len(), 3);
+    assert_eq!(
+        page.warnings[0],
+        "incomplete preview for GitTarget team/a: no rule"
+    );
+}
+
+#[test]
+fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() {
+    use UnwrittenKind::{Deletion, Fields, Refused};
+    let planner = FakePlanner::default();
+    let entry = |kind| Unwritten {
+        refusal: model::Refusal {
+            code: model::RefusalCode::WriteBoundaryRefused,
+            issue: None,
+            scope: model::RefusalScope::Object,
+            object: Some(ResourceId {
+                type_id: config_maps(),
+                namespace: None,
+                name: ObjectName::new("web").unwrap(),
+            }),
+            at: None,
+            actor: model::Actor::Nobody,
+            message: format!("{kind:?}"),
+            remedy: String::new(),
+        },
+        kind,
+        fields: vec!["data.beta".to_owned()],
+        author: model::Author::Actor(model::Identity {
+            username: "alice".to_owned(),
+            display_name: None,
+            email: None,
+            impersonated_by: None,
+        }),
+        since: 0,
+        period: None,
+    };
+    let mut view = TargetView::default();
+    Arc::make_mut(&mut view.unwritten).entries = [Fields, Fields, Deletion, Refused]
+        .map(entry)
+        .map(Arc::new)
+        .into();
+    let objects = crate::refusal_explanation::project(&planner, &planner.targets()[0], &view, None);
+    let by_name: std::collections::BTreeMap<_, _> = objects
+        .iter()
+        .map(|it| (it.key.name.as_str(), it))
+        .collect();
+    assert_eq!(by_name.len(), 4);
+    let plain = by_name["z.configmaps.web"];
+    assert_eq!(plain.body["status"]["message"], "Refused");
+    assert_eq!(plain.body["status"]["fields"][0], "data.beta");
+    assert!(plain.body["spec"]["author"].is_null());
+    assert_eq!(
+        plain.restricted.as_ref().unwrap().body["spec"]["author"],
+        "alice"
+    );
 }

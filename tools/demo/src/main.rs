@@ -222,6 +222,9 @@ fn run_demo<C: Cluster>(
             checks::AUTHOR
         ));
     }
+    if views {
+        views::show_changes(env, interrupt)?;
+    }
     if arguments.once {
         checks::check(env, &edits)
     } else {

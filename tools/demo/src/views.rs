@@ -1,4 +1,4 @@
-//! Demonstrates the extension API: a preview before a target's first write, and a refusal with its explanation.
+//! Demonstrates the extension API: a preview before a target's first write, a refusal, and the outcome of each edit.
 
 use anyhow::{Result, ensure};
 use e2e::cluster::Cluster;
@@ -10,13 +10,20 @@ use super::interrupt::Interrupt;
 use super::scenario::tip;
 use super::terminal::{command, heading, quote, say};
 
-/// Shows both. Neither makes a commit, and each removes what it created.
+/// Shows a preview and a refusal. Neither makes a commit, and each removes what it created.
 pub(super) fn show<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
     let before = tip(env)?;
     preview(env, interrupt)?;
     refusal(env, interrupt)?;
     ensure!(tip(env)? == before, "a preview or a refusal made a commit");
     Ok(())
+}
+
+/// Lists the edits, once the last commit is among them.
+pub(super) fn show_changes<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
+    heading("Did each edit reach Git?");
+    let commit: String = tip(env)?.chars().take(7).collect();
+    show_when(env, interrupt, "get gitchanges", &commit)
 }
 
 fn preview<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {

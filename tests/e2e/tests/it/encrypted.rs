@@ -223,7 +223,13 @@ fn check_nothing_leaked(env: &mut TestEnv, key: &str) {
     }
     let private = line(key, "AGE-SECRET-KEY-").trim().to_owned();
     scanner.add(&private);
-    for resource in ["events", "branchstatuses", "gittargets", "gitbranches"] {
+    for resource in [
+        "events",
+        "branchstatuses",
+        "gitchanges",
+        "gittargets",
+        "gitbranches",
+    ] {
         let get = ["get", resource, "-A", "-o", "yaml"];
         let text = env.admin.run(&get).unwrap();
         scanner.check(&format!("kubectl get {resource}"), text.as_bytes());

@@ -40,7 +40,7 @@ fn a_short_lived_token_is_renewed_under_steady_edits_and_never_shown() {
     let log = env.operator().unwrap().log();
     assert!(!log.contains("cannot publish"), "{log}");
 
-    let kinds = "events,branchstatuses,gitproviders,gitbranches,gittargets";
+    let kinds = "events,branchstatuses,gitchanges,gitproviders,gitbranches,gittargets";
     let objects = env.admin.run(&["get", kinds, "-A", "-o", "yaml"]).unwrap();
     env.stop_operator().unwrap();
     let mut scanner = LeakScanner::default();

@@ -34,6 +34,7 @@ fn no_credential_or_secret_value_leaks_to_logs_status_metrics_or_git() {
     for resource in [
         "events",
         "branchstatuses",
+        "gitchanges",
         "gitproviders",
         "gitbranches",
         "gittargets",

@@ -21,6 +21,20 @@ status:
     - {name: shop/apps, folder: Accepted, pendingObjects: 0, refused: [], refusedCount: 0}
 ---
 apiVersion: views.configbutler.ai/v1alpha1
+kind: GitChange
+metadata: {name: apps.mjpx7k2q01c, namespace: shop}
+spec:
+  gitTarget: apps
+  operation: Update
+  object: {apiVersion: v1, kind: ConfigMap, namespace: shop, name: flags}
+  resourceVersion: "48213"
+  author: bob
+  fields: [data.beta]
+status:
+  state: Pushed
+  commit: 5d0c7a1e9b3f4c6d8e2a0b1c3d5e7f9a1b2c3d4e
+---
+apiVersion: views.configbutler.ai/v1alpha1
 kind: PlacementPreview
 metadata: {name: apps.configmaps.shop.settings, namespace: shop}
 spec:

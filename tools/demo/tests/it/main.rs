@@ -57,6 +57,7 @@ fn the_demo_passes_its_checks_and_removes_its_files() {
         "kubectl get branchstatuses",
         "kubectl get placementpreviews",
         "kubectl get refusal",
+        "kubectl get gitchanges",
         "ended with 0",
     ];
     for line in shown {

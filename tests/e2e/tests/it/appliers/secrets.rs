@@ -73,7 +73,13 @@ pub(super) fn edits_of_a_secret_on_both_sides_survive_and_leak_nowhere(suite: &'
         scanner.add(secret);
     }
     let events = format!("/api/v1/namespaces/{name}/events");
-    for path in [events, folder.target_path(), folder.path(BRANCH_STATUS)] {
+    let changes = format!("/apis/views.configbutler.ai/v1alpha1/namespaces/{name}/gitchanges");
+    for path in [
+        events,
+        changes,
+        folder.target_path(),
+        folder.path(BRANCH_STATUS),
+    ] {
         scanner.check(&path, client.get(&path).unwrap().to_string().as_bytes());
     }
     let claims = Value::from(folder.claim_history()).to_string();

@@ -1,5 +1,6 @@
 //! Previews, reviews and refusal explanations, with real clients behind the real aggregation layer.
 
+mod changes;
 mod clients;
 mod import;
 mod refusals;

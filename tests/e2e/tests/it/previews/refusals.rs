@@ -22,7 +22,7 @@ fn watch(workbench: &Workbench, name: &str, kubectl: &Kubectl, more: &str) -> Re
     workbench.start(name, &mut command)
 }
 
-fn wait_printed(process: &Process, parts: &[&str]) -> Result<()> {
+pub(super) fn wait_printed(process: &Process, parts: &[&str]) -> Result<()> {
     wait::until_ok(format!("a line with {parts:?}"), wait::GENEROUS, || {
         let log = process.log();
         let has_all = |line: &str| parts.iter().all(|part| line.contains(part));

@@ -303,6 +303,16 @@ impl Case<'_> {
         });
     }
 
+    /// Waits for a GitChange of that pull request in that state.
+    #[track_caller]
+    pub(super) fn wait_change(&self, state: &str, pull: &PullRequest) {
+        let path = format!(
+            "/apis/views.configbutler.ai/v1alpha1/namespaces/{}/gitchanges?fieldSelector=status.state%3D{state}",
+            self.name
+        );
+        self.wait_text(&path, "/items", &pull.url);
+    }
+
     /// Waits for a reason of `PullRequestReady` and for `Ready` to follow, and returns the message.
     #[track_caller]
     pub(super) fn wait_reason(&self, is_ready: bool, reason: &str) -> String {

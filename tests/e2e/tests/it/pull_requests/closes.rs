@@ -11,6 +11,7 @@ pub(super) fn a_closed_pull_request_is_not_proposed_again(case: &mut Case<'_>) {
     case.host.close(pull.number).unwrap();
     // Nothing but the periodic poll can notice this.
     case.wait_reason(true, "PullRequestClosed");
+    case.wait_change("Withdrawn", &pull);
     case.reach(Phase::Restarted);
     case.reconcile();
     case.wait_reason(true, "PullRequestClosed");

@@ -50,9 +50,11 @@ fn a_commit_request_links_to_a_pull_request_whose_merge_deletes_the_branch() {
         Ok(())
     });
 
+    case.wait_change("Proposed", &pull);
     case.merge(&pull, MergeMethod::Squash);
     case.reconcile();
     case.wait_finished("Merged");
+    case.wait_change("Pushed", &pull);
     for reason in ["PullRequestOpened", "PullRequestMerged"] {
         case.wait_text("/api/v1/namespaces/shop/events", "/items", reason);
     }

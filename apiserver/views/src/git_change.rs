@@ -1,0 +1,265 @@
+//! `GitChange`: one recent change, and whether it has reached Git.
+
+use std::sync::Arc;
+
+use aggregation::openapi::schema_of;
+use aggregation::table::age;
+use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
+use futures::future::BoxFuture;
+use jiff::Timestamp;
+use model::Operation;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Value, json};
+use status_store::change_log::{ProposalState, Row};
+use status_store::{ChangeState, ChangeSubject};
+
+use crate::fields::{Content, ObjectRef, at, column, text_at};
+use crate::time::timestamp;
+use crate::{Planner, Views, access, names};
+
+const KIND: &str = "GitChange";
+/// How many fields a table cell names.
+const FIELDS_IN_CELL: usize = 2;
+
+const COLUMNS: &[Column] = &[
+    column(
+        "Object",
+        "The object that changed, or the collection of a snapshot.",
+        0,
+    ),
+    column("Author", "Who made the change.", 0),
+    column("Fields", "The fields that changed.", 0),
+    column("State", "Whether the change has reached Git.", 0),
+    column("Commit", "The commit that has it.", 0),
+    column("Age", "How long ago it was received.", 0),
+    column("Target", "The GitTarget.", 1),
+    column("Reason", "Why it is not written.", 1),
+    column("URL", "Its pull request.", 1),
+];
+
+/// The `GitChange` resource.
+pub struct GitChanges {
+    definition: Definition,
+    views: Views,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Body {
+    /// What changed, and who changed it.
+    spec: Spec,
+    /// Whether the change has reached Git.
+    status: Status,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct Spec {
+    /// The name of the GitTarget, which is in the same namespace.
+    git_target: String,
+    /// Create, Update, Delete, or Snapshot for a comparison of a whole collection with Git.
+    operation: &'static str,
+    /// The object in the source cluster; absent for a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    object: Option<ObjectRef>,
+    /// The type, namespace and selector of a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    collection: Option<String>,
+    /// The resourceVersion of the change in the source cluster.
+    resource_version: String,
+    /// The username of whoever made the change, if it is known and you may see the content of the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    author: Option<String>,
+    /// The names of the first changed fields; absent for a whole object, or until they are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    fields: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    /// Pending (not pushed yet), Pushed (on the branch; with pull requests, merged), Proposed (waits for a merge),
+    /// Withdrawn (its pull request ended without a merge), Unchanged (Git already matched) or NotWritten.
+    state: State,
+    /// The full id of the commit that the operator pushed. With NotWritten, it has the part that could be written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit: Option<String>,
+    /// The pull request that has the commit, once the Git host has confirmed that.
+    #[serde(rename = "pullRequestURL", skip_serializing_if = "Option::is_none")]
+    pull_request_url: Option<String>,
+    /// The machine-readable reason why it is not written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    /// A human-readable explanation of why it is not written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<String>,
+    /// How to get it written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remedy: Option<String>,
+    /// True if fields are left out because you may not see the content of the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content_hidden: Option<bool>,
+}
+
+#[derive(Serialize, JsonSchema)]
+enum State {
+    Pending,
+    Pushed,
+    Proposed,
+    Withdrawn,
+    Unchanged,
+    NotWritten,
+}
+
+impl GitChanges {
+    /// Serves what the projector publishes.
+    pub fn new(views: Views) -> Self {
+        let definition = Definition {
+            kind: KIND,
+            plural: "gitchanges",
+            singular: "gitchange",
+            short_names: &[],
+            categories: &["gitops"],
+            scope: Scope::Namespaced,
+            verbs: &[Verb::Get, Verb::List, Verb::Watch],
+            description: "GitChange says whether a change in the source cluster has reached Git, and in which \
+                          commit. The last 200 changes of each GitTarget are kept until the operator restarts.",
+            columns: COLUMNS,
+            selectable_fields: &[
+                "spec.gitTarget",
+                "spec.object.kind",
+                "spec.object.namespace",
+                "spec.object.name",
+                "spec.author",
+                "status.state",
+            ],
+            schema: schema_of::<Body>(),
+        };
+        Self { definition, views }
+    }
+}
+
+impl Resource for GitChanges {
+    fn definition(&self) -> &Definition {
+        &self.definition
+    }
+
+    fn refresh(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.views.refresh_with_changes())
+    }
+
+    fn snapshot(&self) -> Arc<Snapshot> {
+        self.views.changes.now()
+    }
+
+    fn newer_than(&self, revision: u64) -> BoxFuture<'_, ()> {
+        Box::pin(self.views.follow(&self.views.changes, revision))
+    }
+
+    fn cells(&self, object: &Object, now: Timestamp) -> Vec<Value> {
+        let commit: String = text_at(object, "status.commit").chars().take(7).collect();
+        vec![
+            json!(object_cell(object)),
+            json!(text_at(object, "spec.author")),
+            json!(fields_cell(object)),
+            json!(text_at(object, "status.state")),
+            json!(commit),
+            json!(object.created.map(|created| age(created, now))),
+            json!(text_at(object, "spec.gitTarget")),
+            json!(text_at(object, "status.reason")),
+            json!(text_at(object, "status.pullRequestURL")),
+        ]
+    }
+
+    fn field(&self, object: &Object, label: &str) -> Option<String> {
+        Some(text_at(object, label).to_owned())
+    }
+
+    fn restricted_fields(&self) -> &[&str] {
+        &["spec.author"]
+    }
+
+    fn has_restricted_cells(&self) -> bool {
+        true
+    }
+}
+
+pub(crate) fn project(planner: &dyn Planner, row: &Row) -> Object {
+    let (report, target) = (&row.report, &row.report.target);
+    let (operation, id, collection) = match &report.subject {
+        ChangeSubject::Object(id, Operation::Create) => ("Create", Some(id), None),
+        ChangeSubject::Object(id, Operation::Update) => ("Update", Some(id), None),
+        ChangeSubject::Object(id, Operation::Delete) => ("Delete", Some(id), None),
+        ChangeSubject::Snapshot(collection) => ("Snapshot", None, Some(collection)),
+    };
+    let body = |content: Content| Body {
+        spec: Spec {
+            git_target: target.name.to_string(),
+            operation,
+            object: id.map(|id| ObjectRef::new(id, Some(&report.served))),
+            collection: collection.map(ToString::to_string),
+            resource_version: report.resource_version.clone(),
+            author: content.author(&report.author),
+            fields: content.field_names(&report.fields, Some(&report.served)),
+        },
+        status: status(row),
+    };
+    let name = names::of_change(target, report.at, report.id);
+    let mut object = names::view(KIND, target, name, &body(Content::Hidden));
+    object.created = Some(timestamp(report.at));
+    let requires = access::to_content(planner, target, id);
+    names::restrict(&mut object, requires, &body(Content::Shown));
+    object
+}
+
+fn status(row: &Row) -> Status {
+    let proposal = row.proposal.as_ref();
+    let (state, cause) = match &row.report.state {
+        ChangeState::Pending => (State::Pending, None),
+        ChangeState::Pushed(_) => match proposal.map(|it| it.state) {
+            None | Some(ProposalState::Merged) => (State::Pushed, None),
+            Some(ProposalState::Proposed) => (State::Proposed, None),
+            Some(ProposalState::Withdrawn) => (State::Withdrawn, None),
+        },
+        ChangeState::Unchanged | ChangeState::Ignored => (State::Unchanged, None),
+        ChangeState::NotWritten { cause, .. } => (State::NotWritten, Some(cause)),
+    };
+    Status {
+        state,
+        commit: row.commit().map(ToString::to_string),
+        pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
+        reason: cause.map(|it| it.reason.clone()),
+        message: cause.map(|it| it.message.clone()),
+        remedy: cause.map(|it| it.remedy.clone()),
+        content_hidden: None,
+    }
+}
+
+/// Names the object's namespace only if it is not the target's.
+fn object_cell(object: &Object) -> String {
+    let (kind, name) = (
+        text_at(object, "spec.object.kind"),
+        text_at(object, "spec.object.name"),
+    );
+    match at(object, "spec.object.namespace").as_str() {
+        _ if kind.is_empty() => text_at(object, "spec.collection").to_owned(),
+        Some(other) if Some(other) != object.key.namespace.as_deref() => {
+            format!("{kind}/{name} in {other}")
+        }
+        _ => format!("{kind}/{name}"),
+    }
+}
+
+fn fields_cell(object: &Object) -> String {
+    let Some(fields) = at(object, "spec.fields").as_array() else {
+        return format!("({})", text_at(object, "spec.operation").to_lowercase());
+    };
+    let first = fields.iter().filter_map(Value::as_str).take(FIELDS_IN_CELL);
+    let more = (fields.len() > FIELDS_IN_CELL).then_some("...");
+    Vec::from_iter(first.map(abbreviated).chain(more)).join(",")
+}
+
+/// Drops the path up to the last list item, which leaves `image` of a container's image.
+fn abbreviated(field: &str) -> &str {
+    field.rsplit_once("].").map_or(field, |(_, rest)| rest)
+}
