@@ -328,6 +328,7 @@ fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() 
     use UnwrittenKind::{Deletion, Fields, Refused};
     let planner = FakePlanner::default();
     let entry = |kind| Unwritten {
+        is_deletion: false,
         refusal: model::Refusal {
             code: model::RefusalCode::WriteBoundaryRefused,
             issue: None,

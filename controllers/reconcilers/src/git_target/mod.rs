@@ -61,7 +61,7 @@ impl Kind for GitTargets {
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
         let Some(object) = place.find(&self.0.stores.git_targets) else {
-            self.0.supervisor.evict(&TargetKey::from(place)).await?;
+            self.0.supervisor.forget_target(&place.into()).await?;
             self.0.observers.stop(&TargetKey::from(place));
             return Ok(Next::Forget);
         };
@@ -110,8 +110,9 @@ impl GitTargets {
         memory: &mut Memory,
     ) -> Result<(), Failure> {
         if memory.uid.is_some() {
-            self.0.supervisor.evict(&TargetKey::from(place)).await?;
+            self.0.supervisor.forget_target(&place.into()).await?;
         }
+        self.0.supervisor.note_target(&place.into()).await?;
         self.0.observers.stop(&TargetKey::from(place));
         let generation = memory.generation;
         *memory = Memory {

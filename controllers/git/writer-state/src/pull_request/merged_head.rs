@@ -11,7 +11,10 @@ use super::{Commits, MergeBase, Trial};
 const MAX_LATE: usize = 100;
 
 /// Returns the last commit up to `reported` whose changes the parent received.
-pub(super) fn verify<C: Commits>(
+///
+/// # Errors
+/// Fails if the commits cannot be read.
+pub fn verify<C: Commits>(
     reported: &CommitId,
     parent: &CommitId,
     commits: &mut C,

@@ -12,6 +12,7 @@ use model::{CommitId, PullRequest, RepoPath};
 use status_store::BranchRecord;
 
 pub use life_cycle::{follow_tip, next};
+pub use merged_head::verify as verify_merged_head;
 
 /// Where the branch and its parent are.
 #[derive(Debug, Clone, PartialEq, Eq)]

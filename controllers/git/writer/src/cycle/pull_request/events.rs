@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use model::{CommitId, PullRequestState};
 use status_store::change_log::{ProposalEvent, ProposalState};
-use writer_state::pull_request::{BranchUpdate, Commits, MergeBase, Refs, Situation, Step};
+use writer_state::pull_request::{
+    BranchUpdate, Commits, Refs, Situation, Step, verify_merged_head,
+};
 
 use super::{Cycle, Error};
 use crate::pull_request::{Proposal, link};
@@ -37,7 +39,7 @@ impl Cycle<'_> {
             PullRequestState::Merged(head) => is_new.then(|| ProposalEvent::Ended {
                 url,
                 state: ProposalState::Merged,
-                later: self.commits_after(verified_head(step).unwrap_or(head), tip),
+                later: self.commits_after_merge(head, &refs.parent, tip),
             }),
             PullRequestState::Closed(head) => is_new.then(|| ProposalEvent::Ended {
                 url,
@@ -81,6 +83,20 @@ impl Cycle<'_> {
         ahead.is_some_and(|ahead| ahead.is_empty())
     }
 
+    /// Returns the commits that the parent has not received. A host may count one that was pushed during the merge.
+    fn commits_after_merge(
+        &mut self,
+        head: &CommitId,
+        parent: &CommitId,
+        tip: &CommitId,
+    ) -> Option<BTreeSet<CommitId>> {
+        let verified = self
+            .has(head)
+            .ok()?
+            .then(|| verify_merged_head(head, parent, self).ok());
+        self.commits_after(verified.flatten().as_ref().unwrap_or(head), tip)
+    }
+
     /// Returns the commits of `tip` that `head` lacks, if they can be read. A failure must not hold up the branch.
     fn commits_after(&mut self, head: &CommitId, tip: &CommitId) -> Option<BTreeSet<CommitId>> {
         if head == tip {
@@ -91,13 +107,4 @@ impl Cycle<'_> {
         }
         Some(self.divergence(tip, head).ok()?.1.into_iter().collect())
     }
-}
-
-/// Returns the last commit that the parent received. A host may also count one that was pushed during the merge.
-fn verified_head(step: &Step) -> Option<&CommitId> {
-    let Step::Update(BranchUpdate::Merge { base, follows, .. }) = step else {
-        return None;
-    };
-    let (MergeBase::Commit(head) | MergeBase::Virtual { head, .. }) = base;
-    follows.is_some().then_some(head)
 }
