@@ -97,6 +97,8 @@ spec:
               port: health
             initialDelaySeconds: 15
             periodSeconds: 20
+            {{- /* A hung process cannot drain, and its unavailable APIService blocks the deletion of namespaces. */}}
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet:
               path: /readyz

@@ -155,6 +155,10 @@ fn the_pod_has_a_restricted_security_context_probes_and_a_grace_period() {
     assert_eq!(mounts, ["/var/lib/gitops-reverser", "/tmp"]);
     assert_eq!(container["readinessProbe"]["httpGet"]["path"], "/readyz");
     assert_eq!(container["livenessProbe"]["httpGet"]["path"], "/healthz");
+    assert_eq!(
+        container["livenessProbe"]["terminationGracePeriodSeconds"],
+        30
+    );
     assert_eq!(chart.env["POD_NAMESPACE"], "gitops-reverser");
 }
 
