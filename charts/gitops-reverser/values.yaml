@@ -108,6 +108,9 @@ rbac:
   create: true
   # -- Create the ClusterRole FULLNAME-tenant, to be bound in the namespaces of teams.
   tenantRole: true
+  # -- Let the built-in role view read GitTargets, and edit create and read CommitRequests. auto is on at a first
+  # installation, stays as it was at an upgrade, and is off with helm template.
+  userRoles: auto
   # -- Let the operator read Flux Kustomizations and GitRepositories and Argo CD Applications, to detect
   # shared folders. watchTypes.mode=any includes these rights.
   readAppliers: true

@@ -1,4 +1,4 @@
-//! When the chart turns the admission webhook on, and what its guard admits.
+//! When the chart turns the admission webhook and the user roles on, and what the guard admits.
 
 use e2e::chart::{folder, overlay, render};
 use serde_json::{Value, json};
@@ -7,6 +7,7 @@ use testkit::wait;
 use super::cluster::{Cluster, SERVICE_ACCOUNT};
 
 const NAME: &str = "gitops-reverser-authors";
+const USER_ROLE: &str = "gitops-reverser-users-edit";
 const KIND: &str = "validatingwebhookconfiguration";
 
 fn entry() -> Value {
@@ -59,10 +60,11 @@ fn auto_is_on_only_at_an_installation_with_the_extension_api_and_rbac_and_withou
     }
     let template = render(&cluster.helm, &cluster.release, &json!({})).unwrap();
     assert!(!json!(template.manifests).to_string().contains(NAME));
+    assert!(!json!(template.manifests).to_string().contains(USER_ROLE));
 }
 
 #[test]
-fn an_upgrade_keeps_the_entries_and_never_turns_the_webhook_on() {
+fn an_upgrade_keeps_the_entries_and_never_turns_the_webhook_or_the_user_roles_on() {
     let cluster = Cluster::start();
     let (chart, release) = (folder(), cluster.release.name.as_str());
     let upgrade = |option: &str| {
@@ -84,11 +86,19 @@ fn an_upgrade_keeps_the_entries_and_never_turns_the_webhook_on() {
     register(&cluster, &entry()).unwrap();
     let kept = upgrade("--set=attribution.enabled=true,attribution.transport=memory");
     assert_eq!(kept[0]["webhooks"][0]["name"], entry()["name"]);
+    cluster
+        .admin()
+        .run(&["get", "clusterrole", USER_ROLE])
+        .unwrap();
     assert_eq!(
-        upgrade("--set=attribution.admission.enabled=false"),
+        upgrade("--set=attribution.admission.enabled=false,rbac.userRoles=false"),
         json!([])
     );
     assert_eq!(upgrade("--reset-values"), json!([]));
+    cluster
+        .admin()
+        .refused(&["get", "clusterrole", USER_ROLE])
+        .unwrap();
 }
 
 #[test]
