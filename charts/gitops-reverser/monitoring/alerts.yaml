@@ -45,6 +45,15 @@ groups:
         annotations:
           summary: A GitTarget has been waiting or retrying for half an hour.
           description: Run kubectl describe gittarget {{ $labels.resource_name }} -n {{ $labels.resource_namespace }}.
+      - alert: GitOpsReverserChangesNotWritten
+        expr: >-
+          max by (namespace, gittarget_namespace, gittarget_name, reason)
+          (gitopsreverser_git_unwritten_changes{job="gitops-reverser-metrics"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Changes in the cluster are not written to Git.
+          description: Run kubectl get refusals -n {{ $labels.gittarget_namespace }} -o yaml for the objects and remedies.
       - alert: GitOpsReverserWatchDown
         expr: >-
           max by (namespace, gittarget_namespace, gittarget_name)

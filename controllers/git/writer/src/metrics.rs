@@ -1,5 +1,6 @@
 //! Branch writer metrics. Each stage is counted once, with a closed set of outcomes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{GitBranchKey, GitProviderKey, PullRequestState, Refusal, TargetKey, TypeId};
@@ -214,6 +215,12 @@ const NEXT_RETRY: FamilySpec<4> = FamilySpec {
     meaning: "When the next attempt is made after a failure; absent while publishing works.",
     act: "Never by itself; it shows when a fix will take effect.",
 };
+const UNWRITTEN: FamilySpec<3> = FamilySpec {
+    name: "git_unwritten_changes",
+    labels: ["gittarget_namespace", "gittarget_name", "reason"],
+    meaning: "Changes that differ from Git and are not written, read at scrape time; absent when there are none.",
+    act: "It is present: `kubectl get refusals` names the objects and the remedies.",
+};
 const TARGETS: FamilySpec<6> = FamilySpec {
     name: "git_branch_targets",
     labels: [
@@ -355,6 +362,33 @@ fn gauges(registrar: &mut Registrar, directory: &DirectoryReader) -> Result<(), 
     gauge(NEXT_RETRY, |view| match view.publication {
         Publication::Healthy | Publication::Waiting { .. } => None,
         Publication::Failing { retry_at, .. } => Some(seconds(retry_at)),
+    })?;
+    target_gauges(registrar, directory)
+}
+
+fn target_gauges(
+    registrar: &mut Registrar,
+    directory: &DirectoryReader,
+) -> Result<(), RegisterError> {
+    let reader = directory.clone();
+    registrar.observe(UNWRITTEN, move |observations| {
+        // A reason can have entries of several kinds, and a recreated target can still be on its old branch.
+        let mut totals = BTreeMap::<_, usize>::new();
+        for entry in reader.now().branches.values() {
+            for (target, view) in &entry.view.now().targets {
+                for ((_, reason), entries) in &view.unwritten.counts {
+                    *totals.entry((target.clone(), *reason)).or_default() += entries;
+                }
+            }
+        }
+        for ((target, reason), total) in totals {
+            let labels = [
+                target.namespace.as_str(),
+                target.name.as_str(),
+                reason.as_str(),
+            ];
+            observations.add(labels, count(total));
+        }
     })?;
     let directory = directory.clone();
     registrar.observe(TARGETS, move |observations| {

@@ -319,6 +319,14 @@ fn a_deletion_during_a_suspension_is_reported_across_a_restart_until_its_object_
     patch_target(&env, &json!({"spec": {"suspend": false}}));
     env.start_operator().unwrap();
     wait(&env, ["False", "ChangesNotWritten", "/gone: Suspended"]);
+    let gauge = || {
+        let labels = ["gittarget_name=\"demo\"", "reason=\"Suspended\""];
+        e2e::metrics::Scrape::of(env.metrics_port)
+            .unwrap()
+            .sum("git_unwritten_changes", &labels)
+    };
+    assert_eq!(gauge(), 1.0);
     env.admin.apply(&config_map("gone").to_string()).unwrap();
     wait(&env, ["True", "Succeeded", ""]);
+    assert_eq!(gauge(), 0.0);
 }

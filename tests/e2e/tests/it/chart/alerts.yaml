@@ -95,6 +95,23 @@ tests:
               summary: A watch does not run, so changes of its objects are not seen.
               description: Run kubectl describe gittarget apps -n shop.
 
+  - name: unwritten changes
+    interval: 1m
+    input_series:
+      - series: gitopsreverser_git_unwritten_changes{job="gitops-reverser-metrics", namespace="ops", gittarget_namespace="shop", gittarget_name="apps", reason="Leftover"}
+        values: 2x10
+      - series: gitopsreverser_git_unwritten_changes{job="gitops-reverser-metrics", namespace="ops", gittarget_namespace="shop", gittarget_name="fixed", reason="Leftover"}
+        values: 1x3 stale
+    alert_rule_test:
+      - {alertname: GitOpsReverserChangesNotWritten, eval_time: 3m, exp_alerts: []}
+      - alertname: GitOpsReverserChangesNotWritten
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: ops, gittarget_namespace: shop, gittarget_name: apps, reason: Leftover}
+            exp_annotations:
+              summary: Changes in the cluster are not written to Git.
+              description: Run kubectl get refusals -n shop -o yaml for the objects and remedies.
+
   - name: authors
     interval: 1m
     input_series:
