@@ -24,6 +24,8 @@ words! {
         CommitRequestsServed = "CommitRequestsServed",
         /// Sensitive resources can be encrypted.
         EncryptionConfigured = "EncryptionConfigured",
+        /// Only present while false: the Secret of a generated key has another key than before.
+        KeyPreserved = "KeyPreserved",
         /// Every unpushed change is stored in the journal, on disk or in Redis.
         JournalWritten = "JournalWritten",
         /// There is nothing to propose, or a pull request has the commits of the branch. Only with spec.pullRequest.
@@ -98,6 +100,8 @@ words! {
         ConnectionFailed = "ConnectionFailed",
         /// The committer or the signing key cannot be used.
         CommitConfigInvalid = "CommitConfigInvalid",
+        /// Another key has taken the place of the known one.
+        KeyReplaced = "KeyReplaced",
         /// The operator serves no receiver.
         ListenerDisabled = "ListenerDisabled",
         // GitBranch.

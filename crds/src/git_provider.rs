@@ -182,6 +182,9 @@ pub struct GitProviderStatus {
     /// Public signing key, to register with the Git host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signing_public_key: Option<String>,
+    /// With generateWhenMissing, the public halves of the signing keys that the Secret is expected to have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub known_keys: Vec<String>,
     /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,

@@ -30,7 +30,7 @@ fn page(kind: &str) -> Page {
     match kind {
         "GitProvider" => page(
             include_str!("../samples/gitprovider.yaml"),
-            &[],
+            &[C::KeyPreserved],
             &["guides/credentials", "guides/commit-signing", "guides/pull-requests", "operations/security"],
         ),
         "GitBranch" => page(
@@ -46,7 +46,7 @@ fn page(kind: &str) -> Page {
         "GitTarget" => page(
             include_str!("../samples/gittarget.yaml"),
             &[
-                C::Validated, C::EncryptionConfigured, C::GitBranchReady, C::KubeProviderReady,
+                C::Validated, C::EncryptionConfigured, C::KeyPreserved, C::GitBranchReady, C::KubeProviderReady,
                 C::SourceClusterReachable, C::GitPathAccepted, C::LayoutResolved, C::StreamsRunning,
                 C::RenderMatchesLive, C::ApplierClaimReady, C::DeletionsObserved, C::AppliersObserved,
                 C::InSync,

@@ -26,6 +26,7 @@ mod events;
 mod failure;
 mod fingerprint_key;
 mod known_hosts;
+mod known_keys;
 mod metrics;
 mod proof;
 mod remote_access;

@@ -56,6 +56,9 @@ pub struct GitTargetStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub stale_recipient_files: Option<i32>,
+    /// With generateWhenMissing, the public halves of the age keys that the Secret is expected to have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub known_keys: Vec<String>,
     /// The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,

@@ -52,6 +52,7 @@ GitProvider:
   - {path: "status.lastVerifiedAt", type: "string", list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
   - {path: "status.signingPublicKey", type: "string", list: status}
+  - {path: "status.knownKeys", type: "[]string", list: status}
 
 GitBranch:
   - {path: "spec.allowedGitTargets", type: "[]Object", default: [{"consumerNamespaces": {"from": "Same"}}], list: field table}
@@ -271,6 +272,7 @@ GitTarget:
   - {path: "status.sharing.refusedFields[].manager", type: "string", list: status}
   - {path: "status.sharing.refusedFields[].object", type: "string", required: true, list: status}
   - {path: "status.staleRecipientFiles", type: "integer", list: status}
+  - {path: "status.knownKeys", type: "[]string", list: status}
   - {path: "status.streams", type: "Object", list: status}
   - {path: "status.streams.blocked", type: "integer", required: true, list: status}
   - {path: "status.streams.ready", type: "integer", required: true, list: status}

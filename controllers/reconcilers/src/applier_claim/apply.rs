@@ -75,7 +75,7 @@ where
     if outcome == Outcome::Written {
         context
             .event_recorder
-            .ready_changed(object, &before.conditions, &after.conditions);
+            .conditions_changed(object, &before.conditions, &after.conditions);
     }
     Ok(outcome.next(store, object, decision.next).await)
 }

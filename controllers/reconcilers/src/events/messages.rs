@@ -32,6 +32,24 @@ pub(super) fn ready_event<K: Resource<DynamicType = ()>>(
     })
 }
 
+/// Builds a Warning for each new condition that puts data at risk and leaves `Ready` true.
+pub(super) fn condition_warnings<K: Resource<DynamicType = ()>>(
+    object: &K,
+    before: &[Condition],
+    after: &[Condition],
+) -> impl Iterator<Item = PendingEvent> {
+    let is_due = |now: &&Condition| {
+        matches!(Reason::from_word(&now.reason), Some(Reason::KeyReplaced))
+            && !before.iter().any(|old| old.type_ == now.type_)
+    };
+    after.iter().filter(is_due).map(|now| PendingEvent {
+        about: object.object_ref(&()),
+        warning: true,
+        reason: now.reason.clone(),
+        message: now.message.clone(),
+    })
+}
+
 /// Returns whether `Ready` reports a failure, as opposed to progress or a wait for another object, which reports its
 /// own.
 fn is_failure(now: &Condition, before: Option<&Condition>) -> bool {

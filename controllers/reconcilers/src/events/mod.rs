@@ -12,7 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 use tokio::sync::mpsc;
 
-use self::messages::ready_event;
+use self::messages::{condition_warnings, ready_event};
 pub(crate) use self::writer::EventWriter;
 use crate::metrics::{Dropped, DroppedEvents};
 
@@ -51,17 +51,17 @@ impl EventRecorder {
         }
     }
 
-    /// Reports a change of `Ready` after it was written.
-    pub(crate) fn ready_changed<K: Resource<DynamicType = ()>>(
+    /// Reports a change of the conditions after it was written.
+    pub(crate) fn conditions_changed<K: Resource<DynamicType = ()>>(
         &self,
         object: &K,
         before: &[Condition],
         after: &[Condition],
     ) {
-        let Some(pending) = ready_event(object, before, after) else {
-            return;
-        };
-        self.emit(pending);
+        let ready = ready_event(object, before, after).into_iter();
+        for pending in ready.chain(condition_warnings(object, before, after)) {
+            self.emit(pending);
+        }
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) async fn apply(
             let (old, new) = (&before.conditions, &decision.status.conditions);
             context
                 .event_recorder
-                .ready_changed(observed.object.as_ref(), old, new);
+                .conditions_changed(observed.object.as_ref(), old, new);
             if let Some(event) = pull_request::event(&observed.object, &decision.status) {
                 context.event_recorder.emit(event);
             }

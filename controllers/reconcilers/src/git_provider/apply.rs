@@ -19,7 +19,7 @@ pub(super) async fn apply(
     let outcome = status::write(&context.api(place), object, &before, &decision.status).await?;
     match outcome {
         Outcome::Written => {
-            context.event_recorder.ready_changed(
+            context.event_recorder.conditions_changed(
                 object,
                 &before.conditions,
                 &decision.status.conditions,

@@ -8,6 +8,7 @@ use policy::{ConditionSet, Verdict};
 
 use super::observe::Observed;
 use crate::convert::{conditions, times};
+use crate::known_keys::KeyCheck;
 use crate::remote_access::AccessError;
 use crate::signing::SigningError;
 
@@ -21,10 +22,12 @@ pub(super) struct Decision {
 pub(super) fn decide(observed: &Observed, steady: Duration, converging: Duration) -> Decision {
     let before = observed.object.status.clone().unwrap_or_default();
     let generation = observed.object.metadata.generation;
-    let set = evaluate(observed);
+    let mut set = evaluate(observed);
+    let known_keys = key_check(observed, &before).map(|check| check.note(&mut set));
     let mut status = GitProviderStatus {
         conditions: conditions::finish(&set, &before.conditions, generation, observed.now),
         observed_generation: generation,
+        known_keys: known_keys.unwrap_or_default(),
         ..before
     };
     if let Some(request) = &observed.request {
@@ -82,6 +85,19 @@ fn evaluate(observed: &Observed) -> ConditionSet {
         );
     }
     set
+}
+
+fn key_check<'a>(observed: &'a Observed, before: &'a GitProviderStatus) -> Option<KeyCheck<'a>> {
+    let signing = observed.object.spec.commit.as_ref()?.signing.as_ref()?;
+    signing.generate_when_missing?.then(|| KeyCheck {
+        secret: &signing.secret_ref.name,
+        current: observed.signing.iter().flatten().cloned().collect(),
+        known: &before.known_keys,
+        published: &before.conditions,
+        is_requested: observed.request.is_some(),
+        advice: "new commits do not verify with it. Restore the Secret, or register status.signingPublicKey \
+                 wherever commits are verified",
+    })
 }
 
 fn signing_reason(error: &SigningError) -> Reason {

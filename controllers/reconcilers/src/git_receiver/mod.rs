@@ -70,7 +70,7 @@ impl Kind for GitReceivers {
         let after = decide(context, &object, &before, path, rejected);
         match status::write(&context.api(name), object.as_ref(), &before, &after).await? {
             Outcome::Written => {
-                context.event_recorder.ready_changed(
+                context.event_recorder.conditions_changed(
                     object.as_ref(),
                     &before.conditions,
                     &after.conditions,

@@ -49,7 +49,7 @@ pub(super) async fn apply(
                 message,
             });
         }
-        context.event_recorder.ready_changed(
+        context.event_recorder.conditions_changed(
             object,
             &before.conditions,
             &decision.status.conditions,

@@ -67,9 +67,10 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
         None => Mirror::Unchanged,
     };
     let rules = admitted.as_ref().map_or(0, |order| order.rules.len());
-    let set = evaluate(observed, problem, encryption, rules, &mirror);
+    let mut set = evaluate(observed, problem, encryption, rules, &mirror);
+    let known_keys = super::encryption::replaced::note(observed, &mut set);
     let summary = set.summary();
-    let status = status(observed, &set);
+    let status = status(observed, &set, known_keys);
     let due = |collection: &&Collection| {
         observed
             .resynced
@@ -201,7 +202,7 @@ fn readiness(
     }
 }
 
-fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
+fn status(observed: &Observed, set: &ConditionSet, known_keys: Vec<String>) -> GitTargetStatus {
     let before = observed.subject.object.status.clone().unwrap_or_default();
     let generation = observed.subject.object.metadata.generation;
     let view = gates::target_view(observed);
@@ -232,6 +233,7 @@ fn status(observed: &Observed, set: &ConditionSet) -> GitTargetStatus {
         placement: layout::placement(observed, before.placement),
         stale_recipient_files: view
             .and_then(|view| Some(count(view.stale_recipients.as_ref()?.files))),
+        known_keys,
         last_handled_reconcile_at: observed
             .request
             .clone()

@@ -62,7 +62,7 @@ pub(super) async fn apply(
     }
     match outcome {
         Outcome::Written => {
-            context.event_recorder.ready_changed(
+            context.event_recorder.conditions_changed(
                 object,
                 &before.conditions,
                 &decision.status.conditions,

@@ -63,7 +63,7 @@ where
 {
     let outcome = status::write(api, object, before, &decision.status).await?;
     if outcome == Outcome::Written {
-        context.event_recorder.ready_changed(
+        context.event_recorder.conditions_changed(
             object,
             &before.conditions,
             &decision.status.conditions,

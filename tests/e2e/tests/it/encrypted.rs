@@ -243,7 +243,7 @@ fn check_nothing_leaked(env: &mut TestEnv, key: &str) {
 
 #[test]
 fn an_unusable_key_secret_is_reported_until_it_is_fixed() {
-    let env = TestEnv::start(EnvOptions::default()).unwrap();
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
     env.wait_synced("demo").unwrap();
     encrypt_with(&env, json!({"extractFromSecret": true}));
     let reason = |wanted: &str| {
@@ -280,6 +280,15 @@ fn an_unusable_key_secret_is_reported_until_it_is_fixed() {
     env.admin.run(&delete).unwrap();
     reason("Succeeded");
     env.wait_ready("demo").unwrap();
+
+    // The generated key is deleted while the operator is down.
+    env.stop_operator().unwrap();
+    env.admin.run(&delete).unwrap();
+    env.start_operator().unwrap();
+    let target = env.conditions(TEAM, "gittarget/demo");
+    target
+        .wait_for("KeyPreserved", ["False", "KeyReplaced", "age1"])
+        .unwrap();
     check_ungranted_target(&env);
 }
 

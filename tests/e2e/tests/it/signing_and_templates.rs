@@ -183,6 +183,17 @@ fn commits_are_signed_with_the_key_that_the_status_shows() {
         (public_key(&env)? == replacement).then_some(())
     })
     .unwrap();
+    let events = [
+        "get",
+        "events",
+        "-n",
+        TEAM,
+        "--field-selector=type=Warning,reason=KeyReplaced",
+    ];
+    wait::until("a Warning about the old key", wait::GENEROUS, || {
+        env.admin.run(&events).ok()?.contains(&made).then_some(())
+    })
+    .unwrap();
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod asked;
 mod key_secret;
 mod keys;
+pub(super) mod replaced;
 #[cfg(test)]
 mod tests;
 
