@@ -20,6 +20,8 @@ words! {
         AdmissionReviewsReceived = "AdmissionReviewsReceived",
         /// Audit events have arrived on the audit route at least once.
         AuditFactsReceived = "AuditFactsReceived",
+        /// Only present while false: recent changes got no author.
+        AuthorsResolved = "AuthorsResolved",
         /// The CommitRequests of a source cluster are served.
         CommitRequestsServed = "CommitRequestsServed",
         /// Sensitive resources can be encrypted.
@@ -372,7 +374,7 @@ words! {
         WindowMismatch = "WindowMismatch",
         /// Git already contained the changes.
         AlreadyPresent = "AlreadyPresent",
-        /// The creator of the request is unknown.
+        /// The creator of the request, or the author of a change, is unknown.
         AuthorUnresolved = "AuthorUnresolved",
         /// The GitTarget does not admit the request.
         NotAllowed = "NotAllowed",

@@ -40,7 +40,10 @@ fn page(kind: &str) -> Page {
         ),
         "KubeProvider" => page(
             include_str!("../samples/kubeprovider.yaml"),
-            &[C::Validated, C::AdmissionReviewsReceived, C::AuditFactsReceived, C::CommitRequestsServed],
+            &[
+                C::Validated, C::AdmissionReviewsReceived, C::AuditFactsReceived, C::AuthorsResolved,
+                C::CommitRequestsServed,
+            ],
             &["guides/attribution", "operations/security"],
         ),
         "GitTarget" => page(

@@ -223,12 +223,14 @@ impl Reconcilers {
             self.loaded,
             stop.orders.clone(),
         ));
-        if let Some(source) = context
-            .settings
-            .attribution
-            .as_ref()
-            .and_then(|it| it.admission())
-        {
+        let resolver = context.settings.attribution.as_ref();
+        if let Some(unresolved) = resolver.map(|it| it.unresolved().clone()) {
+            tasks.spawn(kube_provider::authors::follow(
+                Arc::clone(&context),
+                unresolved,
+            ));
+        }
+        if let Some(source) = resolver.and_then(|it| it.admission()) {
             tasks.spawn(kube_provider::admission_reviews::follow(
                 Arc::clone(&context),
                 source.coverage(),

@@ -18,6 +18,7 @@ mod metrics;
 mod parameters;
 mod query;
 mod resolver;
+mod unresolved;
 mod user;
 
 #[cfg(test)]
@@ -31,6 +32,7 @@ pub use fact::{Action, Fact, Micros};
 pub use metrics::Metrics;
 pub use query::Query;
 pub use resolver::{Resolver, WatchResolver};
+pub use unresolved::Unresolved;
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)

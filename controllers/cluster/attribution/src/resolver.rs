@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::admission::{AdmissionSource, AdmissionWatch, EventType, Versions};
 use crate::audit::{AuditSource, AuditWatch};
-use crate::{Metrics, Micros, Query};
+use crate::{Metrics, Micros, Query, Unresolved};
 
 /// How much longer than the grace period a lookup may take.
 const DRAIN_MARGIN: Duration = Duration::from_millis(300);
@@ -24,6 +24,7 @@ pub struct Resolver {
     metrics: Metrics,
     /// Has one receiver for each change that waits for its author.
     waiting: watch::Sender<()>,
+    unresolved: Unresolved,
 }
 
 /// The answer of a source.
@@ -47,6 +48,7 @@ impl Resolver {
             admission,
             metrics,
             waiting,
+            unresolved: Unresolved::default(),
         })
     }
 
@@ -56,6 +58,10 @@ impl Resolver {
 
     pub fn admission(&self) -> Option<&AdmissionSource> {
         self.admission.as_ref()
+    }
+
+    pub fn unresolved(&self) -> &Unresolved {
+        &self.unresolved
     }
 
     /// Returns the sources that know about a cluster, if any. Only the operator's own sends admission reviews.
@@ -84,6 +90,7 @@ impl Resolver {
             served: served.clone(),
             has_selector: !collection.selector.selects_all(),
             resolver: self.clone(),
+            route: route.to_owned(),
         }))
     }
 
@@ -123,6 +130,7 @@ impl From<AuditSource> for Resolver {
             audit: Some(audit),
             admission: None,
             waiting: watch::Sender::new(()),
+            unresolved: Unresolved::default(),
         }
     }
 }
@@ -133,6 +141,7 @@ pub struct WatchResolver(Arc<Watch>);
 
 struct Watch {
     resolver: Resolver,
+    route: String,
     served: ServedType,
     has_selector: bool,
     audit: Option<AuditWatch>,
@@ -201,6 +210,9 @@ impl WatchResolver {
             let Some(Resolution { author, tier }) = combine(audited, reviewed) else {
                 return Author::Operator;
             };
+            if author == Author::Unresolved {
+                watch.resolver.unresolved.record(&watch.route, tier);
+            }
             let served = (&watch.served.type_id, watch.served.version.as_str());
             watch.resolver.metrics.resolved(
                 served,

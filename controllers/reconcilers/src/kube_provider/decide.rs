@@ -8,7 +8,7 @@ use crds::kube_provider::KubeProviderStatus;
 use policy::{ConditionSet, Summary, Verdict};
 
 use super::observe::{Connection, Observed};
-use super::{admission_reviews, audit_facts, route};
+use super::{admission_reviews, audit_facts, authors, route};
 use crate::convert::conditions;
 use crate::settings::Settings;
 
@@ -38,6 +38,9 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
             &source.coverage().borrow(),
             &mut set,
         );
+    }
+    if let (Some(resolver), Some(route)) = (resolver, &route) {
+        authors::note(&resolver.unresolved().tiers(route), &mut set);
     }
     let awaits_facts = match (resolver.and_then(Resolver::audit), &route) {
         (Some(audit), Some(route)) => {

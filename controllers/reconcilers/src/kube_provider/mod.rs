@@ -3,6 +3,7 @@
 pub(crate) mod admission_reviews;
 mod apply;
 mod audit_facts;
+pub(crate) mod authors;
 mod clients;
 pub(crate) mod commit_requests;
 mod decide;

@@ -86,4 +86,10 @@ pub(super) fn malformed_and_oversized_reviews_pause_attribution(fixture: &Fixtur
         fixture.assert_authors(&path, &["alice", UNRESOLVED]);
         assert_eq!(fixture.resolutions("paused"), paused + 1.0, "{outcome}");
     }
+    let provider = fixture
+        .env
+        .conditions(e2e::env::OPERATOR_NAMESPACE, "kubeprovider/local");
+    provider
+        .wait_for("AuthorsResolved", ["False", "AuthorUnresolved", "paused"])
+        .unwrap();
 }
