@@ -24,6 +24,8 @@ words! {
         AuthorsResolved = "AuthorsResolved",
         /// The CommitRequests of a source cluster are served.
         CommitRequestsServed = "CommitRequestsServed",
+        /// Only present while false: the cluster does not serve a type that is configured as sensitive.
+        SensitiveTypesServed = "SensitiveTypesServed",
         /// Sensitive resources can be encrypted.
         EncryptionConfigured = "EncryptionConfigured",
         /// Only present while false: the Secret of a generated key has another key than before.
@@ -168,6 +170,8 @@ words! {
         AuditRouteTooLong = "AuditRouteTooLong",
         /// An audit fact, or the review of the last probe, has arrived.
         Received = "Received",
+        /// An entry of --additional-sensitive-resources matches no type.
+        SensitiveTypeNotServed = "SensitiveTypeNotServed",
         /// The webhook configuration is not filled.
         NotRegistered = "NotRegistered",
         /// The review of a test request did not arrive.

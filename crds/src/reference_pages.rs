@@ -42,7 +42,7 @@ fn page(kind: &str) -> Page {
             include_str!("../samples/kubeprovider.yaml"),
             &[
                 C::Validated, C::AdmissionReviewsReceived, C::AuditFactsReceived, C::AuthorsResolved,
-                C::CommitRequestsServed,
+                C::CommitRequestsServed, C::SensitiveTypesServed,
             ],
             &["guides/attribution", "operations/security"],
         ),

@@ -190,7 +190,11 @@ impl Seen {
 
     fn take_source(&mut self, key: &KubeProviderKey, view: Arc<SourceView>) -> WakesWithin {
         let before = self.sources.insert(key.clone(), Arc::clone(&view));
-        source_wakes(before.as_deref(), &view)
+        let mut wakes = source_wakes(before.as_deref(), &view);
+        if before.unwrap_or_default().unserved_sensitive != view.unserved_sensitive {
+            wakes.insert(Wake::KubeProvider(NamespacedName::from(key)), DEBOUNCE);
+        }
+        wakes
     }
 }
 
@@ -520,6 +524,7 @@ mod tests {
             ..TargetStreams::default()
         };
         let before = SourceView {
+            unserved_sensitive: [].into(),
             api: ApiHealth::Reachable {
                 followable_types: 1,
             },

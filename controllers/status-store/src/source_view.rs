@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{Collection, Millis, RuleKey, ServedType, TargetKey};
+use model::{Collection, Millis, RuleKey, ServedType, TargetKey, TypeId};
 
 /// Published state of one source cluster. Times are wall-clock milliseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SourceView {
     /// Health of the cluster's API.
     pub api: ApiHealth,
+    /// The types that are configured as sensitive and that the cluster does not serve.
+    pub unserved_sensitive: BTreeSet<TypeId>,
     /// The targets that mirror from it. Successive views share unchanged entries, which `Eq` lets compare by address.
     pub targets: BTreeMap<TargetKey, Arc<TargetStreams>>,
 }

@@ -39,8 +39,10 @@ pub(super) fn condition_warnings<K: Resource<DynamicType = ()>>(
     after: &[Condition],
 ) -> impl Iterator<Item = PendingEvent> {
     let is_due = |now: &&Condition| {
-        matches!(Reason::from_word(&now.reason), Some(Reason::KeyReplaced))
-            && !before.iter().any(|old| old.type_ == now.type_)
+        matches!(
+            Reason::from_word(&now.reason),
+            Some(Reason::KeyReplaced | Reason::SensitiveTypeNotServed)
+        ) && !before.iter().any(|old| old.type_ == now.type_)
     };
     after.iter().filter(is_due).map(|now| PendingEvent {
         about: object.object_ref(&()),

@@ -102,6 +102,7 @@ fn source_view(state: StreamState, generation: u64) -> Arc<SourceView> {
         rules: BTreeMap::from([(RuleKey::from(&place("team-a/all")), resolved)]),
     };
     Arc::new(SourceView {
+        unserved_sensitive: [].into(),
         api: ApiHealth::Reachable {
             followable_types: 9,
         },

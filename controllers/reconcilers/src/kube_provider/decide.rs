@@ -5,7 +5,7 @@ use std::time::Duration;
 use attribution::Resolver;
 use crds::conditions::{ConditionType, Reason};
 use crds::kube_provider::KubeProviderStatus;
-use policy::{ConditionSet, Summary, Verdict};
+use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
 
 use super::observe::{Connection, Observed};
 use super::{admission_reviews, audit_facts, authors, route};
@@ -29,6 +29,7 @@ pub(super) fn decide(observed: &Observed, settings: &Settings) -> Decision {
     let generation = observed.object.metadata.generation;
     let mut set = ConditionSet::new("the connection is valid");
     validated(observed, settings, &mut set);
+    sensitive_types(observed, &mut set);
     let route = audit_route(observed, &mut set);
     let resolver = settings.attribution.as_ref();
     if let (Some(source), Some(route)) = (resolver.and_then(Resolver::admission), &route) {
@@ -99,6 +100,25 @@ fn validated(observed: &Observed, settings: &Settings, set: &mut ConditionSet) {
         ConditionType::Validated.as_str(),
         verdict,
         reason.as_str(),
+        message,
+    );
+}
+
+/// An unserved type does not stop mirroring, because it may be meant for another cluster or be installed later.
+fn sensitive_types(observed: &Observed, set: &mut ConditionSet) {
+    let unserved = &observed.source.unserved_sensitive;
+    if unserved.is_empty() {
+        return;
+    }
+    let message = format!(
+        "--additional-sensitive-resources names types that this cluster does not serve: {}; compare them with kubectl \
+         api-resources, because a misspelt entry leaves the intended type in plain text",
+        Vec::from_iter(unserved.iter().map(ToString::to_string)).join(", ")
+    );
+    set.note(
+        ConditionType::SensitiveTypesServed.as_str(),
+        ConditionStatus::False,
+        Reason::SensitiveTypeNotServed.as_str(),
         message,
     );
 }

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::config::Kubeconfig;
 use kube::{Client, ResourceExt};
 use model::{KubeProviderKey, Millis};
+use status_store::SourceView;
 
 use super::kubeconfig::{self, KubeConfigError};
 use crate::context::{Context, fresh_request};
@@ -22,6 +23,8 @@ pub(super) struct Observed {
     /// Every provider of the control cluster: any of them may carry the same route.
     pub(super) providers: Vec<Arc<KubeProvider>>,
     pub(super) connection: Connection,
+    /// What the source last published; empty while none runs.
+    pub(super) source: Arc<SourceView>,
     pub(super) request: Option<String>,
     pub(super) now: Millis,
 }
@@ -59,7 +62,10 @@ pub(super) async fn observe(
         .status
         .as_ref()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
+    let directory = context.supervisor.directory().now();
+    let source = directory.sources.get(&KubeProviderKey::from(place));
     Ok(Observed {
+        source: source.map(|entry| entry.view.now()).unwrap_or_default(),
         request: fresh_request(object.as_ref(), handled),
         connection: connection(context, place, &object).await?,
         providers: context.stores.kube_providers.state(),

@@ -61,6 +61,7 @@ fn observed(
         providers: others.iter().copied().chain([object]).cloned().collect(),
         connection,
         request: None,
+        source: Arc::default(),
         now: 1_761_038_050_000,
     }
 }

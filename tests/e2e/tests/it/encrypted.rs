@@ -281,10 +281,18 @@ fn an_unusable_key_secret_is_reported_until_it_is_fixed() {
     reason("Succeeded");
     env.wait_ready("demo").unwrap();
 
-    // The generated key is deleted while the operator is down.
+    // The generated key is deleted while the operator is down, and a sensitive type is misspelt.
     env.stop_operator().unwrap();
     env.admin.run(&delete).unwrap();
-    env.start_operator().unwrap();
+    env.start_operator_with(&["--additional-sensitive-resources=confgmaps".to_owned()])
+        .unwrap();
+    let provider = env.conditions(e2e::env::OPERATOR_NAMESPACE, "kubeprovider/local");
+    provider
+        .wait_for(
+            "SensitiveTypesServed",
+            ["False", "SensitiveTypeNotServed", "confgmaps"],
+        )
+        .unwrap();
     let target = env.conditions(TEAM, "gittarget/demo");
     target
         .wait_for("KeyPreserved", ["False", "KeyReplaced", "age1"])

@@ -11,6 +11,8 @@ use super::state::{State, StreamKey, Target};
 /// Updates the entries of the changed targets. Targets whose types are not discovered yet are omitted.
 pub(super) fn update(view: &mut SourceView, state: &State, changed: BTreeSet<TargetKey>) {
     view.api = state.api.clone();
+    view.unserved_sensitive
+        .clone_from(&state.unserved_sensitive);
     for key in changed {
         let target = state.targets.get(&key);
         match target.and_then(|target| streams(state, target)) {

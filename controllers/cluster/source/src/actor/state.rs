@@ -73,6 +73,7 @@ pub(super) struct State {
     generation: u64,
     failures: u32,
     pub(super) api: ApiHealth,
+    pub(super) unserved_sensitive: BTreeSet<model::TypeId>,
     pub(super) targets: BTreeMap<TargetKey, Target>,
     streams: BTreeMap<TargetKey, BTreeMap<Collection, Stream>>,
     /// The targets whose watches and view may be out of date. Only these are updated after an event.
@@ -94,6 +95,7 @@ impl State {
             generation: 0,
             failures: 0,
             api: ApiHealth::default(),
+            unserved_sensitive: BTreeSet::new(),
             targets: BTreeMap::new(),
             streams: BTreeMap::new(),
             changed: BTreeSet::new(),
@@ -167,7 +169,7 @@ impl State {
         if self.catalog.as_ref() == Some(&catalog) {
             return false;
         }
-        self.warn_of_unserved(&catalog);
+        self.record_unserved(&catalog);
         self.generation += 1;
         for target in self.targets.values_mut() {
             target.plan = Some(plan::resolve(&target.declaration.rules, &catalog));
@@ -177,14 +179,12 @@ impl State {
         true
     }
 
-    /// Warns once for each sensitive type that the cluster does not serve: it may appear later, or be a typo.
-    fn warn_of_unserved(&self, catalog: &Catalog) {
-        let unserved = |catalog: &Catalog| {
-            let served = catalog.types().map(|(type_id, _)| type_id);
-            self.policy.sensitivity.unserved(served)
-        };
-        let already_logged = self.catalog.as_ref().map(unserved).unwrap_or_default();
-        for type_id in unserved(catalog).difference(&already_logged) {
+    /// Records, and logs once, each sensitive type that the cluster does not serve: it may appear later, or be a typo.
+    fn record_unserved(&mut self, catalog: &Catalog) {
+        let served = catalog.types().map(|(type_id, _)| type_id);
+        let unserved = self.policy.sensitivity.unserved(served);
+        let already_logged = std::mem::replace(&mut self.unserved_sensitive, unserved);
+        for type_id in self.unserved_sensitive.difference(&already_logged) {
             tracing::warn!(
                 resource = %type_id,
                 "--additional-sensitive-resources names a type that the cluster does not serve; if it is misspelt, \
