@@ -20,8 +20,8 @@ mod status;
 
 pub use status::{
     ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
-    Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, UnobservedDeletions,
-    Unwritten, UnwrittenChange,
+    Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
+    UnobservedDeletions, Unwritten, UnwrittenChange,
 };
 
 /// The printer columns of `kubectl get`.

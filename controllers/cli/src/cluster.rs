@@ -20,18 +20,25 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The flags that kubectl has too.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ClusterFlags {
-    /// The kubeconfig to use instead of $KUBECONFIG or ~/.kube/config.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) kubeconfig: Option<PathBuf>,
-    /// The kubeconfig context to use instead of the current one.
-    #[arg(long, value_name = "NAME")]
-    pub(crate) context: Option<String>,
+    #[command(flatten)]
+    pub(crate) access: KubeconfigFlags,
     /// The namespace. Defaults to those of the folder's documents, or else to that of the context.
     #[arg(short, long, value_name = "NAME", value_parser = |name: &str| Namespace::new(name))]
     pub(crate) namespace: Option<Namespace>,
     /// Only objects with these labels, such as app=web,tier!=cache.
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
     pub(crate) selector: Option<Selector>,
+}
+
+/// The flags that choose a cluster.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct KubeconfigFlags {
+    /// The kubeconfig to use instead of $KUBECONFIG or ~/.kube/config.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) kubeconfig: Option<PathBuf>,
+    /// The kubeconfig context to use instead of the current one.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) context: Option<String>,
 }
 
 fn selector(text: &str) -> Result<Selector, String> {
@@ -50,18 +57,26 @@ pub(crate) struct Cluster {
     runtime: Runtime,
 }
 
-impl ClusterFlags {
-    /// Reads the kubeconfig, runs its credential plugin and discovers the cluster's types.
-    pub(crate) fn connect(&self, sensitivity: Sensitivity) -> Result<Cluster, Problem> {
+impl KubeconfigFlags {
+    /// Reads the kubeconfig and runs its credential plugin.
+    pub(crate) fn client(&self) -> Result<(Runtime, UserClient), Problem> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
             .context("cannot start the async runtime")?;
         let connecting = UserClient::new(self.kubeconfig.as_deref(), self.context.as_deref());
-        let UserClient { client, server } = runtime
+        let client = runtime
             .block_on(connecting)
             .map_err(|problem| format!("cannot use the kubeconfig: {problem}"))?;
+        Ok((runtime, client))
+    }
+}
+
+impl ClusterFlags {
+    /// Reads the kubeconfig, runs its credential plugin and discovers the cluster's types.
+    pub(crate) fn connect(&self, sensitivity: Sensitivity) -> Result<Cluster, Problem> {
+        let (runtime, UserClient { client, server }) = self.access.client()?;
         let default_namespace = Namespace::new(client.default_namespace())
             .map_err(|error| format!("cannot use the kubeconfig: {error}"))?;
         let settings = Settings {

@@ -12,6 +12,7 @@ use clap::{FromArgMatches as _, Subcommand};
 use crate::arguments::{Analyze, Diff, Plan, Pull};
 use crate::{
     COMPARISON_FAILED, FAILED, WRONG_INPUT, analyze, complain, completion, exit, init, plan, pull,
+    save,
 };
 
 /// The name of the product, and of the operator's binary.
@@ -39,6 +40,8 @@ pub enum ClusterCommand {
     Pull(Box<Pull>),
     /// Print the objects that make the operator mirror the cluster into a folder of this checkout.
     Init(Box<init::Arguments>),
+    /// Have the operator commit your pending edits now, and report whether they reached Git.
+    Save(Box<save::Arguments>),
 }
 
 #[derive(Debug, Clone, Subcommand)]
@@ -55,6 +58,7 @@ impl ClusterCommand {
             Self::Diff(arguments) => exit(pull::diff(arguments), COMPARISON_FAILED),
             Self::Pull(arguments) => exit(pull::run(arguments), COMPARISON_FAILED),
             Self::Init(arguments) => exit(init::run(arguments), FAILED),
+            Self::Save(arguments) => exit(save::run(arguments), FAILED),
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! `analyze` checks a folder and its subfolders, and `plan` shows what mirroring the given objects would change; neither
 //! needs a cluster. `diff`, `pull` and `init` use the user's kubeconfig (`cluster`) and working copy (`checkout`).
+//! `save` plans nothing: it asks the operator to commit.
 //!
 //! Reading order: `commands`, `arguments`, `disk` and `write` (files), `objects` (input objects), `question`
 //! (validated options), `plan`, `analyze`, `report` and `explained` (JSON), then `pull` (also `diff`) and `init`.
@@ -22,6 +23,7 @@ mod pull;
 mod question;
 mod recursion;
 mod report;
+mod save;
 mod write;
 
 use std::io::{self, Write as _};
@@ -45,6 +47,12 @@ const COMPARISON_FAILED: u8 = 4;
 /// A type could not be listed; the rest is done.
 const INCOMPLETE: u8 = 5;
 
+/// `save` cannot tell whether the edits are in Git.
+const UNCONFIRMED: u8 = 4;
+
+/// `save` found no pending edit.
+const NOTHING_PENDING: u8 = 5;
+
 /// How a command ended, when it could do its work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
@@ -52,6 +60,8 @@ enum Verdict {
     Different,
     Refused,
     Incomplete,
+    Unconfirmed,
+    NothingPending,
 }
 
 /// Why a command could not do its work.
@@ -107,6 +117,8 @@ fn exit(result: Result<Verdict, Problem>, failed: u8) -> ExitCode {
         Ok(Verdict::Different) => DIFFERENT,
         Ok(Verdict::Refused) => REFUSED,
         Ok(Verdict::Incomplete) => INCOMPLETE,
+        Ok(Verdict::Unconfirmed) => UNCONFIRMED,
+        Ok(Verdict::NothingPending) => NOTHING_PENDING,
         Err(Problem::Input(problems)) => {
             for problem in problems {
                 complain(&problem);

@@ -162,9 +162,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
 /// Returns the flags that send the printed commands to the same cluster.
 fn kubectl_flags(flags: &ClusterFlags) -> Vec<String> {
     let kubeconfig = flags
+        .access
         .kubeconfig
         .iter()
         .map(|file| format!("--kubeconfig={}", file.display()));
-    let context = flags.context.iter().map(|name| format!("--context={name}"));
+    let context = flags
+        .access
+        .context
+        .iter()
+        .map(|name| format!("--context={name}"));
     kubeconfig.chain(context).collect()
 }

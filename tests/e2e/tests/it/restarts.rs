@@ -108,6 +108,15 @@ fn deletions_reach_git_after_a_stop_and_after_a_kill_during_a_git_outage() {
     clone.remove(&path("restored")).unwrap();
     clone.commit("Remove a ConfigMap").unwrap();
     clone.git(&["revert", "--no-edit", "HEAD"]).unwrap();
+    clone.write(&path("typo"), "a: [").unwrap();
+    clone.commit("Break the folder").unwrap();
+    clone.git(&["revert", "--no-edit", "HEAD"]).unwrap();
+    let text = clone
+        .read(&path("stays"))
+        .unwrap()
+        .replace("start", "unapplied");
+    clone.write(&path("stays"), &text).unwrap();
+    clone.commit("Change a value").unwrap();
     clone.push().unwrap();
     start_new_pod(&mut env);
     expect_documents(&env, &["stays", "restored", "unpushed", "killed"]);

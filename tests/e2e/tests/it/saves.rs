@@ -528,3 +528,53 @@ fn a_commit_request_is_committed_at_most_once_across_stops_and_kills() {
         .collect();
     assert_eq!(saves, ["pushed", "refused", "drained"], "{subjects}");
 }
+
+#[test]
+fn the_save_command_reports_each_outcome_to_a_user_with_the_edit_role() {
+    let values = json!({"rbac": {"userRoles": true}});
+    let mut env = TestEnv::start(EnvOptions {
+        values,
+        ..options()
+    })
+    .unwrap();
+    env.wait_synced("demo").unwrap();
+    let kubeconfig = env.control_plane.person(&Person::named("carol")).unwrap();
+    let cli = crate::pull::Cli::install(&kubeconfig, &env.data_folder());
+    let save = |arguments: &str, code| cli.run(&format!("save -n {TEAM} {arguments}"), code);
+    assert!(save("-m why", 1).1.contains("rbac.userRoles"));
+    // No controller aggregates roles here.
+    for role in &env.chart.manifests {
+        if role["metadata"]["labels"]["rbac.authorization.k8s.io/aggregate-to-edit"] == "true" {
+            let name = role["metadata"]["name"].as_str().unwrap();
+            let bind =
+                format!("create rolebinding {name} -n {TEAM} --clusterrole={name} --user=carol");
+            env.admin.run(&Vec::from_iter(bind.split(' '))).unwrap();
+        }
+    }
+    wait::until_ok("the views", wait::GENEROUS, || {
+        env.admin
+            .get_raw("/apis/views.configbutler.ai/v1alpha1/gitchanges")
+    })
+    .unwrap();
+
+    User(env.control_plane.as_admin().unwrap()).edit("x", "1");
+    assert!(save("--message=", 2).1.contains("spec.message"));
+    let (commit, _) = save("-m why -m details", 0);
+    let message = env
+        .repository
+        .git(&["log", "-1", "--format=%B", commit.trim()])
+        .unwrap();
+    assert_eq!(message.trim(), "why\n\ndetails");
+    let (nothing, report) = save("-m late", 5);
+    assert_eq!(nothing, "");
+    assert!(
+        report.contains(&format!("ConfigMap {TEAM}/x: Pushed in {commit:.7}")),
+        "{report}"
+    );
+    env.stop_operator().unwrap();
+    assert!(
+        save("demo --timeout=2s", 4)
+            .1
+            .contains("no operator has answered")
+    );
+}

@@ -1,0 +1,121 @@
+//! The parts of the view `GitChange` that a save reports. Pure.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crds::CommitRequest;
+use kube::api::ObjectMeta;
+use serde::Deserialize;
+
+/// How long before a save a change counts as recent, in seconds.
+const RECENT: i64 = 300;
+
+#[derive(Deserialize)]
+pub(super) struct ChangeList {
+    pub(super) items: Vec<Change>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Change {
+    metadata: ObjectMeta,
+    pub(super) spec: Spec,
+    pub(super) status: Status,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Spec {
+    object: Option<Object>,
+    pub(super) author: Option<String>,
+}
+
+#[derive(Default, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+#[serde(default)]
+struct Object {
+    kind: String,
+    namespace: String,
+    name: String,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Status {
+    pub(super) state: String,
+    pub(super) commit: Option<String>,
+    #[serde(rename = "pullRequestURL")]
+    url: Option<String>,
+    message: Option<String>,
+    remedy: Option<String>,
+}
+
+impl ChangeList {
+    /// Returns each object's last recent change that may be by the request's creator, missing ones first and then the
+    /// newest.
+    pub(super) fn before(&self, request: &CommitRequest) -> Vec<&Change> {
+        let status = request.status.clone().unwrap_or_default();
+        let mut changes = Vec::from_iter(self.items.iter().filter(|change| {
+            let authors = status.author.as_ref().zip(change.spec.author.as_ref());
+            // The operator receives an edit a moment after it was made.
+            let is_recent =
+                (-1..=RECENT).contains(&(created(&request.metadata) - created(&change.metadata)));
+            let is_saved = status.commit.is_some() && change.status.commit == status.commit;
+            is_saved || (is_recent && authors.is_none_or(|(creator, author)| creator == author))
+        }));
+        // The names of a target's changes sort by time.
+        changes.sort_by_key(|it| &it.metadata.name);
+        let by_object = changes
+            .into_iter()
+            .filter_map(|it| Some((it.spec.object.as_ref()?, it)));
+        let mut last = Vec::from_iter(BTreeMap::from_iter(by_object).into_values());
+        last.sort_by_key(|it| std::cmp::Reverse((it.is_missing(), &it.metadata.name)));
+        last
+    }
+}
+
+impl Change {
+    pub(super) fn is_missing(&self) -> bool {
+        matches!(self.status.state.as_str(), "NotWritten" | "Withdrawn")
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(at) = &self.metadata.creation_timestamp {
+            write!(f, "{} ", at.0.strftime("%TZ"))?;
+        }
+        if let Some(Object {
+            kind,
+            namespace,
+            name,
+        }) = &self.spec.object
+        {
+            write!(
+                f,
+                "{kind} {}",
+                format!("{namespace}/{name}").trim_start_matches('/')
+            )?;
+        }
+        if let Some(author) = &self.spec.author {
+            write!(f, " by {author}")?;
+        }
+        let status = &self.status;
+        write!(f, ": {}", status.state)?;
+        match &status.commit {
+            Some(commit) if status.state == "NotWritten" => {
+                write!(f, ", except a part in {commit:.7}")?
+            }
+            Some(commit) => write!(f, " in {commit:.7}")?,
+            None => {}
+        }
+        let details = [&status.url, &status.message, &status.remedy];
+        details
+            .into_iter()
+            .flatten()
+            .try_for_each(|text| write!(f, "; {text}"))
+    }
+}
+
+fn created(metadata: &ObjectMeta) -> i64 {
+    metadata
+        .creation_timestamp
+        .as_ref()
+        .map_or(0, |at| at.0.as_second())
+}

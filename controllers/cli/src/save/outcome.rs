@@ -1,0 +1,209 @@
+//! Decides the exit code and the text of a save. Pure.
+
+use anyhow::anyhow;
+use crds::CommitRequest;
+use crds::conditions::{ConditionType, Reason};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::ResourceExt;
+
+use super::changes::{Change, ChangeList};
+use crate::{Problem, Verdict};
+
+const MAX_LISTED: usize = 10;
+
+/// What is known about a save.
+pub(super) struct Outcome {
+    pub(super) request: CommitRequest,
+    /// The target's conditions after the request finished. Empty if this user or cluster cannot have them, and `None`
+    /// without an answer.
+    pub(super) target: Option<Vec<Condition>>,
+    /// `None` if the view cannot be read.
+    pub(super) changes: Option<ChangeList>,
+}
+
+impl Outcome {
+    pub(super) fn is_finished(&self) -> bool {
+        self.ready().is_some_and(|ready| ready.status != "Unknown")
+    }
+
+    /// Returns whether the request ended without looking for edits.
+    pub(super) fn is_rejected(&self) -> bool {
+        self.is_finished()
+            && !self.has_saved()
+            && !self.found_no_window()
+            && self.reason() != Some(Reason::FinalizeFailed)
+    }
+
+    /// Returns whether waiting longer would add nothing.
+    pub(super) fn is_settled(&self) -> bool {
+        !self.awaits_pull_request() && !matches!(self.verdict(), Ok(Verdict::Unconfirmed))
+    }
+
+    pub(super) fn verdict(&self) -> Result<Verdict, Problem> {
+        if let Some(ready) = self.ready().filter(|_| self.is_rejected()) {
+            return Err(anyhow!("nothing was saved: {}", ready.message).into());
+        }
+        let recent = self.recent();
+        // A change without an author may be an autoscaler's, which must not fail every save.
+        let is_missing =
+            |it: &&Change| it.is_missing() && (it.spec.author.is_some() || !self.has_saved());
+        // The other reasons are about commits that the cluster lacks.
+        let lag = self.in_sync().filter(|it| {
+            !matches!(
+                Reason::from_word(&it.reason),
+                Some(Reason::Succeeded | Reason::GitAhead | Reason::ApplyFailed)
+            )
+        });
+        let is_unwritten = self.reason() == Some(Reason::FinalizeFailed)
+            || lag.is_some_and(|it| it.status == "False")
+            || recent.iter().any(is_missing);
+        let is_open = self.target.is_none()
+            || lag.is_some()
+            || recent.iter().any(|it| it.status.state == "Pending");
+        Ok(if is_unwritten {
+            Verdict::Refused
+        } else if is_open || !self.is_finished() {
+            Verdict::Unconfirmed
+        } else if self.has_saved() || self.commit().is_some() {
+            Verdict::Fine
+        } else {
+            Verdict::NothingPending
+        })
+    }
+
+    /// Returns the text for scripts.
+    pub(super) fn output(&self) -> String {
+        let lines = [self.commit(), self.url()].into_iter().flatten();
+        lines.flat_map(|line| [line, "\n"]).collect()
+    }
+
+    /// Returns the lines for people.
+    pub(super) fn report(&self) -> Vec<String> {
+        let (name, namespace) = (
+            self.request.name_any(),
+            self.request.namespace().unwrap_or_default(),
+        );
+        let follow = format!("see kubectl get commitrequest {name} -n {namespace}");
+        let Some(ready) = self.ready() else {
+            return vec![format!(
+                "timed out: no operator has answered; check that it runs, and that the target mirrors this cluster; {follow}"
+            )];
+        };
+        if !self.is_finished() {
+            return vec![format!(
+                "timed out: {}; the save continues, {follow}",
+                ready.message
+            )];
+        }
+        if self.is_rejected() {
+            return Vec::new();
+        }
+        let mut lines = vec![self.headline(ready)];
+        if self.awaits_pull_request() {
+            lines.push(format!(
+                "the commit is not merged, and its pull request is not known yet; {follow}"
+            ));
+        }
+        lines.extend(self.change_lines());
+        let target = &self.request.spec.git_target_ref.name;
+        match self.in_sync() {
+            Some(it) if it.status == "True" => {}
+            Some(it) => lines.push(format!("GitTarget {target} has InSync={}: {}", it.status, it.message)),
+            None => lines.push(format!("earlier edits may be missing from Git: cannot read the condition InSync of GitTarget {target}")),
+        }
+        lines
+    }
+
+    fn headline(&self, ready: &Condition) -> String {
+        let branch = self
+            .request
+            .status
+            .as_ref()
+            .and_then(|it| it.branch.as_ref());
+        match (self.reason(), self.commit().zip(branch)) {
+            (Some(Reason::Committed), Some((commit, branch))) => {
+                format!("pushed {commit:.7} to {branch}")
+            }
+            (Some(Reason::AlreadyPresent), None) => {
+                "no commit: Git already has the pending edits".to_owned()
+            }
+            (Some(Reason::NoWindow), Some((commit, branch))) => format!(
+                "no edit of yours was pending; pushed the empty commit {commit:.7} to {branch}"
+            ),
+            (Some(Reason::NoWindow), None) => {
+                "no commit: no edit of yours was pending; --allow-empty records a message anyway"
+                    .to_owned()
+            }
+            (_, None) => format!("no commit: {}", ready.message),
+            (_, Some(_)) => ready.message.clone(),
+        }
+    }
+
+    fn change_lines(&self) -> Vec<String> {
+        let recent = self.recent();
+        let heading = match (&self.changes, recent.len()) {
+            (None, _) => "cannot list GitChanges; check the Git log for your edits".to_owned(),
+            (_, 0) => "the operator knows no change of yours in the last five minutes; check that a rule selects the object".to_owned(),
+            (_, 1..=MAX_LISTED) => "recent changes (an edit that is not listed may not be in Git):".to_owned(),
+            (_, count) => format!("{MAX_LISTED} of {count} recent changes (see kubectl get gitchanges):"),
+        };
+        let listed = recent.iter().take(MAX_LISTED).map(|it| format!("  {it}"));
+        std::iter::once(heading).chain(listed).collect()
+    }
+
+    fn recent(&self) -> Vec<&Change> {
+        self.changes
+            .iter()
+            .flat_map(|it| it.before(&self.request))
+            .collect()
+    }
+
+    fn awaits_pull_request(&self) -> bool {
+        let mut changes = self.changes.iter().flat_map(|it| &it.items);
+        self.url().is_none()
+            && changes.any(|it| {
+                it.status.state == "Proposed" && it.status.commit.as_deref() == self.commit()
+            })
+    }
+
+    fn has_saved(&self) -> bool {
+        matches!(
+            self.reason(),
+            Some(Reason::Committed | Reason::AlreadyPresent)
+        )
+    }
+
+    fn found_no_window(&self) -> bool {
+        matches!(
+            self.reason(),
+            Some(Reason::NoWindow | Reason::WindowMismatch)
+        )
+    }
+
+    fn commit(&self) -> Option<&str> {
+        self.request.status.as_ref()?.commit.as_deref()
+    }
+
+    fn url(&self) -> Option<&str> {
+        self.request.status.as_ref()?.pull_request_url.as_deref()
+    }
+
+    fn reason(&self) -> Option<Reason> {
+        Reason::from_word(&self.ready()?.reason)
+    }
+
+    fn ready(&self) -> Option<&Condition> {
+        find(
+            &self.request.status.as_ref()?.conditions,
+            ConditionType::Ready,
+        )
+    }
+
+    fn in_sync(&self) -> Option<&Condition> {
+        find(self.target.as_ref()?, ConditionType::InSync)
+    }
+}
+
+fn find(conditions: &[Condition], type_: ConditionType) -> Option<&Condition> {
+    conditions.iter().find(|it| it.type_ == type_.as_str())
+}

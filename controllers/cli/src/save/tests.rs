@@ -1,0 +1,80 @@
+use serde_json::{Value, from_value, json};
+
+use super::outcome::Outcome;
+use crate::Verdict::{Fine, NothingPending, Refused, Unconfirmed};
+
+const NOW: &str = "2026-01-01T12:00:00Z";
+
+fn conditions(type_: &str, text: &str) -> Value {
+    let condition = |(status, reason)| json!({"type": type_, "status": status, "reason": reason, "message": "why", "lastTransitionTime": NOW});
+    text.split_once(' ').map(condition).into_iter().collect()
+}
+
+/// Ann's save at noon. Conditions are `STATUS REASON`, and the changes of one object `HH:MM AUTHOR STATE`.
+fn outcome(ready: &str, in_sync: &str, changes: &[&str]) -> Outcome {
+    let request = json!({
+        "metadata": {"name": "save-x", "namespace": "shop", "creationTimestamp": NOW},
+        "spec": {"gitTargetRef": {"name": "apps"}},
+        "status": {
+            "author": "ann", "conditions": conditions("Ready", ready), "branch": "main",
+            "commit": ready.ends_with("Committed").then_some("abc"),
+        },
+    });
+    let items = changes.iter().map(|change| {
+        let words = Vec::from_iter(change.split(' '));
+        json!({
+            "metadata": {"name": words[0], "creationTimestamp": format!("2026-01-01T{}:00Z", words[0])},
+            "spec": {"object": {"kind": "ConfigMap", "name": "web"}, "author": (words[1] != "-").then_some(words[1])},
+            "status": {"state": words[2], "commit": words.get(3)},
+        })
+    });
+    Outcome {
+        request: from_value(request).unwrap(),
+        target: from_value(conditions("InSync", in_sync)).unwrap(),
+        changes: from_value(json!({"items": Vec::from_iter(items)})).unwrap(),
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_save_succeeds_only_if_it_saved_edits_and_nothing_is_known_to_be_missing() {
+    let (saved, late, synced) = ("True Committed", "True NoWindow", "True Succeeded");
+    for (ready, in_sync, changes, verdict, words) in [
+        (saved, synced, &[][..], Fine, "pushed abc to main"),
+        (saved, "Unknown GitAhead", &[], Fine, "InSync=Unknown"),
+        (saved, "", &[], Fine, "earlier edits may be missing"),
+        (saved, "False ChangesNotWritten", &[], Refused, "InSync=False: why"),
+        (saved, synced, &["11:59 ann NotWritten"], Refused, "web by ann: NotWritten"),
+        (saved, synced, &["11:59 - NotWritten"], Fine, "web: NotWritten"),
+        (saved, synced, &["11:58 ann NotWritten", "11:59 ann Pushed abc"], Fine, "Pushed in abc"),
+        (late, synced, &["11:59 ann Pushed def"], NothingPending, "Pushed in def"),
+        (late, synced, &["11:00 ann Pushed def", "11:59 bob Pushed def"], NothingPending, "no change of yours"),
+        (late, synced, &["11:59 - NotWritten"], Refused, "no commit"),
+        (late, "Unknown Progressing", &[], Unconfirmed, "InSync=Unknown"),
+        ("True WindowMismatch", synced, &["11:59 - Pending"], Unconfirmed, "Pending"),
+        ("False FinalizeFailed", synced, &[], Refused, "no commit: why"),
+        ("Unknown Saving", "", &[], Unconfirmed, "timed out: why"),
+        ("", "", &[], Unconfirmed, "no operator has answered"),
+    ] {
+        let outcome = outcome(ready, in_sync, changes);
+        let report = outcome.report().join("\n");
+        assert_eq!(outcome.verdict().unwrap(), verdict, "{report}");
+        assert!(report.contains(words), "{report}");
+    }
+    for rejected in ["True AuthorUnresolved", "False NotAllowed", "True FromALaterVersion"] {
+        assert!(outcome(rejected, synced, &[]).verdict().is_err(), "{rejected}");
+    }
+}
+
+#[test]
+fn a_proposed_commit_waits_for_its_pull_request() {
+    let mut outcome = outcome(
+        "True Committed",
+        "True Succeeded",
+        &["11:59 ann Proposed abc"],
+    );
+    assert!(!outcome.is_settled());
+    outcome.request.status.as_mut().unwrap().pull_request_url = Some("url".to_owned());
+    assert!(outcome.is_settled());
+    assert_eq!(outcome.output(), "abc\nurl\n");
+}
