@@ -10,7 +10,7 @@ use model::{CommitId, ResourceId};
 use serde_json::Value;
 
 use super::CycleError;
-use super::history::History;
+use super::history::{History, MAX_COMMITS};
 use crate::state::{Draft, DraftKind};
 
 /// The rendered value of each object in a commit; `None` if the folder cannot be read there.
@@ -63,20 +63,32 @@ fn changed_since<'a>(
     let Some(root) = root.filter(|root| Some(root) != since) else {
         return Ok(Vec::new());
     };
-    history.read_at(&root, policy, |folder| {
+    let accepted = history.read_at(&root, policy, |folder| {
         objects.retain(|id| folder.contains(id));
         Ok(())
     })?;
-    if objects.is_empty() {
+    if objects.is_empty() || accepted.is_none() {
         return Ok(objects);
     }
     let Some(commits) = history.foreign_commits(root, since)? else {
         return Ok(objects);
     };
     let mut changed = BTreeSet::new();
-    for (commit, parent) in commits {
+    let mut commits = commits.into_iter();
+    while let Some((commit, mut parent)) = commits.next() {
         let after = documents(history, Some(&commit), &objects, policy)?;
-        let before = documents(history, parent.as_ref(), &objects, policy)?;
+        let mut before = documents(history, parent.as_ref(), &objects, policy)?;
+        // We write nothing to a refused folder, so the commits from its break to its repair count as one.
+        for _ in 0..MAX_COMMITS {
+            let Some(refused) = parent.as_ref().filter(|_| before.is_none()) else {
+                break;
+            };
+            parent = match commits.next() {
+                Some((_, parent)) => parent,
+                None => history.parent_of(refused)?,
+            };
+            before = documents(history, parent.as_ref(), &objects, policy)?;
+        }
         let (Some(before), Some(after)) = (before, after) else {
             return Ok(objects);
         };

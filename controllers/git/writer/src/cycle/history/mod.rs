@@ -141,6 +141,16 @@ impl<'a> History<'a> {
         Ok(None)
     }
 
+    /// Returns the first parent of a commit of the branch, if the history that can be fetched has it.
+    pub(super) fn parent_of(&mut self, commit: &CommitId) -> Result<Option<CommitId>, CycleError> {
+        let header = self.git.opened_store()?.header(commit);
+        let parents = header.map_err(|error| from_store(&error))?.parents;
+        let (Some(parent), Some(root)) = (parents.into_iter().next(), self.root().cloned()) else {
+            return Ok(None);
+        };
+        Ok(self.fetch_history(&root, Some(&parent))?.then_some(parent))
+    }
+
     /// Fetches the commits back to `since`, or to the first one. Returns `false` if `since` is not among them.
     fn fetch_history(
         &mut self,

@@ -64,3 +64,19 @@ fn a_document_is_kept_after_a_forced_push() {
         write(fixture, upsert("x", "1"), None);
     }));
 }
+
+#[test]
+fn a_refused_folder_at_or_after_the_checkpoint_keeps_only_a_changed_document() {
+    for (checkpoint, value) in [(0, "1"), (2, "1"), (0, "2"), (2, "2")] {
+        let mut fixture = Fixture::with_document();
+        let since = fixture.server(|server| {
+            let commits =
+                ["a.txt", "apps/typo.yaml", "b.txt"].map(|path| server.commit(path, "a: ["));
+            server.commit(X, &document("x", value, "# reworded"));
+            server.remove("apps/typo.yaml");
+            Some(commits[checkpoint].clone())
+        });
+        write(&mut fixture, remove("x"), Some(Recovered { since }));
+        assert_eq!(fixture.server(|server| server.has_file(X)), value == "2");
+    }
+}
