@@ -70,6 +70,11 @@ impl<'a> RenderedFolder<'a> {
         self.folder.contains(self.rendered_id(id))
     }
 
+    /// Returns whether the folder has the object only with another content hash in its name.
+    pub fn supersedes(&self, id: &ResourceId) -> bool {
+        self.rendered_id(id) != id
+    }
+
     /// Returns the identity under which the folder renders an object: a hashed one may have another hash here.
     fn rendered_id<'i>(&'i self, id: &'i ResourceId) -> &'i ResourceId {
         match self.folder.family(id) {

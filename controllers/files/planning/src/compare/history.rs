@@ -23,6 +23,7 @@ pub fn explains_removal(
             rendered.get("sops").is_some()
                 || changed.all(|field| field.get(&live) == field.get(&rendered))
         }
+        (Change::Remove { id, .. }, _) if folder.supersedes(id) => true,
         (_, rendered) => rendered.is_none_or(|rendered| explains(&rendered, delivery)),
     })
 }

@@ -256,3 +256,30 @@ fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
         assert_eq!(edit_value(&mut fixture, [old, "4"], &folder), None);
     }
 }
+
+#[test]
+fn deleting_an_earlier_output_of_a_generator_is_a_prune() {
+    let (mut fixture, apps) = (Fixture::new(None), shared());
+    let generator = "namespace: team-a\nconfigMapGenerator:\n- name: g\n  literals: [v=two]\n";
+    let applied = fixture.server(|server| server.commit("apps/kustomization.yaml", generator));
+    let window = draft(1, &apps, remove("g-2bc4fg5hk6"));
+    let DraftKind::Window { entries, .. } = &window.kind else {
+        unreachable!("a window was asked for");
+    };
+    let mut request = request(&[&apps], Vec::new());
+    request
+        .history
+        .removals
+        .push(writer::applier::RemovalQuery {
+            number: writer_state::journal::DeliveryNumber(1),
+            target: apps,
+            delivery: entries[0].clone(),
+            commits: vec![applied],
+            since: Vec::new(),
+        });
+    let answers = fixture.run(request).history.removals.into_values();
+    assert_eq!(
+        Vec::from_iter(answers),
+        [writer::applier::RemovalAnswer::NotInGit]
+    );
+}
