@@ -68,7 +68,7 @@ words! {
         InControl = "InControl",
         /// The commit is on the remote.
         Pushed = "Pushed",
-        /// The applier has applied the request's commit or, on a claim, every commit that should be applied.
+        /// The applier has applied the request's commit or, on a claim, every commit that should be applied. A GitTarget has it only while false.
         Applied = "Applied",
     }
 }

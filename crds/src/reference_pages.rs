@@ -53,6 +53,7 @@ fn page(kind: &str) -> Page {
                 C::SourceClusterReachable, C::GitPathAccepted, C::LayoutResolved, C::StreamsRunning,
                 C::RenderMatchesLive, C::ApplierClaimReady, C::DeletionsObserved, C::AppliersObserved,
                 C::InSync,
+                C::Applied,
             ],
             &["guides/placement", "guides/kustomize", "guides/encryption", "guides/commit-messages"],
         ),

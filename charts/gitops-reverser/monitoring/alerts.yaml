@@ -75,7 +75,7 @@ groups:
       - alert: GitOpsReverserApplyStuck
         expr: >-
           max by (namespace, claim_kind, claim_namespace, claim_name) (label_replace(label_replace(label_replace(
-          gitopsreverser_resource_condition{job="gitops-reverser-metrics", type="Applied", status="False"},
+          gitopsreverser_resource_condition{job="gitops-reverser-metrics", kind!="GitTarget", type="Applied", status="False"},
           "claim_kind", "$1", "kind", "(.*)"), "claim_namespace", "$1", "resource_namespace", "(.*)"),
           "claim_name", "$1", "resource_name", "(.*)")) == 1
         for: 10m

@@ -132,6 +132,35 @@ pub fn substitutes(applier: &Value) -> bool {
     !applier["spec"]["postBuild"].is_null()
 }
 
+/// Returns whether an applier fails to build or apply; `None` while it has no new result. Health does not count.
+pub fn is_failing(kind: ApplierKind, applier: &Value) -> Option<bool> {
+    let status = &applier["status"];
+    let condition = |type_: &str| items(&status["conditions"]).find(|it| it["type"] == type_);
+    if kind == ApplierKind::Flux {
+        let ready = condition("Ready")?;
+        let is_final = ready["status"] != "Unknown" && ready["reason"] != "DependencyNotReady";
+        return is_final
+            .then(|| ready["status"] == "False" && ready["reason"] != "HealthCheckFailed");
+    }
+    if condition("ComparisonError")
+        .or(condition("InvalidSpecError"))
+        .is_some()
+    {
+        return Some(true);
+    }
+    let (compared, state) = (&status["sync"], &status["operationState"]);
+    let is_current = ["revision", "revisions"]
+        .iter()
+        .all(|key| state["syncResult"][key] == compared[key]);
+    match text(&state["phase"]) {
+        _ if compared["status"] == "Synced" => Some(false),
+        _ if condition("SyncError").is_some() => Some(true),
+        None | Some("Succeeded") => Some(false),
+        Some("Failed" | "Error") => is_current.then_some(true),
+        Some(_) => (state["retryCount"].as_u64() > Some(0)).then_some(true),
+    }
+}
+
 pub fn flux_reading(kustomization: &Value) -> Reading {
     let status = &kustomization["status"];
     let is_unknown = |type_: &str| {
@@ -286,6 +315,49 @@ mod tests {
             name: ObjectName::new(name).unwrap(),
         };
         reading.inventory.as_ref().unwrap().contains(&id, "Role")
+    }
+
+    #[test]
+    fn a_failure_begins_and_ends_only_with_a_result() {
+        for (status, reason, expected) in [
+            ("False", "BuildFailed", Some(true)),
+            ("Unknown", "Progressing", None),
+            ("False", "DependencyNotReady", None),
+            ("False", "HealthCheckFailed", Some(false)),
+            ("True", "ReconciliationSucceeded", Some(false)),
+        ] {
+            let ready = json!({"type": "Ready", "status": status, "reason": reason});
+            let object = json!({"status": {"conditions": [ready]}});
+            assert_eq!(is_failing(ApplierKind::Flux, &object), expected, "{reason}");
+        }
+        let failed = json!({"phase": "Failed"});
+        for (status, expected) in [
+            (
+                json!({"conditions": [{"type": "ComparisonError"}]}),
+                Some(true),
+            ),
+            (json!({"operationState": failed}), Some(true)),
+            (
+                json!({"operationState": {"phase": "Running", "retryCount": 1}}),
+                Some(true),
+            ),
+            (json!({"operationState": {"phase": "Running"}}), None),
+            (
+                json!({"operationState": failed, "sync": {"revision": "newer"}}),
+                None,
+            ),
+            (
+                json!({"operationState": failed, "sync": {"status": "Synced"}}),
+                Some(false),
+            ),
+        ] {
+            let object = json!({"status": status});
+            assert_eq!(
+                is_failing(ApplierKind::ArgoCd, &object),
+                expected,
+                "{status}"
+            );
+        }
     }
 
     #[test]

@@ -121,6 +121,7 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
         .map(crate::applier_claim::Claim::applier);
     let is_declared = declared(&observed.subject.object).is_some();
     let listed = recorded_status(observed).and_then(|status| status.sharing.as_ref());
+    let conditions = recorded_status(observed).map_or(&[][..], |status| &status.conditions);
     let appliers = listed
         .into_iter()
         .flat_map(|sharing| &sharing.appliers)
@@ -151,6 +152,11 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
                     .as_deref()
                     .and_then(|path| FolderPath::new(path).ok()),
                 substitutes: listed.substitutes == Some(true),
+                is_failing: Some(
+                    conditions
+                        .iter()
+                        .any(|it| it.message == describe_failure(&owner)),
+                ),
                 problem: None,
             };
             Some((owner, found))
@@ -253,8 +259,32 @@ fn left_out(view: &SharedView) -> Option<crd::LeftOut> {
     })
 }
 
-/// Adds the condition `AppliersObserved` while it is false, and says in a true `Ready` what is left out.
+/// Says which applier fails to build or apply the folder. A claim reports that itself.
+pub(super) fn apply_failure(observed: &Observed) -> Option<String> {
+    let failing = observed.findings.failing();
+    failing
+        .filter(|_| observed.claim.is_none())
+        .map(describe_failure)
+}
+
+/// Leaves out the applier's own message, which can quote secret values and other tenants' objects.
+fn describe_failure(owner: &ApplierOwner) -> String {
+    format!(
+        "{owner} fails to build or apply, so commits to the folder may not reach the cluster; fix the cause that its status names"
+    )
+}
+
+/// Adds the conditions `Applied` and `AppliersObserved` while they are false, and says in a true `Ready` what is left out.
 pub(super) fn note(observed: &Observed, set: &mut ConditionSet) {
+    if let Some(message) = apply_failure(observed) {
+        let (type_, reason) = (ConditionType::Applied, Reason::ApplyFailed);
+        set.note(
+            type_.as_str(),
+            ConditionStatus::False,
+            reason.as_str(),
+            message,
+        );
+    }
     let type_ = ConditionType::AppliersObserved.as_str();
     if let Some(failure) = &observed.findings.failure {
         let message =
@@ -332,19 +362,19 @@ pub(super) fn warnings(
     after: &GitTargetStatus,
 ) -> Vec<(&'static str, String)> {
     let before = observed.subject.object.status.clone().unwrap_or_default();
-    let reason = Reason::ApplierUnreadable.as_str();
-    let unreadable = |status: &GitTargetStatus| {
-        status
-            .conditions
-            .iter()
-            .find(|it| it.type_ == ConditionType::AppliersObserved.as_str() && it.reason == reason)
-            .cloned()
-    };
-    let mut warnings = Vec::from_iter(
-        unreadable(after)
-            .filter(|_| unreadable(&before).is_none())
-            .map(|it| (reason, it.message)),
-    );
+    let mut warnings = Vec::new();
+    for (type_, reason) in [
+        (ConditionType::AppliersObserved, Reason::ApplierUnreadable),
+        (ConditionType::Applied, Reason::ApplyFailed),
+    ] {
+        let [old, new] = [&before, after].map(|status| {
+            let mut conditions = status.conditions.iter();
+            conditions.find(|it| it.type_ == type_.as_str() && it.reason == reason.as_str())
+        });
+        if let (None, Some(new)) = (old, new) {
+            warnings.push((reason.as_str(), new.message.clone()));
+        }
+    }
     let leftovers = |status: &GitTargetStatus| -> Vec<Leftover> {
         status
             .sharing

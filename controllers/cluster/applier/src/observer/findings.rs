@@ -21,6 +21,8 @@ pub struct Found {
     pub state: ApplierState,
     pub path: Option<FolderPath>,
     pub substitutes: bool,
+    /// Whether its last result was a failed build or apply.
+    pub is_failing: Option<bool>,
     /// Why it cannot be read.
     pub problem: Option<String>,
 }
@@ -32,6 +34,17 @@ impl Findings {
         all.find(|(_, found)| found.state == ApplierState::Applying)?
             .0
             .kind()
+    }
+
+    /// Returns the first applier of the folder whose build or apply fails.
+    pub fn failing(&self) -> Option<&ApplierOwner> {
+        self.appliers.iter().find_map(|(owner, found)| {
+            let applies = matches!(
+                found.state,
+                ApplierState::Applying | ApplierState::OtherSource
+            );
+            (applies && found.is_failing == Some(true)).then_some(owner)
+        })
     }
 
     /// Returns whether an applier of the folder substitutes tokens.

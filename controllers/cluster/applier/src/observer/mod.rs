@@ -27,7 +27,7 @@ use crate::Host;
 
 /// How often the appliers are read without a request, at most.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
-/// The same, while somebody else's commit waits to be applied, or a folder that is not shared has neighbours.
+/// The same, while somebody else's commit waits to be applied, an applier fails, or a folder that is not shared has neighbours.
 const AHEAD_INTERVAL: Duration = Duration::from_secs(10);
 /// What each applier adds to those intervals.
 const INTERVAL_PER_APPLIER: Duration = Duration::from_millis(200);
@@ -168,7 +168,7 @@ impl Observer {
             self.subject.claimed.is_none() && self.state.borrow().findings.detected().is_some();
         let is_ahead =
             neighbours > 0 || (is_followed && self.link.as_ref().is_some_and(Link::is_git_ahead));
-        let interval = if is_ahead {
+        let interval = if is_ahead || self.state.borrow().findings.failing().is_some() {
             AHEAD_INTERVAL
         } else {
             IDLE_INTERVAL
@@ -302,6 +302,7 @@ impl Observer {
             if let Some(before) = before.filter(|_| reading.state == ApplierState::Gone) {
                 (found.state, found.substitutes) = (ApplierState::Gone, before.substitutes);
             }
+            found.is_failing = found.is_failing.or(before.and_then(|it| it.is_failing));
             let is_new = before != Some(&found) || state.others.contains_key(owner);
             state.others.remove(owner);
             match found.state {

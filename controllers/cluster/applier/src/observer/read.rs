@@ -107,6 +107,7 @@ impl Observer {
             state,
             path: build.and_then(|build| build.path.folder()),
             substitutes: describe::substitutes(&object),
+            is_failing: describe::is_failing(applier.kind, &object),
             problem: None,
         };
         Ok((owner, found, reading))

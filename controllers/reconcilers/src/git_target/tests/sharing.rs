@@ -68,6 +68,23 @@ fn an_applier_that_cannot_be_read_is_reported_once_and_changes_nothing() {
 }
 
 #[test]
+fn a_failing_applier_is_reported_once_and_until_it_recovers() {
+    let mut failing = finding(ApplierState::Applying);
+    for found in failing.findings.appliers.values_mut() {
+        found.is_failing = Some(true);
+    }
+    let healthy = finding(ApplierState::Applying);
+    assert_eq!(shown(&failing, "Applied"), "False ApplyFailed");
+    assert_eq!(shown(&failing, "Ready"), shown(&healthy, "Ready"));
+    assert_eq!(warnings(&failing, &decision(&failing).status).len(), 1);
+    let object = next(&failing, json!({}));
+    let again = with_subject(failing, |it| it.object = Arc::clone(&object));
+    assert_eq!(warnings(&again, &decision(&again).status), []);
+    let recovered = decision(&with_subject(healthy, |it| it.object = object)).status;
+    assert!(recovered.conditions.iter().all(|it| it.type_ != "Applied"));
+}
+
+#[test]
 fn a_target_is_not_ready_while_reads_of_an_applier_fail() {
     let mut observed = running();
     observed.findings.failure = Some("timeout".to_owned());
