@@ -374,7 +374,7 @@ async fn reconcile_everything(
     if !complete(&context.stores).await || !drop_stray_stores(&context).await {
         return;
     }
-    context.checkpoints.restored.cancelled().await;
+    crate::checkpoints::await_restored(&context).await;
     context.stores_ready.cancel();
     let reporter = PanicReporter::new(&context);
     let shared = || Arc::clone(&context);

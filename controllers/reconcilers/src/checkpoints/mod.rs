@@ -96,6 +96,21 @@ pub(crate) async fn run(context: Arc<Context>, drained: CancellationToken) {
     join_all(last).await;
 }
 
+/// Waits for the stored checkpoints, and notes the targets that should have some. The GitTargets must be listed.
+pub(crate) async fn await_restored(context: &Context) {
+    context.checkpoints.restored.cancelled().await;
+    for target in context.stores.git_targets.state() {
+        let streams = target.status.as_ref().and_then(|it| it.streams.as_ref());
+        if streams.is_some_and(|it| it.total > 0)
+            && let Some(uid) = place::uid(target.as_ref())
+            && let Some(created) = &target.metadata.creation_timestamp
+        {
+            let since = crate::convert::times::millis(created);
+            context.supervisor.checkpoints().note_watched(uid, since);
+        }
+    }
+}
+
 impl Store {
     async fn restore(&self, index: usize) -> Shard {
         let name = self.name(index);

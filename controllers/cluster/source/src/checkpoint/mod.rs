@@ -11,7 +11,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use model::{Collection, Gap, TargetKey, TypeId, Uid};
+use model::{Collection, Gap, Millis, TargetKey, TypeId, Uid};
 use policy::overlap::overlaps;
 use tokio::sync::{Notify, watch};
 
@@ -19,7 +19,7 @@ use crate::sink::Sink;
 use crate::watch::cursor::Cursor;
 pub(crate) use record::Checkpoint;
 pub use record::TargetCheckpoints;
-use record::{key_of, type_of};
+use record::{collection_of, key_of, type_of};
 
 /// The checkpoints, by the UID of their GitTarget. Cheap to clone.
 #[derive(Clone, Default)]
@@ -40,6 +40,8 @@ struct Target {
     watches: BTreeMap<Collection, TrackedWatch>,
     /// The checkpoints of collections that a rule change replaced with an overlapping one, by that successor.
     inherited: BTreeMap<Collection, Vec<ResumePoint>>,
+    /// Set until its collections are known, if an earlier process watched it and left no readable checkpoint.
+    lost_since: Option<Millis>,
 }
 
 /// A watch whose checkpoint is kept.
@@ -75,6 +77,15 @@ impl Checkpoints {
         }
     }
 
+    /// Notes that an earlier process watched a target. If no checkpoint of it was restored, its first snapshots have a
+    /// gap that begins at `since`.
+    pub fn note_watched(&self, uid: Uid, since: Millis) {
+        self.targets().entry(uid).or_insert_with(|| Target {
+            lost_since: Some(since),
+            ..Target::default()
+        });
+    }
+
     /// Advances every checkpoint as far as its watch and its branch allow. Returns the targets that changed.
     pub fn advance(&self) -> BTreeSet<Uid> {
         let mut changed = BTreeSet::new();
@@ -95,13 +106,20 @@ impl Checkpoints {
         is_last: bool,
     ) -> BTreeMap<Uid, TargetCheckpoints> {
         let targets = self.targets();
-        let wanted = targets
-            .iter()
-            .filter(|(uid, target)| is_wanted(uid) && !target.stored.collections.is_empty());
+        let wanted = targets.iter().filter(|(uid, target)| {
+            is_wanted(uid) && !(target.stored.collections.is_empty() && target.inherited.is_empty())
+        });
         let exported = wanted.map(|(uid, target)| {
             let mut stored = target.stored.clone();
             for checkpoint in stored.collections.values_mut() {
                 checkpoint.objects = checkpoint.objects.filter(|_| is_last);
+            }
+            // An inherited checkpoint is not valid under its successor's selector, so the next process gets a gap.
+            for (successor, points) in &target.inherited {
+                if let Some(at) = points.iter().map(|it| it.checkpoint.at).min() {
+                    let entry = stored.collections.entry(key_of(successor));
+                    entry.or_insert_with(|| Checkpoint::lost_since(at));
+                }
             }
             (uid.clone(), stored)
         });
@@ -144,31 +162,33 @@ impl Checkpoints {
         target
             .inherited
             .retain(|successor, _| !is_dropped(successor));
-        for (collection, _) in target
+        target
             .watches
-            .extract_if(.., |collection, _| is_dropped(collection))
-        {
-            let Some(checkpoint) = stored.get(&key_of(&collection)) else {
-                continue;
-            };
-            for successor in planned.keys().filter(|it| overlaps(it, &collection)) {
-                target
-                    .inherited
-                    .entry(successor.clone())
-                    .or_default()
-                    .push(ResumePoint {
-                        collection: collection.clone(),
-                        checkpoint: Checkpoint {
-                            objects: None,
-                            ..checkpoint.clone()
-                        },
+            .retain(|collection, _| !is_dropped(collection));
+        let keys: BTreeSet<_> = planned.keys().map(key_of).collect();
+        let dropped =
+            stored.extract_if(.., |key, _| !keys.contains(key) && is_served(&type_of(key)));
+        for (key, mut checkpoint) in dropped {
+            target.is_changed = true;
+            checkpoint.objects = None;
+            for successor in planned.keys() {
+                if let Some(collection) =
+                    collection_of(&key, successor).filter(|it| overlaps(it, successor))
+                {
+                    let points = target.inherited.entry(successor.clone()).or_default();
+                    points.push(ResumePoint {
+                        collection,
+                        checkpoint: checkpoint.clone(),
                     });
+                }
             }
         }
-        let keys: BTreeSet<_> = planned.keys().map(key_of).collect();
-        let count = stored.len();
-        stored.retain(|key, _| keys.contains(key) || !is_served(&type_of(key)));
-        target.is_changed |= stored.len() != count;
+        if let Some(at) = target.lost_since.take_if(|_| !keys.is_empty()) {
+            stored.extend(
+                keys.into_iter()
+                    .map(|key| (key, Checkpoint::lost_since(at))),
+            );
+        }
     }
 
     /// Tracks a new watch, and returns where it has to look for deletions.
@@ -184,7 +204,9 @@ impl Checkpoints {
         if target.stored.cluster != cluster {
             target.advance();
             target.watches.clear();
-            target.inherited.clear();
+            for point in target.inherited.values_mut().flatten() {
+                point.checkpoint.discard();
+            }
             target
                 .stored
                 .collections

@@ -61,7 +61,32 @@ pub(super) fn type_of(key: &str) -> model::TypeId {
     model::TypeId::new(group, resource)
 }
 
+/// Returns the collection of a stored name, if it has the type of `like`.
+pub(super) fn collection_of(key: &str, like: &Collection) -> Option<Collection> {
+    let type_id = Some(type_of(key)).filter(|it| *it == like.type_id)?;
+    let mut parts = key.splitn(3, ' ').skip(1);
+    let scope = match parts.next()? {
+        "*" if like.scope == Scope::Cluster => Scope::Cluster,
+        "*" => Scope::AllNamespaces,
+        name => Scope::Namespace(model::Namespace::new(name).ok()?),
+    };
+    let selector = serde_json::from_value(parts.next().unwrap_or_default().into()).ok()?;
+    Some(Collection {
+        type_id,
+        scope,
+        selector,
+    })
+}
+
 impl Checkpoint {
+    /// Returns a checkpoint that says only since when deletions are unknown.
+    pub(super) fn lost_since(at: Millis) -> Self {
+        Self {
+            at,
+            ..Self::default()
+        }
+    }
+
     /// Returns the checkpoint that follows `before`, or `None` if there can be none yet. `published` must have been
     /// read after `cursor`, and is absent while the branch writer does not have the target.
     pub(super) fn advanced(
@@ -204,5 +229,7 @@ mod tests {
         };
         assert_eq!(key_of(&collection), "ingresses.networking.k8s.io shop");
         assert_eq!(type_of(&key_of(&collection)), collection.type_id);
+        let key = "ingresses.networking.k8s.io * app in (a,b)";
+        assert_eq!(key_of(&collection_of(key, &collection).unwrap()), key);
     }
 }

@@ -111,7 +111,12 @@ fn only_a_direct_successor_of_a_changed_rule_inherits_its_checkpoint() {
 
     let changed_while_down = restarted(&checkpoints, true);
     plan(&changed_while_down, &[&all], true);
-    assert_eq!(watch(&changed_while_down, "one", &all, 20), []);
+    let killed_at_once = restarted(&changed_while_down, false);
+    assert_eq!(watch(&killed_at_once, "one", &all, 20), [(None, None)]);
+    assert_eq!(
+        watch(&changed_while_down, "one", &all, 20),
+        [(Some(10), None)]
+    );
 
     plan(&checkpoints, &[&all], true);
     assert_eq!(watch(&checkpoints, "one", &all, 20), [(Some(10), None)]);
@@ -148,4 +153,18 @@ fn an_unpushed_deletion_of_a_replaced_collection_is_stored_as_a_gap() {
         );
         assert_eq!(points[0].checkpoint.gap.is_some(), is_gap);
     }
+}
+
+#[test]
+fn a_target_that_lost_its_checkpoints_starts_with_a_gap() {
+    let [shop, added] = [Some("shop"), Some("added")].map(config_maps);
+    let start = |checkpoints: &Checkpoints, collection: &Collection| {
+        checkpoints.note_watched(uid(), 5);
+        checkpoints.plan(&uid(), &[(collection.clone(), ())].into(), |_| true);
+        watch(checkpoints, "one", collection, 10)
+    };
+    let lost = Checkpoints::default();
+    assert_eq!(start(&lost, &shop), [(None, None)]);
+    assert_eq!(start(&restarted(&lost, false), &shop), [(Some(10), None)]);
+    assert_eq!(start(&lost, &added), []);
 }
