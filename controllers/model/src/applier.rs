@@ -161,6 +161,13 @@ pub struct Leftover {
     pub manager: String,
 }
 
+/// How many leftovers and refused fields of some objects a status has no room for.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unlisted {
+    pub leftovers: usize,
+    pub refused_fields: usize,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,6 @@
 //! The published state of a folder that is shared with appliers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{ApplierOwner, CommitId, Namespace, ResourceId};
 
@@ -19,6 +19,8 @@ pub struct SharedView {
     pub leftovers: Vec<Leftover>,
     /// Edited fields whose values Git does not supply; as many.
     pub refused_fields: Vec<Leftover>,
+    /// The rest of both, by type, or by type and namespace.
+    pub unlisted: BTreeMap<String, model::applier::Unlisted>,
     /// How many applied objects have no document or belong to another applier.
     pub left_out_count: usize,
     /// The first of them.

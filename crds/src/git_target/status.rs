@@ -191,9 +191,24 @@ pub struct Sharing {
     /// The first 64 edited fields that are refused because Git does not supply them or their object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_fields: Vec<Leftover>,
+    /// Counts what those two lists have no room for. After a restart, what may have been among it is held back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unlisted: Vec<Unlisted>,
     /// Applied objects that are not mirrored, because the folder has no document for them or another applier applies them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out: Option<LeftOut>,
+}
+
+/// The leftovers and refused fields of one watch that are only counted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Unlisted {
+    /// The type of the objects, followed by their namespace unless all are watched.
+    pub objects: String,
+    /// The number of leftovers.
+    pub leftovers: i32,
+    /// The number of refused fields.
+    pub refused_fields: i32,
 }
 
 /// A Kustomization or Application that applies a folder.

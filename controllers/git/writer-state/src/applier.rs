@@ -58,6 +58,8 @@ pub struct RecordedState {
     /// The oldest commit that the observer last saw applied.
     pub observed: Option<CommitId>,
     pub refused_fields: Vec<Leftover>,
+    #[serde(default)]
+    pub unlisted: BTreeMap<String, model::applier::Unlisted>,
 }
 
 /// A message about one claim's applier. One for a claim that no target on the branch names is ignored.

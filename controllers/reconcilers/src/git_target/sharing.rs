@@ -181,6 +181,11 @@ pub(super) fn complete(observed: &Observed, mut recorded: RecordedState) -> Reco
             .map(applier::leftover_from_status)
             .collect();
     }
+    for it in &sharing.unlisted {
+        let counts = recorded.unlisted.entry(it.objects.clone()).or_default();
+        counts.leftovers = it.leftovers.try_into().unwrap_or(0);
+        counts.refused_fields = it.refused_fields.try_into().unwrap_or(0);
+    }
     recorded.observed = commit(&sharing.applied_commit);
     recorded.refused_fields = sharing
         .refused_fields
@@ -220,6 +225,12 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
             .iter()
             .map(applier::leftover_for_status)
             .collect();
+        let unlisted = view.unlisted.iter().map(|(objects, counts)| crd::Unlisted {
+            objects: objects.clone(),
+            leftovers: counts.leftovers.try_into().unwrap_or(i32::MAX),
+            refused_fields: counts.refused_fields.try_into().unwrap_or(i32::MAX),
+        });
+        sharing.unlisted = unlisted.collect();
         sharing.left_out = left_out(view);
     }
     (applied_by, Some(sharing))

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use model::observation::Inventory;
-use model::{ApplierOwner, CommitId, FieldPath, Leftover, ResourceId};
+use model::{
+    Actor, ApplierOwner, CommitId, FieldPath, Leftover, Refusal, RefusalCode, RefusalScope,
+    ResourceId,
+};
 use serde::{Deserialize, Serialize};
 
 /// How a snapshot of a shared folder is compared with Git.
@@ -30,6 +33,9 @@ pub struct SnapshotBase {
     pub inventories: Vec<Arc<Inventory>>,
     /// Fields whose edits were refused.
     pub refused: Vec<Leftover>,
+    /// How many entries `leftovers` and `refused` lack. What may be among them is held back.
+    #[serde(default)]
+    pub unlisted: model::applier::Unlisted,
 }
 
 /// What planning a draft of a shared folder found out.
@@ -47,4 +53,26 @@ pub struct Findings {
     pub unswept: Vec<ResourceId>,
     /// Edited fields that are refused because Git does not supply them or their object.
     pub refused_fields: Vec<Leftover>,
+    /// The objects of which something is held back, because it may be an unlisted leftover or refused field.
+    #[serde(default)]
+    pub held_back: Vec<ResourceId>,
+}
+
+impl Findings {
+    /// Returns a refusal for each object that is held back.
+    pub fn refusals(&self) -> impl Iterator<Item = (ResourceId, Refusal)> {
+        self.held_back.iter().map(|id| {
+            let refusal = Refusal {
+                code: RefusalCode::RecordTruncated,
+                issue: None,
+                scope: RefusalScope::Object,
+                object: Some(id.clone()),
+                at: None,
+                actor: Actor::Author,
+                message: "the object differs from Git, and that may be a leftover or a refused edit that the status had no room for before the restart".to_owned(),
+                remedy: "commit the difference yourself, or undo it in the cluster".to_owned(),
+            };
+            (id.clone(), refusal)
+        })
+    }
 }

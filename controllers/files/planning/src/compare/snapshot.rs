@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use manifests::Intent;
 use manifests::plan::RenderedFolder;
+use model::applier::Unlisted;
 use model::fields::{Ownership, Replaced, diff};
 use model::{
     ApplierOwner, Collection, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot,
@@ -75,8 +76,13 @@ impl<'s> Reduction<'s> {
             unseen: Vec::new(),
         };
         let (mut writes, mut unseen) = (BTreeMap::new(), Vec::new());
+        let mut findings = Findings::default();
         for object in snapshot.objects {
-            writes.insert(object.id().clone(), comparison.write_of(object)?);
+            let mut write = comparison.write_of(object)?;
+            if base.unlisted != Unlisted::default() {
+                comparison.hold_back(object, &mut write, &mut findings)?;
+            }
+            writes.insert(object.id().clone(), write);
             unseen.extend(comparison.unseen.drain(..).map(|field| (&**object, field)));
         }
         let edited = base.edited.iter().map(|(id, _)| id);
@@ -108,7 +114,7 @@ impl<'s> Reduction<'s> {
                 was_stale: comparison.earlier.is_some(),
                 leftovers: comparison.leftovers,
                 left_out: comparison.left_out,
-                ..Findings::default()
+                ..findings
             },
         })
     }
@@ -411,6 +417,57 @@ impl Comparison<'_> {
             None => Write::Restore(fields),
             Some(_) => Write::Fields(fields),
         })
+    }
+
+    /// Takes out of a write what may be an unlisted leftover or refused field, and lists it as one.
+    fn hold_back(
+        &mut self,
+        object: &DesiredObject,
+        write: &mut Write,
+        findings: &mut Findings,
+    ) -> Result<(), ReadError> {
+        let (id, owners, base) = (object.id(), object.ownership(), self.base);
+        let may_be_left = |field: &FieldPath| {
+            let mut edited = base.edited.iter();
+            base.unlisted.leftovers > 0 && !edited.any(|(of, it)| of == id && it.overlaps(field))
+        };
+        let (mut left, mut refused) = (Vec::new(), Vec::new());
+        match (&mut *write, self.tip.value(id)?) {
+            (Write::Whole, None) if may_be_left(&FieldPath::default()) => {
+                left.push(FieldPath::default());
+                *write = Write::Nothing;
+            }
+            (Write::Fields(fields), Some(at_tip)) => {
+                let (name, live) = (id.to_string(), self.tip.matching(&at_tip, object));
+                let is_opaque = object.is_sensitive() || at_tip.get("sops").is_some();
+                let is_open = |field: &FieldPath| {
+                    let mut listed = base.refused.iter();
+                    field.get(&live) != field.get(&at_tip)
+                        && (!is_opaque || field.overlaps(&FieldPath::of_keys(&["metadata"])))
+                        && !listed.any(|it| it.object == name && field.overlaps_text(&it.field))
+                };
+                if base.unlisted.refused_fields > 0 && object.applier().is_some() {
+                    refused.extend(fields.extract_if(.., |field| is_open(field)));
+                }
+                left.extend(fields.extract_if(.., |field| {
+                    !is_opaque
+                        && is_open(field)
+                        && field.get(&at_tip).is_none()
+                        && may_be_left(field)
+                }));
+            }
+            _ => {}
+        }
+        if !left.is_empty() || !refused.is_empty() {
+            findings.held_back.push(id.clone());
+        }
+        self.unseen
+            .retain(|field| !left.contains(field) && !refused.contains(field));
+        let entry = |field| leftover(id, field, &owners);
+        self.leftovers.extend(left.iter().map(entry));
+        let unowned = |field| leftover(id, field, &Ownership::default());
+        findings.refused_fields.extend(refused.iter().map(unowned));
+        Ok(())
     }
 
     /// Returns the fields in which the live object differs from a rendered one, except those that the applier set.

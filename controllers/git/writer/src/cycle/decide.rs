@@ -91,6 +91,7 @@ impl Cycle<'_> {
                 edited.filter(|id| refused.contains_key(*id)),
             );
         }
+        refused.extend(findings.refusals());
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));

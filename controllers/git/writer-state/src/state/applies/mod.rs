@@ -10,6 +10,7 @@ mod attempts;
 mod events;
 mod observed;
 mod outage;
+mod overflow;
 mod snapshots;
 mod view;
 

@@ -14,6 +14,7 @@ use model::{
 use status_store::{Leftover, ReadRequest};
 
 use super::events::UNFENCED;
+use super::overflow::Overflow;
 use super::{Applier, Applies, BranchFacts, Reasons, Requests, Tips};
 use crate::applier::{OperationFacts, RecordedState, SnapshotBase};
 use crate::cycle::CycleOutcome;
@@ -37,6 +38,7 @@ pub(super) struct Observed {
     /// What an earlier process last saw applied.
     recorded: Option<CommitId>,
     pub(super) refused_fields: BTreeSet<Leftover>,
+    pub(super) overflow: Overflow,
     pub(super) left_out: BTreeMap<ResourceId, ApplierOwner>,
     /// Objects that an applier has created, until the Git job has looked for their documents.
     pub(super) unchecked: BTreeMap<ResourceId, ApplierOwner>,
@@ -84,6 +86,7 @@ impl Observed {
         Self {
             recorded: recorded.observed.clone(),
             refused_fields: recorded.refused_fields.iter().cloned().collect(),
+            overflow: Overflow::new(recorded.unlisted.clone()),
             ..Self::default()
         }
     }
@@ -266,6 +269,7 @@ impl Observed {
             base.applied.extend(seen.commits().chain(later).cloned());
         }
         base.refused.extend(self.refused_fields.iter().cloned());
+        base.unlisted = self.overflow.missing(&snapshot.collection);
         base.applied.sort();
         base.applied.dedup();
     }

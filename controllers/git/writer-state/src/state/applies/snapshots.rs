@@ -127,6 +127,7 @@ impl Applies {
                 observed
                     .refused_fields
                     .retain(|it| !names_object_of(&it.object, collection));
+                observed.overflow.note_planned(collection);
                 observed.left_out.retain(|id, _| !collection.holds(id));
             }
             let findings = &verdict.findings;

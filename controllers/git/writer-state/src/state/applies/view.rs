@@ -32,6 +32,9 @@ impl Applies {
                 .take(MAX_LEFTOVERS)
                 .cloned()
                 .collect(),
+            unlisted: observed
+                .overflow
+                .counts(&applier.leftovers, &observed.refused_fields),
             left_out_count: observed.left_out.len(),
             left_out: left_out
                 .map(|(id, owner)| (id.clone(), owner.clone()))

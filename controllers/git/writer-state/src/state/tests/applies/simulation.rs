@@ -317,6 +317,7 @@ impl Simulation {
         self.status.observed = view.applied_commit;
         self.status.repair_pending = self.view().repair_pending;
         self.status.leftovers = view.leftovers;
+        self.status.unlisted = view.unlisted;
     }
 
     /// Does the dispatcher's next step. Like Flux's source, it offers the newest commit of the branch.
