@@ -6,11 +6,13 @@ use std::sync::Arc;
 
 use model::{Change, ResourceId, ServedType, TypeId};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use serde_json::{Map, Value, json};
 
-use super::session::{Session, StartFrom, Step, WatchEvent};
+use super::session::{Session, Skip, StartFrom, Step, WatchEvent};
 
-const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+const NAMES: [&str; 5] = ["a", "b", "c", "d", GENERATED];
+const GENERATED: &str = "kube-root-ca.crt";
 
 /// An action on the cluster or the connection.
 #[derive(Debug, Clone, Copy)]
@@ -173,6 +175,8 @@ struct Simulation {
     unseen: Vec<String>,
     deliveries: usize,
     replays: usize,
+    /// The version of each live event that was delivered or skipped.
+    outcomes: Vec<u64>,
 }
 
 impl Simulation {
@@ -193,6 +197,7 @@ impl Simulation {
             unseen: Vec::new(),
             deliveries: 0,
             replays: 0,
+            outcomes: Vec::new(),
         }
     }
 
@@ -263,8 +268,49 @@ impl Simulation {
         self.read_to = Some(self.cluster.version);
     }
 
+    /// Checks that a live event is delivered, or that the reason to skip it is true.
+    fn note_outcome(&mut self, event: &WatchEvent, step: &Step) {
+        let (WatchEvent::Added(object)
+        | WatchEvent::Modified(object)
+        | WatchEvent::Deleted(object)) = event
+        else {
+            return;
+        };
+        let metadata = &object["metadata"];
+        let name = metadata["name"].as_str().unwrap();
+        let is_owned = !metadata["ownerReferences"].is_null();
+        let is_gone =
+            matches!(event, WatchEvent::Deleted(_)) || !metadata["deletionTimestamp"].is_null();
+        let is_right = match step {
+            Step::Deliver(change, _) => {
+                !is_owned
+                    && name != GENERATED
+                    && metadata["resourceVersion"] == change.resource_version()
+                    && is_gone == matches!(change, Change::Remove { .. })
+            }
+            Step::Skipped(Skip::Unchanged) => {
+                self.mirror.get(name).copied() == (!is_gone).then(|| content(object))
+            }
+            Step::Skipped(Skip::ControllerOwned) => is_owned,
+            Step::Skipped(Skip::ClusterGenerated) => name == GENERATED,
+            Step::Skipped(Skip::Malformed | Skip::Bookmark)
+            | Step::Collected { .. }
+            | Step::Snapshot { .. } => false,
+        };
+        assert!(is_right, "{step:?} for {event:?} of {metadata}");
+        assert!(
+            self.outcomes.last().copied() < event.version(),
+            "an event has a second outcome"
+        );
+        self.outcomes.extend(event.version());
+    }
+
     fn feed(&mut self, event: WatchEvent) {
-        match self.session.on_event(event) {
+        let step = self.session.on_event(event.clone());
+        if self.read_to.is_some() {
+            self.note_outcome(&event, &step);
+        }
+        match step {
             Step::Collected { .. } | Step::Skipped(_) => {}
             Step::Deliver(change, receipt) => {
                 self.take(&change);
@@ -344,7 +390,7 @@ impl Simulation {
                 if let Some(kept) = self.mirror.get(&name) {
                     expected.insert(name, *kept);
                 }
-            } else if !stored.terminating {
+            } else if !stored.terminating && name != GENERATED {
                 expected.insert(name, stored.content);
             }
         }
@@ -398,6 +444,7 @@ fn an_object_left_out_of_a_replay_is_delivered_when_it_returns() {
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: 512,
+        rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]
@@ -416,7 +463,7 @@ proptest! {
     }
 
     #[test]
-    fn without_compaction_every_change_arrives_although_the_connection_breaks(
+    fn without_compaction_every_event_has_one_outcome_although_the_connection_breaks(
         actions in prop::collection::vec(action(), 0..60),
     ) {
         let broken = actions.iter().filter(|action| !matches!(action, Action::Compact));
@@ -429,6 +476,7 @@ proptest! {
             }
             run.read(usize::MAX);
             assert_eq!(run.replays, 1);
+            assert_eq!(run.outcomes, Vec::from_iter(1..=run.cluster.version));
             run.deliveries
         };
         prop_assert_eq!(
