@@ -1,13 +1,20 @@
 //! Connects a watch to a branch writer.
 
+use std::sync::Arc;
+
 use futures::future::BoxFuture;
-use model::{Adoption, Collection, Delivery, Snapshot, TargetKey};
+use model::{Adoption, Collection, CommitId, Delivery, Snapshot, TargetKey};
 use source::{Acceptance, Handover, Published, Sink};
 use status_store::{BranchView, Reader};
+use writer::cycle::Inspection;
 use writer::{BranchHandle, BranchMessage};
 
-/// The inbox and the view of one branch writer, as a source sees it.
-pub(crate) struct BranchSink(pub(crate) BranchHandle, pub(crate) Reader<BranchView>);
+/// The inbox and the published state of one branch writer, as a source sees it.
+pub(crate) struct BranchSink(
+    pub(crate) BranchHandle,
+    pub(crate) Reader<BranchView>,
+    pub(crate) Arc<Inspection>,
+);
 
 impl Sink for BranchSink {
     fn offer(&self, delivery: Delivery) -> BoxFuture<'_, Handover> {
@@ -53,11 +60,23 @@ impl Sink for BranchSink {
         self.0.intake_paused()
     }
 
+    fn resume(
+        &self,
+        target: &TargetKey,
+        collection: &Collection,
+        matched: &CommitId,
+        known: &CommitId,
+    ) {
+        self.2.baselines.resume(target, collection, matched, known);
+    }
+
     fn published(&self, target: &TargetKey, collection: &Collection) -> Option<Published> {
         let view = self.1.now();
+        let matched = self.2.baselines.matched(target, collection);
         let target = view.targets.get(target)?;
         let base = view.base.as_ref();
         Some(Published {
+            matched,
             commit: base.and_then(|base| {
                 base.commit
                     .clone()

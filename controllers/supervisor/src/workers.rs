@@ -158,7 +158,11 @@ pub(crate) fn enlist_branch(
         git_context,
         around,
     );
-    let sink = Arc::new(BranchSink(handle.clone(), view.clone()));
+    let sink = Arc::new(BranchSink(
+        handle.clone(),
+        view.clone(),
+        Arc::clone(&inspection),
+    ));
     let slot = BranchSlot {
         order: order.clone(),
         incarnation,

@@ -41,6 +41,9 @@ pub trait Sink: Send + Sync + 'static {
     fn published(&self, _target: &TargetKey, _collection: &Collection) -> Option<Published> {
         None
     }
+
+    /// Takes the commits of a new watch's checkpoint: the last that its collection matched, and the last that was known.
+    fn resume(&self, _: &TargetKey, _: &Collection, _matched: &CommitId, _known: &CommitId) {}
 }
 
 /// How much of a collection's accepted changes is in Git.
@@ -48,6 +51,8 @@ pub trait Sink: Send + Sync + 'static {
 pub struct Published {
     /// The branch's commit, once it is known.
     pub commit: Option<CommitId>,
+    /// The last commit that the collection matched, if the cluster may lack later ones.
+    pub matched: Option<CommitId>,
     /// The resourceVersion of the oldest deletion that is not in Git.
     pub oldest_deletion: Option<u64>,
     /// The target's other collections of the type that have such a deletion.

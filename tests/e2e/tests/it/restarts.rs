@@ -70,6 +70,15 @@ fn expect_unobserved(env: &TestEnv, names: &[&str]) {
     waited.unwrap_or_else(|error| panic!("{error:#}\n{}", env.explain("demo")));
 }
 
+fn expect_warning(env: &TestEnv, reason: &str, words: &str) {
+    let selector = format!("--field-selector=type=Warning,reason={reason}");
+    wait::until(reason, wait::GENEROUS, || {
+        let events = env.admin.json(&["get", "events", "-n", TEAM, &selector]);
+        events.ok().filter(|it| it.to_string().contains(words))
+    })
+    .unwrap();
+}
+
 /// Starts the operator as a new Pod does: without a journal.
 fn start_new_pod(env: &mut TestEnv) {
     std::fs::remove_dir_all(env.data_folder()).unwrap();
@@ -111,16 +120,14 @@ fn deletions_reach_git_after_a_stop_and_after_a_kill_during_a_git_outage() {
     clone.write(&path("typo"), "a: [").unwrap();
     clone.commit("Break the folder").unwrap();
     clone.git(&["revert", "--no-edit", "HEAD"]).unwrap();
-    let text = clone
-        .read(&path("stays"))
-        .unwrap()
-        .replace("start", "unapplied");
+    let text = clone.read(&path("stays")).unwrap().replace("start", "unapplied");
     clone.write(&path("stays"), &text).unwrap();
     clone.commit("Change a value").unwrap();
     clone.push().unwrap();
     start_new_pod(&mut env);
     expect_documents(&env, &["stays", "restored", "unpushed", "killed"]);
     env.wait_synced("demo").unwrap();
+    expect_warning(&env, "CommitOverwritten", &path("stays"));
 
     env.git.stop();
     run(&env, "delete configmap unpushed");
@@ -154,20 +161,7 @@ fn documents_are_kept_and_reported_when_the_history_is_gone() {
             ["False", "HistoryUnavailable", "team-a/gone"],
         )
         .unwrap();
-    wait::until("a Warning", wait::GENEROUS, || {
-        let warnings = [
-            "get",
-            "events",
-            "-n",
-            TEAM,
-            "--field-selector=type=Warning,reason=HistoryUnavailable",
-        ];
-        env.admin
-            .json(&warnings)
-            .ok()
-            .filter(|events| events.to_string().contains("team-a/gone"))
-    })
-    .unwrap();
+    expect_warning(&env, "HistoryUnavailable", "team-a/gone");
     expect_documents(&env, &["stays", "gone", "wanted"]);
 
     env.stop_operator().unwrap();

@@ -215,22 +215,35 @@ impl Checkpoints {
             cluster.clone_into(&mut target.stored.cluster);
             target.is_changed = true;
         }
+        let (key, sink) = (watch.target.clone(), Arc::clone(&watch.sink));
         if let Some(predecessor) = target.watches.insert(collection.clone(), watch) {
             target.is_changed |= predecessor.advance(collection, &mut target.stored);
         }
-        let Some(stored) = target.stored.collections.get_mut(&key_of(collection)) else {
-            return target
+        let points = match target.stored.collections.get_mut(&key_of(collection)) {
+            Some(stored) => vec![ResumePoint {
+                collection: collection.clone(),
+                checkpoint: Checkpoint {
+                    objects: stored.objects.take(),
+                    ..stored.clone()
+                },
+            }],
+            None => target
                 .inherited
                 .get(collection)
                 .cloned()
-                .unwrap_or_default();
+                .unwrap_or_default(),
         };
-        let checkpoint = stored.clone();
-        stored.objects = None;
-        vec![ResumePoint {
-            collection: collection.clone(),
-            checkpoint,
-        }]
+        for ResumePoint { checkpoint, .. } in &points {
+            if let Some(known) = &checkpoint.commit {
+                sink.resume(
+                    &key,
+                    collection,
+                    checkpoint.matched.as_ref().unwrap_or(known),
+                    known,
+                );
+            }
+        }
+        points
     }
 
     fn targets(&self) -> MutexGuard<'_, BTreeMap<Uid, Target>> {

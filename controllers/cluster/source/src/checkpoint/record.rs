@@ -31,6 +31,9 @@ pub(crate) struct Checkpoint {
     /// The branch's commit at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) commit: Option<CommitId>,
+    /// The last commit that the collection matched, if the cluster may lack later ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) matched: Option<CommitId>,
     /// A gap that has to be reported again after a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) gap: Option<Gap>,
@@ -127,6 +130,7 @@ impl Checkpoint {
                 Some(_) => commit.or(published.commit),
                 None => published.commit.or(commit),
             },
+            matched: published.matched,
             gap: Gap::covering(earlier_gap.into_iter().chain(published.gap)),
             objects: cursor.objects.filter(|_| held_at.is_none()),
         })

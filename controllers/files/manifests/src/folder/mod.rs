@@ -12,6 +12,7 @@
 //! interning).
 
 mod accepted;
+mod affected;
 mod builds;
 mod catalog;
 mod classify;

@@ -95,7 +95,7 @@ impl Cycle<'_> {
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
-        let overwritten = self.find_overwritten(&target, &snapshot.files, &outcome);
+        let overwritten = self.overwritten_by(draft, &target, &snapshot.files, &outcome);
         let proposals = self
             .find_overwritten_proposals(draft, &target, &policy, files, &outcome)
             .unwrap_or_default();

@@ -29,6 +29,8 @@ const MAX_DIFF: usize = 32 << 10;
 /// The state last published by one branch's Git job. Its locks are held only to copy or replace a pointer.
 #[derive(Default)]
 pub struct Inspection {
+    /// What the checkpoints store about commits that the cluster may lack.
+    pub baselines: super::Baselines,
     base: Mutex<Option<Arc<Base>>>,
     default_branch: Mutex<Option<BranchName>>,
     explanations: Mutex<BTreeMap<TargetKey, Arc<Explanations>>>,

@@ -26,4 +26,5 @@ pub(crate) mod tally;
 
 pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed, policy_of};
 pub use inspection::{Base, Inspection, Unreadable, explain};
+pub use overwrite::Baselines;
 pub use writer_state::cycle::*;

@@ -79,6 +79,10 @@ impl GitContext {
         if result.is_ok() || cycle.outcome.published.is_some() {
             cycle.report_branch();
         }
+        cycle.compare_moves();
+        if result.is_ok() && cycle.pending.is_empty() {
+            cycle.release_baselines();
+        }
         cycle.scan_remaining();
         cycle.forget_folders();
         if result.is_ok() && cycle.pending.is_empty() && cycle.git.renew_worn_store() {
@@ -204,6 +208,7 @@ impl Cycle<'_> {
         let pending = &self.pending;
         let is_configured = |key: &TargetKey| targets.iter().any(|target| target.key == *key);
         self.git.inspection.retain_targets(is_configured);
+        self.git.inspection.baselines.retain(is_configured);
         self.git.earlier_folders.keep(|path| {
             targets
                 .iter()
@@ -307,7 +312,9 @@ impl Cycle<'_> {
         });
         self.note_foreign(&base_commit);
         self.note_parent(advertisement);
-        self.record_foreign_changes(known.as_ref(), base_commit.root.as_ref());
+        if let Some(root) = &base_commit.root {
+            self.note_move(root)?;
+        }
         self.git.base_commit = Some(base_commit.clone());
         super::publish::check_parent(&self.git.identity, &base_commit)?;
         if self.outcome.lost_races > 0 {
@@ -315,6 +322,7 @@ impl Cycle<'_> {
             self.unscanned
                 .extend(targets.map(|target| target.key.clone()));
         } else if moved || self.request.ls_remote {
+            self.compare_moves();
             let targets = self.request.targets.clone();
             self.scan_folders(&targets)?;
         }

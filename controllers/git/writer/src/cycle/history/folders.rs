@@ -1,15 +1,70 @@
 //! Reads a folder as it is in earlier commits.
 
+use std::collections::BTreeSet;
+
 use manifests::Policy;
 use manifests::plan::RenderedFolder;
-use model::{CommitId, FileTree, Files, FolderPath, ReadError};
+use model::{CommitId, FileTree, Files, FolderPath, ReadError, ResourceId};
 
 use super::History;
 use crate::cycle::CycleError;
 use crate::cycle::cycle_error::{from_read, from_remote, from_store, store_is_closed};
 use crate::cycle::git_context::GitContext;
 
+/// How a folder differs between two commits.
+pub(in crate::cycle) enum FolderDiff {
+    /// No file that it reads has changed.
+    Untouched,
+    /// It is accepted only in the older one.
+    Broken,
+    /// It is not accepted in the older one.
+    Unknown,
+    /// These objects are rendered differently, added or removed.
+    Objects(BTreeSet<ResourceId>),
+}
+
 impl History<'_> {
+    /// Compares two commits by moving the folder's one index from the older to the newer. `None` has no files.
+    pub(in crate::cycle) fn diff(
+        &mut self,
+        policy: &Policy,
+        from: Option<&CommitId>,
+        to: &CommitId,
+    ) -> Result<FolderDiff, CycleError> {
+        let path = &policy.folder;
+        let old = from.map_or(Ok(Some(Files::default())), |from| self.files_at(from, path))?;
+        let (old, new) = match (old, self.files_at(to, path)?) {
+            (Some(old), Some(new)) => (old, new),
+            (Some(_), None) => return Ok(FolderDiff::Broken),
+            (None, _) => return Ok(FolderDiff::Unknown),
+        };
+        let changed = Vec::from_iter(new.changes_since(&old).into_iter().map(|it| it.path));
+        let contents = self.git.store.as_ref().ok_or_else(store_is_closed)?;
+        let folder = self.git.folders.known(path);
+        let update = |folder: &mut manifests::Folder, files| {
+            let read = RenderedFolder::read(folder, FileTree { files, contents }, policy);
+            read.map(drop).map_err(|error| from_read(&error))
+        };
+        update(folder, &old)?;
+        if !folder.reads_any(&changed) {
+            return Ok(FolderDiff::Untouched);
+        }
+        let Ok(before) = folder.accept().map(|it| it.digests(&changed)) else {
+            return Ok(FolderDiff::Unknown);
+        };
+        update(folder, &new)?;
+        let Ok(after) = folder.accept().map(|it| it.digests(&changed)) else {
+            return Ok(FolderDiff::Broken);
+        };
+        let objects = before.keys().chain(after.keys());
+        Ok(FolderDiff::Objects(
+            objects
+                .filter(|id| before.get(id) != after.get(id))
+                .cloned()
+                .collect(),
+        ))
+    }
+
     /// Returns the files of a commit, which is fetched if the store lacks it. Returns `None` if the server does not
     /// send it, or if something else is at the folder's path.
     fn files_at(

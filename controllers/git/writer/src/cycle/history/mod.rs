@@ -7,6 +7,7 @@ use std::num::NonZeroU32;
 use model::{CommitId, Signature};
 use repository::HistoryEnd;
 
+pub(super) use self::folders::FolderDiff;
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::{CycleError, FetchReason, Unanswered};

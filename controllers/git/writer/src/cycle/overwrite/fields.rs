@@ -59,6 +59,18 @@ impl Fields {
         self.0.contains(field) == other.0.contains(field)
     }
 
+    /// Returns whether both versions have the same scalars at the path of this one.
+    pub(super) fn agree_at(&self, other: &Self, field: &Field) -> bool {
+        let first = Field {
+            value: String::new(),
+            occurrence: 0,
+            ..field.clone()
+        };
+        let is_there = |it: &&Field| it.name == field.name && it.path == field.path;
+        let [own, others] = [self, other].map(|it| it.0.range(&first..).take_while(is_there));
+        own.eq(others)
+    }
+
     /// Returns the scalars that the next version replaces or removes, and those that it adds without replacing one.
     pub(super) fn differences<'a>(&'a self, next: &'a Self) -> impl Iterator<Item = &'a Field> {
         let lost = self.0.difference(&next.0);

@@ -6,7 +6,10 @@
 //! In a shared folder the applier's writes are never planned, so a value also counts as seen if an applied commit has it.
 //! This only feeds an Event: unreadable content is skipped and never fails a cycle.
 
+mod baselines;
+mod earlier;
 mod fields;
+mod moves;
 mod proposed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,7 +17,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use manifests::plan::EncryptReason;
 use manifests::{Decision, FileEdit, Outcome};
 use model::{
-    CommitId, Content, Contents, FileEntry, Files, FolderPath, RepoPath, ResourceId, TargetKey,
+    Collection, CommitId, Content, Contents, FileEntry, Files, FolderPath, RepoPath, ResourceId,
+    TargetKey,
 };
 use repository::Store;
 
@@ -22,6 +26,7 @@ use super::decide::{changed, tree_edit};
 use super::order::Cycle;
 use crate::message::TargetConfig;
 use crate::state::OverwrittenCommit;
+pub use baselines::Baselines;
 use fields::{Field, Fields};
 pub(super) use proposed::note_in_message;
 
@@ -38,6 +43,12 @@ pub(super) struct ForeignChanges {
     /// Counts the fetches that moved the branch.
     sequence: u64,
     targets: BTreeMap<TargetKey, FolderChanges>,
+    /// The moves whose objects are not reported yet.
+    moves: VecDeque<moves::Move>,
+    /// For each folder that others have broken, the base commit before that.
+    last_accepted: BTreeMap<TargetKey, Option<CommitId>>,
+    /// The collections that were planned since everything was last pushed.
+    planned: BTreeSet<(TargetKey, Collection)>,
 }
 
 #[derive(Default)]
@@ -53,44 +64,32 @@ struct Fetch {
     sequence: u64,
     from: CommitId,
     to: CommitId,
+    /// Whether an earlier process may have seen it in the cluster. Then only a return to the old value overwrites it.
+    may_be_applied: bool,
 }
 
 impl Cycle<'_> {
     /// Records the files of each target that changed when the base commit moved.
-    pub(super) fn record_foreign_changes(
-        &mut self,
-        from: Option<&CommitId>,
-        to: Option<&CommitId>,
-    ) {
+    fn record_foreign_changes(&mut self, from: Option<&CommitId>, to: &CommitId) {
         let (request, known) = (&self.request, &mut self.git.foreign_changes);
-        let (Some(from), Some(to), Some(store)) = (from, to, &mut self.git.store) else {
+        let (Some(from), Some(store)) = (from, &mut self.git.store) else {
             return;
         };
-        // After a push without an answer, the new commits may be our own.
-        if from == to || !request.unanswered.is_empty() || !request.doubtful.is_empty() {
-            return;
-        }
         let is_on_branch = |key: &TargetKey| request.targets.iter().any(|it| it.key == *key);
         known.targets.retain(|key, _| is_on_branch(key));
+        known.last_accepted.retain(|key, _| is_on_branch(key));
         known.sequence += 1;
         let fetch = Fetch {
             sequence: known.sequence,
             from: from.clone(),
             to: to.clone(),
+            may_be_applied: false,
         };
         for target in &request.targets {
-            let folder = &target.folder;
-            let (Ok(old), Ok(new)) = (store.snapshot(from, folder), store.snapshot(to, folder))
-            else {
-                continue;
-            };
-            for change in new.files.changes_since_below(&old.files, folder) {
-                let changes = known.targets.entry(target.key.clone()).or_default();
-                let fetches = changes.files.entry(change.path).or_default();
-                fetches.truncate(FETCHES_PER_FILE - 1);
-                fetches.push_front(fetch.clone());
-            }
+            let changes = known.targets.entry(target.key.clone()).or_default();
+            changes.record(store, &target.folder, &fetch);
         }
+        known.targets.retain(|_, changes| !changes.files.is_empty());
     }
 
     /// Returns the commits whose changes a plan on `files` replaces, and marks its objects as in sync.
@@ -100,13 +99,34 @@ impl Cycle<'_> {
         files: &Files,
         outcome: &Outcome,
     ) -> Vec<OverwrittenCommit> {
+        let known = &mut self.git.foreign_changes;
+        let sequence = known.sequence;
+        let Some((key, mut changes)) = known.targets.remove_entry(&target.key) else {
+            return Vec::new();
+        };
+        let found = self.replaced(&changes, target, files, outcome);
+        for one in &outcome.decisions {
+            match one.decision {
+                Decision::Removed { .. } => drop(changes.synced.remove(&one.id)),
+                Decision::NoChange | Decision::Edited { .. } | Decision::Created { .. } => {
+                    changes.synced.insert(one.id.clone(), sequence);
+                }
+                _ => {}
+            }
+        }
+        self.git.foreign_changes.targets.insert(key, changes);
+        found
+    }
+
+    fn replaced(
+        &mut self,
+        changes: &FolderChanges,
+        target: &TargetConfig,
+        files: &Files,
+        outcome: &Outcome,
+    ) -> Vec<OverwrittenCommit> {
         let applied = self.applied_commits(&target.key);
-        let git = &mut *self.git;
-        let sequence = git.foreign_changes.sequence;
-        let changes = git.foreign_changes.targets.get_mut(&target.key);
-        let (Some(changes), Some(store), Some(projection)) =
-            (changes, &mut git.store, &git.projection)
-        else {
+        let (Some(store), Some(projection)) = (&mut self.git.store, &self.git.projection) else {
             return Vec::new();
         };
         let objects = changed(outcome);
@@ -132,15 +152,6 @@ impl Cycle<'_> {
                 let commits =
                     current.and_then(|current| changes.replaced(file, &current, edit, &write));
                 merge(&mut found, commits.unwrap_or_default());
-            }
-        }
-        for one in &outcome.decisions {
-            match one.decision {
-                Decision::Removed { .. } => drop(changes.synced.remove(&one.id)),
-                Decision::NoChange | Decision::Edited { .. } | Decision::Created { .. } => {
-                    changes.synced.insert(one.id.clone(), sequence);
-                }
-                _ => {}
             }
         }
         found
@@ -173,6 +184,18 @@ pub(super) fn merge(known: &mut Vec<OverwrittenCommit>, more: Vec<OverwrittenCom
 }
 
 impl FolderChanges {
+    fn record(&mut self, store: &mut Store, folder: &FolderPath, fetch: &Fetch) {
+        let [Ok(old), Ok(new)] = [&fetch.from, &fetch.to].map(|at| store.snapshot(at, folder))
+        else {
+            return;
+        };
+        for change in new.files.changes_since_below(&old.files, folder) {
+            let fetches = self.files.entry(change.path).or_default();
+            fetches.truncate(FETCHES_PER_FILE - 1);
+            fetches.push_front(fetch.clone());
+        }
+    }
+
     /// Returns the commits that set a value which the edit replaces.
     fn replaced(
         &self,
@@ -192,7 +215,10 @@ impl FolderChanges {
             }
         }
         let mut found = Vec::new();
-        for fetch in self.files.get(&edit.path)? {
+        let fetches = self.files.get(&edit.path)?;
+        let oldest = fetches.back().filter(|it| it.may_be_applied);
+        let oldest = oldest.and_then(|it| file.at(&it.from));
+        for fetch in fetches {
             open.retain(|field| self.synced_at(field, write.objects) < fetch.sequence);
             if open.is_empty() {
                 break;
@@ -200,8 +226,15 @@ impl FolderChanges {
             let (Some(before), Some(after)) = (file.at(&fetch.from), file.at(&fetch.to)) else {
                 break;
             };
-            let is_set_here =
-                |field: &&Field| !before.agree(&after, field) && after.agree(current, field);
+            let is_set_here = |field: &&Field| {
+                !before.agree(&after, field)
+                    && after.agree(current, field)
+                    && (!fetch.may_be_applied
+                        || oldest
+                            .iter()
+                            .chain([&before])
+                            .any(|old| old.agree_at(&next, field)))
+            };
             let (set_here, others): (BTreeSet<_>, _) = open.into_iter().partition(is_set_here);
             open = others;
             for commit in file.blame(fetch, &after, set_here) {

@@ -34,6 +34,7 @@ impl Cycle<'_> {
             sequence: 0,
             from: self.git.branch_cache.parent_tip_after(None)?,
             to: self.git.projection.as_ref()?.root.clone()?,
+            may_be_applied: false,
         };
         let blind = self.history().read_at(&fetch.from, policy, |parent| {
             let mut blind = Vec::new();

@@ -89,6 +89,84 @@ fn a_commit_that_an_applier_has_applied_is_not_overwritten() {
     assert_eq!(verdict.write.as_ref().unwrap().overwritten, []);
 }
 
+/// Starts a process with an empty store, and returns what it publishes.
+fn new_pod(mut fixture: Fixture) -> (Fixture, Arc<writer::cycle::Inspection>) {
+    let inspection = Arc::default();
+    fixture.restart_empty();
+    fixture.git_context = fixture.git_context.inspected_by(Arc::clone(&inspection));
+    (fixture, inspection)
+}
+
+#[test]
+fn a_new_pod_names_an_overwritten_commit_unless_it_was_seen_in_the_cluster() {
+    let apps = target("apps");
+    let collection = draft(1, &apps, remove("x")).collections().remove(0);
+    for (state, live, is_named) in [
+        ("unfetched", "1", true),
+        ("unfetched", "3", true),
+        ("fetched", "1", true),
+        ("applied", "1", false),
+        ("applied beside an unapplied one", "3", false),
+    ] {
+        let (mut fixture, old) = new_pod(Fixture::with_document());
+        overwritten_by(&mut fixture, upsert("x", "1"));
+        if state.contains("beside") {
+            fixture.server(|server| server.commit("apps/z.yaml", &document("z", "1", "")));
+        }
+        let theirs = fixture.server(|server| server.commit(X, &document("x", "2", "")));
+        if state != "unfetched" {
+            fixture.run(request(&[&apps], Vec::new()));
+        }
+        if state.starts_with("applied") {
+            overwritten_by(&mut fixture, upsert("x", "2"));
+        }
+        let known = old.base().unwrap().commit.clone().unwrap();
+        let matched = old.baselines.matched(&apps.key, &collection);
+        let (mut fixture, new) = new_pod(fixture);
+        new.baselines.resume(
+            &apps.key,
+            &collection,
+            matched.as_ref().unwrap_or(&known),
+            &known,
+        );
+        let named = overwritten_by(&mut fixture, upsert("x", live));
+        assert_eq!(
+            named,
+            Vec::from_iter(is_named.then_some(theirs)),
+            "{state} {live}"
+        );
+    }
+}
+
+#[test]
+fn only_objects_that_others_made_render_differently_are_reported() {
+    let (mut fixture, apps) = (in_sync(), target("apps"));
+    overwritten_by(&mut fixture, upsert("x", "2"));
+    let base = |value| format!("resources: [b.yaml]\ncommonAnnotations: {{a: {value}}}\n");
+    for (path, text, expected) in [
+        ("base/b.yaml", document("b", "1", ""), None),
+        (X, document("x", "2", "# reworded"), Some("")),
+        ("apps/z.yaml", document("y", "1", ""), Some("y")),
+        ("apps/z.yaml", "a: [".to_owned(), Some("")),
+        (X, document("x", "3", ""), Some("")),
+        ("apps/z.yaml", document("z", "1", ""), Some("xyz")),
+        ("base/kustomization.yaml", base("one"), None),
+        (
+            "apps/sub/kustomization.yaml",
+            "resources: [../../base]\n".to_owned(),
+            Some("b"),
+        ),
+        ("base/kustomization.yaml", base("two"), Some("b")),
+    ] {
+        fixture.server(|server| server.commit(path, &text));
+        let changed = fixture.run(request(&[&apps], Vec::new())).changed_by_others;
+        let names = changed
+            .get(&apps.key)
+            .map(|ids| String::from_iter(ids.iter().map(|id| id.name.as_str())));
+        assert_eq!(names.as_deref(), expected, "{path}: {text}");
+    }
+}
+
 #[test]
 fn a_backlog_that_loses_every_race_is_pushed_in_small_batches_and_in_order() {
     let mut fixture = Fixture::with_document();
