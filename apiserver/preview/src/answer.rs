@@ -43,7 +43,19 @@ pub(crate) fn objects(
         };
         planned.path = folder.and_then(|folder| Some(folder.find(&one.id)?.path.clone()));
         describe(&mut planned, &one.decision, base);
-        let refusal = outcome.refusal_of(one);
+        let differences = &outcome.differences;
+        let refusal = outcome
+            .refusal_of(one)
+            .or_else(|| differences.omitted.get(&one.id));
+        if planned.action == Action::None {
+            if refusal.is_some() {
+                planned.action = Action::LeftOut;
+            } else if let Some(opaque) = differences.opaque.get(&one.id) {
+                planned.action = Action::Unknown;
+                let message = "Git matches, except for values that cannot be compared with it";
+                planned.why = Some((opaque.refusal.code.as_str(), message.to_owned()));
+            }
+        }
         if let Some(refusal) = refusal {
             let message = format!("{}; {}", refusal.message, refusal.remedy);
             planned.why = Some((refusal.code.as_str(), message));
@@ -85,7 +97,7 @@ fn describe(planned: &mut Planned, decision: &Decision, base: DiffBase<'_>) {
             (Action::Retained, Some(path))
         }
         Decision::LeftOut { why } => {
-            planned.why = Some((why.reason(), why.to_string()));
+            planned.why = Some((why.reason(), format!("{why}; {}", why.remedy())));
             (Action::LeftOut, None)
         }
         Decision::Refused(refusal) => (Action::Refused, refusal.at.as_ref().map(|at| &at.path)),

@@ -47,8 +47,8 @@ pub(crate) struct ObjectRef {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PlacementStatus {
     /// What happens to the object's document: Create, Update, Delete, None (Git already matches), Refused,
-    /// LeftOut (not mirrored on purpose) or Retained (the object is gone and the prune mode keeps the
-    /// document). A review says Unknown to a caller who may not see the content.
+    /// LeftOut (not mirrored, wholly or in part) or Retained (the object is gone and the prune mode keeps the
+    /// document). Unknown means that some values cannot be compared or, in a review, that you may not see the content.
     action: Action,
     /// The commit that the result is based on; absent in an empty repository.
     #[serde(skip_serializing_if = "Option::is_none")]

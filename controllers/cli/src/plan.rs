@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 use manifests::folder::RecipientSource;
-use manifests::plan::{FileContent, FileEdit, Omission, Rename};
+use manifests::plan::{Differences, FileContent, FileEdit, Omission, Rename};
 use manifests::{
     Decision, Encryption, EncryptionContext, Folder, Intent, Outcome, Policy, preview,
 };
-use model::{ApplierOwner, FileTree, RepoPath};
+use model::{ApplierOwner, FileTree, RepoPath, ResourceId};
 use planning::{Input, Planner};
 use rand::Rng as _;
 
@@ -145,8 +145,16 @@ pub(super) fn report(
     }
     let refusals = report::refusals(tree, outcome)?;
     let decisions = outcome.decisions.iter();
-    let left_out = decisions
-        .filter_map(|one| left_out_by_plan(one, types))
+    let Differences {
+        omitted, opaque, ..
+    } = &outcome.differences;
+    let mut reasons: BTreeMap<_, _> = decisions
+        .filter_map(|one| Some((&one.id, why_left_out(&one.decision)?)))
+        .collect();
+    reasons.extend(omitted.iter().map(|(id, it)| (id, it.to_string())));
+    let left_out = reasons
+        .into_iter()
+        .map(|(id, reason)| left_out(id, reason, types))
         .collect();
     let facts = match &outcome.folder {
         manifests::FolderVerdict::Accepted(facts) => facts.clone(),
@@ -164,6 +172,13 @@ pub(super) fn report(
             builds.join(", ")
         ));
     }
+    let partly_compared = opaque
+        .values()
+        .filter(|it| !it.digests.contains_key(""))
+        .count();
+    if partly_compared > 0 {
+        diagnostics.push(format!("{partly_compared} object(s) have values that cannot be compared, such as substituted ones"));
+    }
     diagnostics.extend(outcome.renames.iter().map(rename_note));
     Ok(PlanReport {
         folder: FolderReport {
@@ -179,7 +194,11 @@ pub(super) fn report(
         refusals,
         retained: report::retained(outcome),
         left_out,
-        decisions: outcome.decisions.iter().map(decision).collect(),
+        decisions: outcome
+            .decisions
+            .iter()
+            .map(|one| decision(one, omitted.contains_key(&one.id)))
+            .collect(),
         counts: outcome.counts().into(),
         stale_recipient_files: Vec::new(),
         diagnostics,
@@ -223,12 +242,11 @@ pub(super) fn diagnostics(facts: &manifests::plan::FolderFacts) -> Vec<String> {
     .collect()
 }
 
-/// Reports an object that the planner leaves out.
-fn left_out_by_plan(one: &manifests::plan::ObjectDecision, types: &Types) -> Option<LeftOutReport> {
-    let Decision::LeftOut { why } = &one.decision else {
+fn why_left_out(decision: &Decision) -> Option<String> {
+    let Decision::LeftOut { why } = decision else {
         return None;
     };
-    let reason = match why {
+    Some(match why {
         Omission::OtherApplier(ApplierOwner::Flux { namespace, name }) => {
             format!("Kustomization/{namespace}/{name} applies it")
         }
@@ -236,18 +254,22 @@ fn left_out_by_plan(one: &manifests::plan::ObjectDecision, types: &Types) -> Opt
             format!("Application {instance} applies it")
         }
         _ => why.to_string(),
-    };
-    let kind = types.kind(&one.id.type_id);
-    Some(LeftOutReport {
-        object: Some(ObjectReport::of(&one.id)),
-        kind: kind.map_or_else(|| one.id.type_id.to_string(), str::to_owned),
-        name: one.id.name.to_string(),
-        reason,
     })
 }
 
-fn decision(one: &manifests::plan::ObjectDecision) -> DecisionReport {
+fn left_out(id: &ResourceId, reason: String, types: &Types) -> LeftOutReport {
+    let kind = types.kind(&id.type_id);
+    LeftOutReport {
+        object: Some(ObjectReport::of(id)),
+        kind: kind.map_or_else(|| id.type_id.to_string(), str::to_owned),
+        name: id.name.to_string(),
+        reason,
+    }
+}
+
+fn decision(one: &manifests::plan::ObjectDecision, is_omitted: bool) -> DecisionReport {
     let (decision, file, placement) = match &one.decision {
+        Decision::NoChange if is_omitted => ("left-out", None, None),
         Decision::NoChange => ("no-change", None, None),
         Decision::Edited { path } => ("edited", Some(path), None),
         Decision::Created { path, source } => ("created", Some(path), Some(source.as_str())),

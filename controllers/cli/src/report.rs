@@ -145,7 +145,7 @@ pub(super) struct ScaledReport {
     live: serde_json::Value,
 }
 
-/// An object that is not mirrored at all.
+/// An object that is not mirrored, wholly or in part.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct LeftOutReport {
     pub(super) object: Option<ObjectReport>,

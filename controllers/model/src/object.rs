@@ -54,6 +54,8 @@ pub struct DesiredObject {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) revealing_annotations: Vec<String>,
     pub(crate) applier: Option<ApplierOwner>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) applied_at: Option<Box<str>>,
     pub(crate) digest: ObjectDigest,
     pub(crate) content_digest: ObjectDigest,
     pub(crate) size: usize,
@@ -289,6 +291,11 @@ impl DesiredObject {
     /// Returns the applier that the object says it belongs to.
     pub fn applier(&self) -> Option<&ApplierOwner> {
         self.applier.as_ref()
+    }
+
+    /// Returns when Flux, Argo CD or Helm last changed the object, according to its managed fields.
+    pub fn applied_at(&self) -> Option<&str> {
+        self.applied_at.as_deref()
     }
 
     /// Replaces the applier. The planner gives an object without one a new document.

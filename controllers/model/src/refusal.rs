@@ -63,6 +63,22 @@ vocabulary!(
         ParentNotMerged = "ParentNotMerged",
         /// An annotation of a sensitive object repeats one of its values, and is not written.
         SecretInAnnotation = "SecretInAnnotation",
+        /// The object has no document, and may come from an input that is not rendered.
+        UnknownOrigin = "UnknownOrigin",
+        /// The document of the object has a substitution token in its name or namespace.
+        TokenInName = "TokenInName",
+        /// A build takes the object, or a value of it, from an encrypted generator input or patch.
+        EncryptedInput = "EncryptedInput",
+        /// The encrypted document of the object is outside the folder.
+        EncryptedBase = "EncryptedBase",
+        /// Git has a token, a reference or a copy from an unknown object in place of a changed value.
+        SubstitutedValue = "SubstitutedValue",
+        /// A user set a finalizer, and the document has no list of finalizers.
+        FirstFinalizer = "FirstFinalizer",
+        /// A replica count has no field manager, and the autoscalers cannot be listed.
+        AutoscalersUnknown = "AutoscalersUnknown",
+        /// The object is back in its generated state, and its document is not.
+        ClusterGenerated = "ClusterGenerated",
         /// The kind is not known.
         UnknownType = "UnknownType",
         /// A controller owns the object, so its document is not updated.

@@ -105,13 +105,15 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     )
 }
 
-/// Whether a document or a wanted object was not compared.
+/// Whether a document or a wanted object was not compared, or a difference is left out.
 fn has_skipped(live: &Live, outcome: &Outcome) -> bool {
     let is_skipped = |one: &ObjectDecision| match &one.decision {
         Decision::LeftOut { why } => !matches!(why, Omission::OtherGeneration { .. }),
         decision => matches!(decision, Decision::Retained { .. }),
     };
-    !live.left_out.is_empty() || outcome.decisions.iter().any(is_skipped)
+    !live.left_out.is_empty()
+        || !outcome.differences.omitted.is_empty()
+        || outcome.decisions.iter().any(is_skipped)
 }
 
 fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {

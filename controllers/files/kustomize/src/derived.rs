@@ -197,7 +197,7 @@ impl Node {
     }
 
     /// Whether some of it must never be written out: it is secret, or not known.
-    pub(crate) fn is_opaque(&self) -> bool {
+    pub fn is_opaque(&self) -> bool {
         self.has_piece(&PieceSource::Secret) || self.has_piece(&PieceSource::Unknown)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use manifests::plan::{report_reset_accounts, report_unknown_scaling};
 use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
 use model::{ApplierOwner, FileTree, ReadError};
 
@@ -79,6 +80,7 @@ impl<'a> Planner<'a> {
         let mut inputs = Inputs {
             intents: Cow::Borrowed(intents),
             policy: Cow::Borrowed(policy),
+            unlisted: Vec::new(),
         };
         let withheld = self.select(&mut inputs.intents, policy)?;
         let mut outcome = self.pass(&inputs)?;
@@ -86,6 +88,20 @@ impl<'a> Planner<'a> {
             if question.answer(&mut self, &outcome, &mut inputs)? {
                 outcome = self.pass(&inputs)?;
             }
+        }
+        // Changes without a cluster are replays, whose questions an earlier plan has asked.
+        let is_offline = self.cluster.is_none() && self.input == Input::LiveObjects;
+        report_unknown_scaling(&inputs.intents, policy, &mut outcome, |namespace| {
+            is_offline || inputs.unlisted.contains(namespace)
+        });
+        if let Some(cluster) = &mut self.cluster {
+            report_reset_accounts(
+                (self.folder, self.tree),
+                intents,
+                policy,
+                &mut outcome,
+                &mut |served, namespace, name| cluster.list(served, namespace, name),
+            )?;
         }
         if let Some(guard) = self.guard {
             guard.redact(&mut outcome);

@@ -28,7 +28,7 @@ pub trait Cluster {
     /// Lists the autoscalers of a namespace, whoever applied them.
     ///
     /// # Errors
-    /// Fails if the cluster cannot be read. Replica counts without a field manager then stay unwritten.
+    /// Fails if the cluster cannot be read. Replica counts without a field manager are then reported.
     fn autoscalers(
         &mut self,
         served: &ServedType,
@@ -52,6 +52,8 @@ pub trait Cluster {
 pub(crate) struct Inputs<'i, 'p> {
     pub(crate) intents: Cow<'i, [Intent]>,
     pub(crate) policy: Cow<'p, Policy>,
+    /// The namespaces whose autoscalers could not be listed.
+    pub(crate) unlisted: Vec<Namespace>,
 }
 
 #[derive(Clone, Copy)]
@@ -76,11 +78,17 @@ impl Question {
         outcome: &Outcome,
         inputs: &mut Inputs<'_, '_>,
     ) -> Result<bool, Error> {
-        let Inputs { intents, policy } = inputs;
+        let Inputs {
+            intents,
+            policy,
+            unlisted,
+        } = inputs;
         Ok(match (self, &mut planner.cluster) {
             (Self::Autoscalers, Some(cluster)) => {
                 let scaled = with_manual_scaling(intents, outcome, &mut |served, namespace, _| {
-                    cluster.autoscalers(served, namespace)
+                    cluster
+                        .autoscalers(served, namespace)
+                        .inspect_err(|_| unlisted.extend(namespace.cloned()))
                 });
                 replace(intents, scaled)
             }

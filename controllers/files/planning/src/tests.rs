@@ -82,6 +82,7 @@ struct Answers {
     /// Without it, conversions fail.
     converted: Option<DesiredObject>,
     asked: Vec<String>,
+    is_forbidden: bool,
 }
 
 impl Cluster for Answers {
@@ -92,7 +93,9 @@ impl Cluster for Answers {
         _: Option<&str>,
     ) -> Result<Vec<DesiredObject>, String> {
         self.asked.push(served.kind.clone());
-        Ok(Vec::new())
+        (!self.is_forbidden)
+            .then(Vec::new)
+            .ok_or("forbidden".to_owned())
     }
 
     fn convert(
@@ -157,5 +160,39 @@ fn a_guard_withholds_secrets_and_their_documents_are_not_swept() {
         let guarded = mirror(&old, &live, None, Some(&guard)).unwrap();
         assert_eq!(guarded, (old.clone(), vec![reason]));
         assert_eq!(mirror(&old, &live, None, None).unwrap().0, new);
+    }
+}
+
+#[test]
+fn a_count_without_an_owner_is_reported_if_the_autoscalers_are_unknown() {
+    let path = RepoPath::new("apps/web.yaml").unwrap();
+    let mut files = FilesInMemory::default();
+    files.put(&path, deployment("web", "replicas: 2").as_bytes());
+    let policy = Policy::new(
+        path.parent(),
+        [served("v1")].iter().collect::<TypeCatalog>(),
+    );
+    let live = deployment("web", "replicas: 4")
+        .replace("spec:", "  managedFields: [{manager: tool}]\nspec:");
+    let intents = [Intent::Upsert(object(&live).into())];
+    for (input, is_forbidden, reported) in [
+        (Input::Changes, Some(true), 1),
+        (Input::Changes, Some(false), 0),
+        (Input::Changes, None, 0),
+        (Input::LiveObjects, None, 1),
+    ] {
+        let mut cluster = is_forbidden.map(|is_forbidden| Answers {
+            is_forbidden,
+            ..Answers::default()
+        });
+        let mut folder = Folder::new(policy.folder.clone());
+        let planner = Planner {
+            input,
+            cluster: cluster.as_mut().map(|it| it as _),
+            ..Planner::new(&mut folder, files.tree())
+        };
+        let outcome = planner.plan(&intents, &policy).unwrap().outcome;
+        assert_eq!(outcome.differences.omitted.len(), reported);
+        assert_eq!(outcome.counts().left_out, reported);
     }
 }

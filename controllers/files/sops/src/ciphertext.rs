@@ -17,7 +17,7 @@ use crate::scalar::Scalar;
 
 type Cipher = AesGcm<Aes256, U32>;
 
-const PREFIX: &str = "ENC[AES256_GCM,data:";
+pub(crate) const PREFIX: &str = "ENC[AES256_GCM,data:";
 const TAG_BYTES: usize = 16;
 
 /// The key that encrypts the values of one document.

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::age_keys::{InvalidRecipient, Recipient, wrap};
 use crate::ciphertext::{DataKey, encrypt};
+use crate::comments;
 use crate::document::{Encrypted, EncryptedDocument, OpenDocument};
 use crate::encrypted_bytes::EncryptedBytes;
 use crate::encryption::{Encryption, OutOfRange};
@@ -113,7 +114,9 @@ impl Encryptor<'_> {
         let mut metadata = open.document.metadata.clone();
         metadata.rule.check(&id.type_id, object)?;
         metadata.touch(self.now);
-        let unproved = self.encrypt(id, object, metadata, open.key.clone(), open.stash.clone())?;
+        let mut unproved =
+            self.encrypt(id, object, metadata, open.key.clone(), open.stash.clone())?;
+        comments::restore_items(&open.document.text, &mut unproved.values);
         self.finish(unproved, Some(&open.document.text)).map(Some)
     }
 
@@ -148,6 +151,34 @@ impl Encryptor<'_> {
         object: &Map<String, Value>,
         recipients: &[Recipient],
     ) -> Result<EncryptedBytes, EncryptError> {
+        let unproved = self.encrypt_for(id, document, object, recipients)?;
+        self.finish(unproved, Some(&without_encrypted_comments(&document.text)))
+    }
+
+    /// Like [`rewrite_for`](Self::rewrite_for), for a decrypted document, whose encrypted comments are kept.
+    ///
+    /// # Errors
+    /// Fails if the object cannot be encrypted. The error contains none of its values.
+    pub fn change_for(
+        &mut self,
+        id: &ResourceId,
+        open: &OpenDocument<'_>,
+        object: &Map<String, Value>,
+        recipients: &[Recipient],
+    ) -> Result<EncryptedBytes, EncryptError> {
+        let mut unproved = self.encrypt_for(id, open.document, object, recipients)?;
+        let text = comments::for_key(open, &unproved.key, self.random);
+        comments::restore_items(&text, &mut unproved.values);
+        self.finish(unproved, Some(&text))
+    }
+
+    fn encrypt_for<'o>(
+        &mut self,
+        id: &'o ResourceId,
+        document: &EncryptedDocument,
+        object: &'o Map<String, Value>,
+        recipients: &[Recipient],
+    ) -> Result<Unproved<'o>, EncryptError> {
         if recipients.is_empty() {
             return Err(EncryptError::NoRecipients);
         }
@@ -159,9 +190,7 @@ impl Encryptor<'_> {
             .iter()
             .map(|recipient| wrap(&key, recipient))
             .collect();
-        let unproved = self.encrypt(id, object, metadata, key, Vec::new())?;
-        let text = without_encrypted_comments(&document.text);
-        self.finish(unproved, Some(&text))
+        self.encrypt(id, object, metadata, key, Vec::new())
     }
 
     fn encrypt<'o>(

@@ -14,6 +14,7 @@
 
 pub mod age_keys;
 mod ciphertext;
+mod comments;
 pub mod document;
 pub mod encrypt;
 mod encrypted_bytes;

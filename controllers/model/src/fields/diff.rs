@@ -34,8 +34,19 @@ pub fn diff(old: &Value, new: &Value, owners: &[&Ownership]) -> Difference {
     walk.found
 }
 
+/// Compares two states without managed fields, for display. List items are told apart by their `name`.
+pub fn diff_by_name(old: &Value, new: &Value) -> Vec<FieldPath> {
+    let mut walk = Walk {
+        is_by_name: true,
+        ..Walk::default()
+    };
+    walk.compare(Some(old), Some(new), &[]);
+    walk.found.all()
+}
+
 #[derive(Default)]
 struct Walk {
+    is_by_name: bool,
     path: Vec<Step>,
     found: Difference,
 }
@@ -63,12 +74,17 @@ impl Walk {
         let keys: BTreeSet<&String> = maps.flat_map(|map| map.keys()).collect();
         for key in keys {
             let [old, new] = [old, new].map(|value| value.and_then(|value| value.get(key)));
-            self.descend(Step::Key(key.clone()), old, new, sets);
+            if old != new {
+                self.descend(Step::Key(key.clone()), old, new, sets);
+            }
         }
     }
 
     fn compare_lists(&mut self, old: Option<&Value>, new: Option<&Value>, sets: &[&Value]) {
-        let names = key_names(sets);
+        let names = match self.is_by_name {
+            true => vec!["name".to_owned()],
+            false => key_names(sets),
+        };
         let [old, new] = [old, new].map(|list| {
             list.and_then(Value::as_array)
                 .map_or(&[][..], Vec::as_slice)

@@ -3,6 +3,7 @@
 //! A path addresses list items by the keys that managed fields give them. A list without such keys is one value.
 
 mod diff;
+mod masked;
 mod merge;
 mod ownership;
 mod replaced;
@@ -15,8 +16,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use diff::{Difference, diff};
+use crate::resource::ServedType;
+use crate::sanitize::copies::SensitiveValues;
+
+pub use diff::{Difference, diff, diff_by_name};
+pub use masked::{MaskedValue, masked_values};
 pub use merge::{copies_other_fields, copy_fields};
+pub(crate) use ownership::APPLIERS;
 pub use ownership::Ownership;
 pub use replaced::{Replaced, as_edit, replaced_values};
 pub use writer::{classify_change, classify_removal, classify_write};
@@ -118,6 +124,18 @@ impl FieldPath {
             .take_while(|step| matches!(step, Step::Key(_)));
         self.0.truncate(keys.count());
         self
+    }
+}
+
+/// Cuts each path before its first list item, and before a key that repeats a value of this state of a sensitive object.
+pub fn cut_secrets(fields: &mut [FieldPath], served: &ServedType, state: &Value) {
+    let values = state.as_object().map(|it| SensitiveValues::of(served, it));
+    let is_public = |step: &&Step| match step {
+        Step::Key(key) => values.as_ref().is_none_or(|it| !it.are_in(key)),
+        Step::Item(_) => false,
+    };
+    for FieldPath(steps) in fields {
+        steps.truncate(steps.iter().take_while(is_public).count());
     }
 }
 

@@ -7,7 +7,7 @@ use super::{FieldPath, Step};
 use crate::applier_owner::TRACKING_ID;
 
 /// The field managers of Flux and Argo CD.
-const APPLIERS: [&str; 4] = [
+pub(crate) const APPLIERS: [&str; 4] = [
     "kustomize-controller",
     "helm-controller",
     "argocd-controller",

@@ -27,14 +27,14 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// The values of a sensitive object, to search texts for them.
-struct SensitiveValues {
+pub(crate) struct SensitiveValues {
     /// Sorted, and none is a prefix of another, so only one can match at a position.
     starts: Vec<Vec<u8>>,
 }
 
 impl SensitiveValues {
     /// Collects the texts outside the object's identity and metadata, as they are and decoded from base64.
-    fn of(served: &ServedType, object: &Map<String, Value>) -> Self {
+    pub(crate) fn of(served: &ServedType, object: &Map<String, Value>) -> Self {
         let is_secret = served.type_id.group.is_empty() && served.kind == "Secret";
         let is_public = |key: &str| {
             matches!(key, "apiVersion" | "kind" | "metadata") || (is_secret && key == "type")
@@ -82,7 +82,7 @@ impl SensitiveValues {
             || value.as_str().is_some_and(|text| self.are_in(text))
     }
 
-    fn are_in(&self, text: &str) -> bool {
+    pub(crate) fn are_in(&self, text: &str) -> bool {
         self.search(text.as_bytes(), MAX_LAYERS)
     }
 

@@ -95,6 +95,16 @@ fn leaves(fields: &Value, path: &mut Vec<String>, found: &mut Vec<Vec<String>>) 
     }
 }
 
+/// Returns when Flux, Argo CD or Helm last changed the object. The timestamps are in UTC, so they sort as text.
+pub(super) fn applied_at(metadata: &Map<String, Value>) -> Option<&str> {
+    let is_applier = |name: &str| name == "helm" || crate::fields::APPLIERS.contains(&name);
+    entries(metadata)
+        .filter(|entry| entry["manager"].as_str().is_some_and(is_applier))
+        .filter(|entry| entry["subresource"] != "status")
+        .filter_map(|entry| entry["time"].as_str())
+        .max()
+}
+
 pub(super) fn entries(metadata: &Map<String, Value>) -> impl Iterator<Item = &Value> {
     let entries = metadata.get("managedFields").and_then(Value::as_array);
     entries.into_iter().flatten()

@@ -72,6 +72,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     Ok(DesiredObject {
         served: live.served.clone(),
         applier: ApplierOwner::of(metadata, &id, &live.served.kind),
+        applied_at: managers::applied_at(metadata).map(Box::from),
         id,
         uid: Uid::new(text("uid")).ok(),
         resource_version: text("resourceVersion"),

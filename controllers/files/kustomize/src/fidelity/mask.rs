@@ -20,6 +20,11 @@ enum Mask {
     Items(BTreeMap<usize, Self>),
 }
 
+/// Whether a document has a `${…}` or a reference to a secret in one of its values.
+pub fn has_tokens(held: &Value) -> bool {
+    Mask::of_value(References::of(held), held).is_some()
+}
+
 /// Keeps the tokens of a document wherever the live value matches them.
 pub fn keep_tokens(held: &Value, live: &mut Value) {
     if let Some(mask) = Mask::of_value(References::of(held), held) {
@@ -40,7 +45,24 @@ pub fn keep_rendered(rendered: &Node, live: &mut Value, with_tokens: bool) {
     }
 }
 
+/// Like [`keep_derived`], but a value that the build cannot know stays the live one.
+pub fn keep_known(rendered: &Node, live: &mut Value) {
+    if let Some(mut mask) = Mask::of_node(rendered, None) {
+        mask.spare_unknown();
+        mask.keep(&rendered.to_value(), live);
+    }
+}
+
 impl Mask {
+    fn spare_unknown(&mut self) {
+        match self {
+            Self::Leaf(patterns) => patterns.retain(|it| !it.contains(&Segment::Any)),
+            Self::Template(..) => {}
+            Self::Fields(masks) => masks.values_mut().for_each(Self::spare_unknown),
+            Self::Items(masks) => masks.values_mut().for_each(Self::spare_unknown),
+        }
+    }
+
     fn of_value(references: References, value: &Value) -> Option<Self> {
         let below = |value| Self::of_value(references, value);
         match value {

@@ -10,7 +10,7 @@ mod pattern;
 mod references;
 mod tokens;
 
-pub use mask::{keep_derived, keep_rendered, keep_tokens};
+pub use mask::{has_tokens, keep_derived, keep_known, keep_rendered, keep_tokens};
 pub use pattern::matches_template;
 pub use tokens::{Divergence, divergences, has_variable};
 pub use tokens::{has_reference, has_token_at};

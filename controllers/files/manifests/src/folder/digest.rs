@@ -39,6 +39,11 @@ impl Digest {
         short.copy_from_slice(&hash[..16]);
         Self(short)
     }
+
+    /// Returns the first half.
+    pub(crate) fn short(self) -> u64 {
+        u64::from_be_bytes(std::array::from_fn(|at| self.0[at]))
+    }
 }
 
 impl From<ObjectDigest> for Digest {

@@ -47,14 +47,19 @@ impl Planner<'_, '_> {
     }
 }
 
-/// Whether a user has changed the object. Fields that an autoscaler set do not count.
+/// Whether a user has changed the object.
 pub(super) fn is_edit(object: &DesiredObject) -> bool {
+    edited_fields(object).next().is_some()
+}
+
+/// Returns the fields that a user has changed. Those that an autoscaler set do not count.
+pub(super) fn edited_fields(object: &DesiredObject) -> impl Iterator<Item = &FieldPath> {
     let is_scaled = |field: &FieldPath| {
         object.filled().iter().any(|filled| {
             let keys: Vec<&str> = filled.path.iter().map(String::as_str).collect();
             matches!(filled.by, Filler::Autoscaler { .. }) && FieldPath::of_keys(&keys) == *field
         })
     };
-    let mut changed = object.changed_fields().unwrap_or_default().iter();
-    changed.any(|field| !is_scaled(field))
+    let changed = object.changed_fields().unwrap_or_default().iter();
+    changed.filter(move |field| !is_scaled(field))
 }

@@ -13,11 +13,12 @@ use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
 use super::settle::normalizer;
-use super::wanted::{comparable_in, scaled, without_namespace};
+use super::unwritten::Comparison;
+use super::wanted::{comparable_in, scaled, wanted, without_namespace};
 use crate::folder::Made;
 use crate::yaml::{self, FieldPath};
 use kustomize::change::{DesiredChange, ObjectKey, change_render};
-use kustomize::fidelity::divergences;
+use kustomize::fidelity::{divergences, has_tokens, keep_known, keep_rendered};
 use kustomize::overlay::Overlay;
 use kustomize::supplier::supplier;
 use kustomize::{BuildError, Render, Rendered};
@@ -53,10 +54,13 @@ impl Planner<'_, '_> {
             let value = self.wanted_of(rendered, &held, object);
             let path = self.path_of(id, made);
             self.scaled.extend(scaled(&path, &held, object));
+            let mut comparison = self.note_masked((rendered, &held), object, &path);
             if yaml::same(&held, &value) {
                 continue;
             }
-            if let Some(divergence) = divergences(&held, &value).first() {
+            let lost_tokens = divergences(&held, &value);
+            comparison.differs(&held, &value, !lost_tokens.is_empty());
+            if let Some(divergence) = lost_tokens.first() {
                 let at = self.supply(render, rendered, &divergence.field, &path)?;
                 let refusal = refuse::token_at(id, at, divergence);
                 return Ok(Decision::refused(refusal));
@@ -94,6 +98,27 @@ impl Planner<'_, '_> {
             desired_changes.insert(id.clone(), wish);
         }
         Ok(Decision::Edited { path })
+    }
+
+    /// Records the values of a rendered object that cannot be compared. Content hashes are not among them.
+    pub(super) fn note_masked<'c>(
+        &'c mut self,
+        (rendered, held): (&Rendered, &Value),
+        object: &'c DesiredObject,
+        path: &RepoPath,
+    ) -> Comparison<'c> {
+        let (is_opaque, keeps_tokens) =
+            (rendered.node.is_opaque(), self.policy.keeps_tokens_of(held));
+        let mut comparison = self.differences.of(object, self.policy);
+        comparison.is_secret |= is_opaque || held.get("sops").is_some();
+        if is_opaque || (keeps_tokens && has_tokens(held)) {
+            let mut literal = wanted(held, object, &self.policy.defaults);
+            keep_known(&rendered.node, &mut literal);
+            let mut masked = literal.clone();
+            keep_rendered(&rendered.node, &mut masked, keeps_tokens);
+            comparison.masks(&literal, &masked, || refuse::substituted(object.id(), path));
+        }
+        comparison
     }
 
     /// Returns the desired rendered form of an object.

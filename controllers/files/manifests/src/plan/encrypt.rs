@@ -18,6 +18,7 @@ use sops::{
 use super::defaults::Defaults;
 use super::outcome::EncryptReason;
 use super::sensitive::{self, Token};
+use super::unwritten::Comparison;
 use super::wanted::without_namespace;
 use crate::yaml;
 use kustomize::fidelity::keep_tokens;
@@ -130,6 +131,7 @@ impl EncryptionContext<'_> {
         &mut self,
         object: &DesiredObject,
         held: &Held<'_>,
+        mut comparison: Comparison<'_>,
     ) -> Result<Encrypted, NotEncrypted> {
         let id = object.id();
         let document = EncryptedDocument::read(held.text).map_err(|error| NotEncrypted {
@@ -142,9 +144,16 @@ impl EncryptionContext<'_> {
             return Err(OpenError::MacMismatch.into());
         }
         let mut closed = sensitive::wanted_closed(held.value, object, held.defaults);
-        if held.keeps_tokens {
-            keep_tokens(held.value, &mut closed);
-        }
+        let mut mask = |document: &Value, value: &mut Value| {
+            if held.keeps_tokens {
+                let literal = value.clone();
+                keep_tokens(document, value);
+                comparison.masks(&literal, value, || {
+                    super::refuse::substituted(id, held.path)
+                });
+            }
+        };
+        mask(held.value, &mut closed);
         let content = |value| {
             let mut content = spelled(value, held.has_namespace);
             if held.is_writable {
@@ -169,9 +178,7 @@ impl EncryptionContext<'_> {
                 let mut after = sensitive::wanted_open(&before, object, held.defaults);
                 let edited_token = sensitive::lost_tokens(&before, &after)
                     .find(|_| held.is_substituted && super::applied::is_edit(object));
-                if held.keeps_tokens {
-                    keep_tokens(&before, &mut after);
-                }
+                mask(&before, &mut after);
                 let after = Value::Object(content(after));
                 if yaml::same(&before, &after) {
                     open.check_rule(id).map_err(EncryptError::from)?;
@@ -181,7 +188,9 @@ impl EncryptionContext<'_> {
             }
             None => (held.value.clone(), Value::Object(closed)),
         };
-        if let Some(token) = sensitive::lost_tokens(&before, &after).next() {
+        let lost_token = sensitive::lost_tokens(&before, &after).next();
+        comparison.differs(&before, &after, lost_token.is_some());
+        if let Some(token) = lost_token {
             return Ok(Encrypted::Diverged(token));
         }
         if held.is_substituted
@@ -199,9 +208,7 @@ impl EncryptionContext<'_> {
             ) {
                 return Ok(Encrypted::Unchanged);
             }
-            let encrypted = self
-                .encryptor()
-                .rewrite_for(id, &document, &after, recipients)?;
+            let encrypted = self.encryptor().change_for(id, open, &after, recipients)?;
             return Ok(Encrypted::New(encrypted, EncryptReason::Changed));
         }
         if let Some(open) = open {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use model::fields::{copy_fields, diff};
 use model::{DesiredObject, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
@@ -54,7 +55,7 @@ impl Planner<'_, '_> {
             loses_namespace: self.policy.serialize_namespace == Some(false),
             defaults: &self.policy.defaults,
         };
-        match encryption_context.update(object, &held) {
+        match encryption_context.update(object, &held, self.differences.of(object, self.policy)) {
             Ok(Encrypted::Unchanged) => Ok(Decision::NoChange),
             Ok(Encrypted::Diverged(token)) => Ok(diverged(id, document, &open, &token)),
             Ok(Encrypted::NewToken(field)) => Ok(Decision::refused(self.refuse_token(
@@ -90,6 +91,34 @@ impl Planner<'_, '_> {
                 )))
             }
         }
+    }
+
+    /// Records the values that an encrypted patch supplies, whatever the document says.
+    pub(super) fn note_encrypted_patches(
+        &mut self,
+        document: &Document,
+        object: &DesiredObject,
+    ) -> Result<(), ReadError> {
+        let folder = self.folder;
+        for made in folder.made(object.id()) {
+            let Some((_, rendered)) = folder.object(made) else {
+                continue;
+            };
+            let (open, built) = (self.texts.open(&document.path)?, rendered.node.to_value());
+            let mut patched = diff(&open.value(document), &built, &[]).fields;
+            patched.retain(|field| field.get(&built).is_some_and(sensitive::is_ciphertext));
+            if !patched.is_empty() {
+                let literal = sensitive::wanted_open(&built, object, &self.policy.defaults);
+                let mut masked = literal.clone();
+                copy_fields(&mut masked, &built, &patched);
+                let refusal =
+                    || refuse::encrypted_patch(object.id(), &folder.kustomization_of(&made.root));
+                self.differences
+                    .of(object, self.policy)
+                    .masks(&literal, &masked, refusal);
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a sensitive object whose plain document is a template, which a encrypted file must not replace.
@@ -174,6 +203,7 @@ impl Planner<'_, '_> {
         };
         if rendered.node.get("sops").is_none() {
             let held = rendered.node.to_value();
+            self.note_masked((rendered, &held), object, &path);
             let is_same = yaml::same(&held, &self.wanted_of(rendered, &held, object));
             return Ok(if is_same {
                 Decision::NoChange
@@ -217,14 +247,17 @@ impl Planner<'_, '_> {
             config: None,
             defaults: &self.policy.defaults,
         };
-        Ok(match encryption_context.update(object, &held) {
-            Ok(Encrypted::Unchanged) => Decision::NoChange,
-            Ok(Encrypted::New(_, EncryptReason::Unproven)) => unverified(None),
-            Err(why) => unverified(Some(why.message)),
-            Ok(Encrypted::New(..) | Encrypted::Diverged(_) | Encrypted::NewToken(_)) => {
-                refused(&path)
-            }
-        })
+        Ok(
+            match encryption_context.update(object, &held, self.differences.of(object, self.policy))
+            {
+                Ok(Encrypted::Unchanged) => Decision::NoChange,
+                Ok(Encrypted::New(_, EncryptReason::Unproven)) => unverified(None),
+                Err(why) => unverified(Some(why.message)),
+                Ok(Encrypted::New(..) | Encrypted::Diverged(_) | Encrypted::NewToken(_)) => {
+                    refused(&path)
+                }
+            },
+        )
     }
 
     /// Encrypts a new document for its path. An existing plaintext document of the object is removed in the same step.

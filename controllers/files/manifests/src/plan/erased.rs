@@ -77,6 +77,12 @@ impl Planner<'_, '_> {
     }
 }
 
+/// Returns a field that the build of an object's new document lacks.
+pub(super) fn erased_from_new(object: &DesiredObject, built: &Rendered) -> Option<FieldPath> {
+    let fields = compared(object.value().into());
+    first_missing(&fields, &compared(built.node.to_value())).map(|keys| FieldPath::of_keys(&keys))
+}
+
 /// Returns a document with the identity of the one that is held and the fields that are wanted. Labels and annotations
 /// stay as they are, because patches choose their objects by them.
 fn stand_in(held: &Value, mut wanted: Value) -> Value {
@@ -128,7 +134,7 @@ fn compared(mut value: Value) -> Value {
     value
 }
 
-/// Returns the keys that lead to a scalar which a build lacks, or to a list which it makes shorter.
+/// Returns the keys that lead to a scalar which a build lacks, or to a list from which it removes something.
 fn first_missing<'a>(wanted: &'a Value, built: &Value) -> Option<Vec<&'a str>> {
     match wanted {
         Value::Null => None,
@@ -137,7 +143,13 @@ fn first_missing<'a>(wanted: &'a Value, built: &Value) -> Option<Vec<&'a str>> {
             keys.insert(0, key);
             Some(keys)
         }),
-        Value::Array(items) => (built.as_array().map_or(0, Vec::len) < items.len()).then(Vec::new),
+        Value::Array(items) => {
+            let built = built.as_array().map_or(&[][..], Vec::as_slice);
+            // A patch may insert items, so the wanted ones only have to follow in their order.
+            let mut rest = built.iter();
+            let is_kept = |item| rest.any(|built| first_missing(item, built).is_none());
+            (!items.iter().all(is_kept)).then(Vec::new)
+        }
         Value::Bool(_) | Value::Number(_) | Value::String(_) => built.is_null().then(Vec::new),
     }
 }

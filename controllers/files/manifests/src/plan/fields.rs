@@ -1,14 +1,16 @@
 //! Reads objects as a folder renders them, to compare commits with each other and with live objects field by field.
 
-use model::{DesiredObject, FileTree, Location, ReadError, ResourceId};
+use model::fields::{Ownership, diff};
+use model::{DesiredObject, FieldPath, FileTree, Location, ReadError, ResourceId};
 use serde_json::Value;
 
 use super::texts::Texts;
+use super::unwritten::{finalizers, lacks_finalizers};
 use super::wanted::{wanted_whole, without_namespace};
 use super::{Mode, Policy, plan};
 use crate::folder::{AcceptedFolder, Digest, Folder};
 use kustomize::Rendered;
-use kustomize::fidelity::{keep_rendered, keep_tokens};
+use kustomize::fidelity::{has_tokens, keep_known, keep_rendered, keep_tokens};
 
 /// The objects of an accepted folder at one commit.
 pub struct RenderedFolder<'a> {
@@ -126,15 +128,37 @@ impl<'a> RenderedFolder<'a> {
     /// Returns what a rendered value would have to be to match the whole live object. Defaults, notation, content
     /// hashes and tokens that are kept make no difference between the two.
     pub fn matching(&self, rendered: &Value, live: &DesiredObject) -> Value {
-        self.matching_with(rendered, live, self.policy.keeps_tokens_of(rendered))
+        self.matching_with(rendered, live, true)
     }
 
-    pub(super) fn matching_with(
+    /// Returns the fields that a user owns and that [`matching`](Self::matching) hides although they are not in Git:
+    /// values in place of tokens, and a first finalizer. A plan that has them as changed fields reports them.
+    pub fn hidden_edits(
         &self,
         rendered: &Value,
         live: &DesiredObject,
-        keeps_tokens: bool,
-    ) -> Value {
+        owners: &Ownership,
+    ) -> Vec<FieldPath> {
+        let mut fields = Vec::new();
+        let may_mask = (self.policy.keeps_tokens_of(rendered) && has_tokens(rendered))
+            || self.built(live.id()).is_some_and(|it| it.node.is_opaque());
+        if may_mask && owners.has_applier() {
+            let masked = self.matching(rendered, live);
+            fields = diff(&masked, &self.literal(rendered, live), &[owners]).fields;
+            fields.retain(|field| field.get(&masked).is_some_and(Value::is_string));
+        }
+        fields.extend(lacks_finalizers(rendered, live).then(finalizers));
+        fields.retain(|field| owners.other_owner(field).is_some());
+        fields
+    }
+
+    /// Like [`matching`](Self::matching), with the live values in place of tokens and of what a build cannot know.
+    pub(super) fn literal(&self, rendered: &Value, live: &DesiredObject) -> Value {
+        self.matching_with(rendered, live, false)
+    }
+
+    fn matching_with(&self, rendered: &Value, live: &DesiredObject, masks: bool) -> Value {
+        let keeps_tokens = masks && self.policy.keeps_tokens_of(rendered);
         let mut value = wanted_whole(rendered, live, &self.policy.defaults);
         let is_own = |built: &&Rendered| {
             let mut own = without_namespace(built.node.to_value());
@@ -144,7 +168,10 @@ impl<'a> RenderedFolder<'a> {
         match self.built(live.id()).filter(is_own) {
             Some(built) => {
                 let name = value["metadata"]["name"].clone();
-                keep_rendered(&built.node, &mut value, keeps_tokens);
+                match masks {
+                    true => keep_rendered(&built.node, &mut value, keeps_tokens),
+                    false => keep_known(&built.node, &mut value),
+                }
                 value["metadata"]["name"] = name;
             }
             None if keeps_tokens => keep_tokens(rendered, &mut value),

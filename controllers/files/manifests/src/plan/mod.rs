@@ -13,7 +13,7 @@
 //! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
 //! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
 //! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
-//! takes from elsewhere, and `placeholder` keeps its directories in place.
+//! takes from elsewhere, and `placeholder` keeps its directories in place. `unwritten` records what differs.
 
 mod absent;
 mod added_metadata;
@@ -80,8 +80,8 @@ pub use outcome::{
     Scaled,
 };
 pub use policy::{Mode, Policy, PruneMode};
-pub use scaling::{accept_scaling_by, with_manual_scaling};
-pub use unwritten::{Differences, OpaqueDigests, OpaqueValues};
+pub use scaling::{accept_scaling_by, report_unknown_scaling, with_manual_scaling};
+pub use unwritten::{Differences, OpaqueDigests, OpaqueValues, report_reset_accounts};
 pub use versions::in_other_versions;
 pub use wanted::as_stored;
 
@@ -169,6 +169,10 @@ pub fn plan(
     generations.complete(&mut outcome);
     supplied.complete(&mut outcome, mode);
     annotations::report(&mut outcome, &desired_changes);
+    if let Ok(folder) = folder.accept() {
+        let rendered = RenderedFolder::of(folder, tree, policy);
+        unwritten::complete(&mut outcome, (intents, &desired_changes), tree, rendered)?;
+    }
     Ok(outcome)
 }
 

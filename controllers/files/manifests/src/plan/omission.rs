@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use model::{ApplierOwner, DesiredObject, RepoPath};
+use model::{ApplierOwner, DesiredObject, RefusalCode, RepoPath};
 use serde::Serialize;
 
 use super::outcome::Decision;
@@ -54,6 +54,40 @@ impl Omission {
             Self::NotApplied(_) => "NotApplied",
         }
     }
+
+    /// Says how to get a change of the object into Git.
+    pub fn remedy(&self) -> String {
+        match self {
+            Self::OtherApplier(owner) => format!("change it where {owner} takes it from"),
+            Self::UnknownOrigin { input, .. } => format!(
+                "add its document to mirror it; if the {input} makes it, change it in Git or leave it out of the rules"
+            ),
+            Self::OtherGeneration { current } => format!("change {current} instead"),
+            Self::TokenInName(path) => {
+                format!("make the change in {path}, or undo it in the cluster")
+            }
+            Self::EncryptedInput(_) => {
+                "change those files with sops, or undo the change in the cluster".to_owned()
+            }
+            Self::EncryptedBase { path, .. } => {
+                format!("change {path} with sops, or undo the change in the cluster")
+            }
+            Self::NotApplied(path) => {
+                format!("apply the folder, or remove its generator from {path}")
+            }
+        }
+    }
+
+    /// Returns the code and the file for a user's change, unless the object is left out on purpose.
+    pub(super) fn reported(&self) -> Option<(RefusalCode, &RepoPath)> {
+        match self {
+            Self::UnknownOrigin { path, .. } => Some((RefusalCode::UnknownOrigin, path)),
+            Self::TokenInName(path) => Some((RefusalCode::TokenInName, path)),
+            Self::EncryptedInput(path) => Some((RefusalCode::EncryptedInput, path)),
+            Self::EncryptedBase { path, .. } => Some((RefusalCode::EncryptedBase, path)),
+            Self::OtherApplier(_) | Self::OtherGeneration { .. } | Self::NotApplied(_) => None,
+        }
+    }
 }
 
 impl fmt::Display for Omission {
@@ -62,7 +96,7 @@ impl fmt::Display for Omission {
             Self::OtherApplier(owner) => write!(f, "it is applied by {owner}"),
             Self::UnknownOrigin { input, path } => write!(
                 f,
-                "it has no document and may come from the {input} in {path}; add its document to mirror it"
+                "it has no document and may come from the {input} in {path}"
             ),
             Self::OtherGeneration { current } => write!(f, "it is another generation of {current}"),
             Self::TokenInName(path) => write!(

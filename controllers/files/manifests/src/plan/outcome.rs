@@ -401,6 +401,9 @@ impl Outcome {
         };
         for one in &self.decisions {
             let count = match one.decision {
+                Decision::NoChange if self.differences.omitted.contains_key(&one.id) => {
+                    &mut counts.left_out
+                }
                 Decision::NoChange => &mut counts.unchanged,
                 Decision::Edited { .. } => &mut counts.edited,
                 Decision::Created { .. } => &mut counts.created,

@@ -23,12 +23,12 @@ use super::readers::Readers;
 use super::refuse;
 use super::structure::Work;
 use super::texts::Texts;
-use super::wanted::{comparable, scaled, without_namespace};
-use super::{Explanations, bootstrap, check, placeholder};
+use super::wanted::{comparable, scaled, wanted, without_namespace};
+use super::{Differences, Explanations, bootstrap, check, placeholder};
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
 use crate::placement::{NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
-use kustomize::fidelity::divergences;
+use kustomize::fidelity::{divergences, has_tokens};
 use kustomize::{Cache, Render};
 use yaml::encoding;
 
@@ -66,6 +66,7 @@ pub(crate) struct Planner<'a, 's> {
     /// Encrypted objects that no SOPS configuration covers.
     pub(super) uncovered: Vec<ResourceId>,
     pub(super) scaled: Vec<Scaled>,
+    pub(super) differences: Differences,
     pub(super) shared_builds: BTreeSet<FolderPath>,
     pub(super) decisions: BTreeMap<ResourceId, Decision>,
 }
@@ -100,6 +101,7 @@ impl<'a, 's> Planner<'a, 's> {
             reasons: Vec::new(),
             uncovered: Vec::new(),
             scaled: Vec::new(),
+            differences: Differences::default(),
             shared_builds: BTreeSet::new(),
             decisions: BTreeMap::new(),
         }
@@ -182,6 +184,7 @@ impl<'a, 's> Planner<'a, 's> {
                     Ok(Some(Decision::refused(refuse::sensitive(id, document))))
                 }
                 Some(document) if document.encrypted => {
+                    self.note_encrypted_patches(document, object)?;
                     self.match_encrypted(id, document, object).map(Some)
                 }
                 Some(plain) => {
@@ -218,13 +221,21 @@ impl<'a, 's> Planner<'a, 's> {
         let held = &*open.value(document);
         self.scaled.extend(scaled(&document.path, held, object));
         let mut value = comparable(document, held, object, self.policy);
+        let mut comparison = self.differences.of(object, self.policy);
+        comparison.is_secret |= document.encrypted;
+        if self.policy.keeps_tokens_of(held) && has_tokens(held) {
+            let literal = wanted(held, object, &self.policy.defaults);
+            comparison.masks(&literal, &value, || refuse::substituted(id, &document.path));
+        }
         if yaml::same(held, &value) {
             return Ok(Decision::NoChange);
         }
+        let lost_tokens = divergences(held, &value);
+        comparison.differs(held, &value, !lost_tokens.is_empty());
         if let Some(refusal) = refuse::read_only(self.folder, id, document) {
             return Ok(Decision::refused(refusal));
         }
-        if let Some(divergence) = divergences(held, &value).first() {
+        if let Some(divergence) = lost_tokens.first() {
             let line = open.line_of(document, &divergence.field);
             let refusal = refuse::token(id, document, line, divergence);
             return Ok(Decision::refused(refusal));
@@ -449,7 +460,7 @@ impl<'a, 's> Planner<'a, 's> {
             shared_builds: self.shared_builds,
             renames: Vec::new(),
             explanations: Explanations::default(),
-            differences: super::Differences::default(),
+            differences: self.differences,
             is_plain_folder: false,
         }
     }

@@ -3,14 +3,16 @@
 //! That happens to every scale of a workload that was applied server-side without `replicas`. The count is an
 //! autoscaler's until it is shown to be a person's: by the author of the change, or because no autoscaler targets it.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{Author, DesiredObject, FieldPath, ResourceId, ServedType, TypeId};
+use model::{Author, DesiredObject, FieldPath, Namespace, ResourceId, ServedType, TypeId};
 use serde_json::Value;
 
+use super::desired_changes::{DesiredChange, named};
 use super::generations::ListLive;
-use super::{Decision, Intent, Outcome};
+use super::{Decision, Intent, Outcome, Policy, Scaled, refuse};
 
 fn replicas() -> FieldPath {
     FieldPath::of_keys(&["spec", "replicas"])
@@ -86,6 +88,29 @@ pub fn with_manual_scaling(
         }
     }
     has_changed.then_some(intents)
+}
+
+/// Reports the replica counts that a plan left alone only because the autoscalers of their namespace are unknown.
+pub fn report_unknown_scaling(
+    intents: &[Intent],
+    policy: &Policy,
+    outcome: &mut Outcome,
+    is_unknown: impl Fn(&Namespace) -> bool,
+) {
+    let changes = LazyCell::new(|| named(intents));
+    for Scaled { id, path, .. } in &outcome.scaled {
+        if id.namespace.as_ref().is_some_and(&is_unknown)
+            && let Some(DesiredChange::Upsert(object)) = changes.get(id)
+            && object.has_unowned_replicas()
+            && (object.changed_fields().is_none() || is_scaled(object))
+        {
+            let refusal = refuse::autoscalers_unknown(id, path);
+            outcome
+                .differences
+                .of(object, policy)
+                .omit(replicas(), refusal);
+        }
+    }
 }
 
 fn targets(autoscaler: &DesiredObject, workload: &DesiredObject) -> bool {

@@ -358,7 +358,7 @@ impl Planner<'_, '_> {
                 }
                 return Ok(Some(refusal));
             }
-            if let Some(refusal) = self.overridden_new(&after, expected, &changed)? {
+            if let Some(refusal) = self.overridden_new(&root, &after, expected, &changed)? {
                 return Ok(Some(refusal));
             }
             for rendered in after.objects.iter().filter(|_| !expected.come.is_empty()) {
@@ -374,9 +374,10 @@ impl Planner<'_, '_> {
         self.readers_agree(&moved, &changed)
     }
 
-    /// Refuses a new encrypted document with a value that the build overrides.
+    /// Refuses a new encrypted document with a value that the build overrides or removes.
     fn overridden_new(
         &self,
+        root: &FolderPath,
         after: &Render,
         expected: &Expected<'_>,
         changed: &Changes,
@@ -387,11 +388,16 @@ impl Planner<'_, '_> {
         let overlay = Overlay::new(self.tree, changed);
         for rendered in &after.objects {
             let id = self.folder.identify(rendered);
-            if let Some((object, _)) = id.and_then(|id| expected.new_encrypted.get(&id).copied())
-                && let Some(refusal) =
-                    self.overridden_in(overlay.tree(), (after, rendered), object)?
-            {
+            let Some((object, _)) = id.and_then(|id| expected.new_encrypted.get(&id).copied())
+            else {
+                continue;
+            };
+            if let Some(refusal) = self.overridden_in(overlay.tree(), (after, rendered), object)? {
                 return Ok(Some(refusal));
+            }
+            if let Some(field) = super::erased::erased_from_new(object, rendered) {
+                let refusal = refuse::erased(&self.kustomization_of(root), &field);
+                return Ok(Some(refuse::of_object(object.id(), refusal)));
             }
         }
         Ok(None)

@@ -8,7 +8,7 @@ use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::wanted::without_namespace;
-use super::{refuse, sensitive};
+use super::{RenderedFolder, refuse, sensitive};
 use crate::yaml::{self, FieldPath, Way};
 use kustomize::fidelity::{divergences, keep_tokens};
 
@@ -69,7 +69,14 @@ impl Planner<'_, '_> {
         if !self.policy.keeps_tokens_of(&held) || divergences(&held, &wanted).is_empty() {
             return Ok(false);
         }
+        let literal = wanted.clone();
         keep_tokens(&held, &mut wanted);
+        if let Some(at) = RenderedFolder::of(self.folder, self.tree, self.policy).location(id) {
+            let refusal = || refuse::substituted(object.id(), &at.path);
+            self.differences
+                .of(object, self.policy)
+                .masks(&literal, &wanted, refusal);
+        }
         Ok(yaml::same(&held, &wanted))
     }
 

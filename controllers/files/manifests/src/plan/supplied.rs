@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::fields::{Replaced, copies_other_fields, copy_fields};
+use model::fields::{Replaced, copies_other_fields, copy_fields, masked_values};
 use model::{DesiredObject, FieldPath, Location, ReadError, ResourceId};
 use serde_json::Value;
 
@@ -45,7 +45,7 @@ impl RenderedFolder<'_> {
             return Vec::new();
         }
         let [before, after] = [&object.before_edit(), object].map(|state| State {
-            literal: self.matching_with(rendered, state, false),
+            literal: self.literal(rendered, state),
             with_tokens: self.matching(rendered, state),
         });
         let live = Value::Object(object.value());
@@ -133,26 +133,11 @@ struct State {
 impl State {
     /// Returns the values that tokens stand for in a field, in a stable order.
     fn substituted(&self, field: &FieldPath) -> Vec<String> {
-        fn collect(literal: &Value, masked: &Value, found: &mut Vec<String>) {
-            match (literal, masked) {
-                (Value::Object(literal), Value::Object(_)) => {
-                    for (key, value) in literal {
-                        collect(value, &masked[key], found);
-                    }
-                }
-                (Value::Array(literal), Value::Array(masked)) => {
-                    for (literal, masked) in literal.iter().zip(masked) {
-                        collect(literal, masked, found);
-                    }
-                }
-                _ if literal != masked => found.push(format!("{masked}={literal}")),
-                _ => {}
-            }
-        }
         let mut found = Vec::new();
         if let Some((literal, masked)) = field.get(&self.literal).zip(field.get(&self.with_tokens))
         {
-            collect(literal, masked, &mut found);
+            let values = masked_values(literal, masked).into_iter();
+            found.extend(values.map(|it| format!("{}={}", it.placeholder, it.value)));
         }
         found.sort();
         found

@@ -302,6 +302,15 @@ fn leave_filled(document: &Value, value: &mut Value, field: &FilledField) {
     }
 }
 
+/// Returns the object without the fields that no person wrote.
+pub(super) fn without_filled(desired: &DesiredObject) -> Value {
+    let mut value = Value::Object(desired.value());
+    for field in desired.filled() {
+        leave_filled(&Value::Null, &mut value, field);
+    }
+    value
+}
+
 fn remove(value: &mut Value, path: &[&str]) {
     let Some((last, parents)) = path.split_last() else {
         return;

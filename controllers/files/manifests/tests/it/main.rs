@@ -25,4 +25,5 @@ mod scaling;
 mod shared_folders;
 mod sops_config;
 mod support;
+mod unwritten;
 mod yaml_properties;

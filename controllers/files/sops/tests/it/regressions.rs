@@ -158,7 +158,7 @@ spec:
 ";
 
 #[test]
-fn list_item_comments_and_encrypted_comments_keep_the_mac_valid() {
+fn encrypted_comments_survive_an_edit_and_a_new_data_key() {
     let mut holder = KeyHolder::new();
     let sops = RealSops::new(&holder.key);
     let recipient = holder.key.recipient();
@@ -177,17 +177,19 @@ fn list_item_comments_and_encrypted_comments_keep_the_mac_valid() {
         Value::Object(sops.decrypt(&ours)),
         Value::Object(wanted.clone())
     );
-    sops.write("ours.yaml", &ours);
-    let plain = sops.run(&["decrypt", "ours.yaml"]);
-    // `sops` stores comments of list items as items, and our first write drops them.
-    for (comment, stays) in [
-        ("# Above what is encrypted.", true),
-        ("# Above a key.", true),
-        ("# behind a value", true),
-        ("# Above the first item.", false),
-        ("# Above an item.", false),
-    ] {
-        assert_eq!(plain.contains(comment), stays, "{comment} in\n{plain}");
+    let document = sops::EncryptedDocument::read(&theirs).unwrap();
+    let open = document.open(&holder.identities()).unwrap();
+    let rekeyed = holder.encrypt(None, |it| {
+        it.change_for(&vault_id(), &open, &wanted, &[recipient])
+    });
+    sops.write("theirs.yaml", &theirs);
+    let expected = sops
+        .run(&["decrypt", "theirs.yaml"])
+        .replace("two-item", "other-item");
+    assert_eq!(expected.matches("# ").count(), 5);
+    for text in [crate::support::text(rekeyed.unwrap()), ours] {
+        sops.write("ours.yaml", &text);
+        assert_eq!(sops.run(&["decrypt", "ours.yaml"]), expected);
     }
     // Run `sops` again on our output.
     sops.run(&["set", "ours.yaml", "[\"spec\"][\"user\"]", "\"third-user\""]);

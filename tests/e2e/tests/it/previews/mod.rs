@@ -3,6 +3,7 @@
 mod changes;
 mod clients;
 mod import;
+mod omitted;
 mod refusals;
 mod suite_views;
 

@@ -1,6 +1,7 @@
 //! Constructors for per-object refusals.
 
 mod builds;
+mod omitted;
 
 use std::collections::BTreeSet;
 
@@ -13,6 +14,7 @@ use crate::folder::{AcceptedFolder, Document, Shadow, most};
 use crate::yaml::{EditError, FieldPath};
 pub(crate) use builds::*;
 use kustomize::fidelity::Divergence;
+pub(crate) use omitted::*;
 
 /// The object must be encrypted, and nothing can encrypt it.
 pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal {

@@ -91,6 +91,14 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::SuppliedByApplier
         | RefusalCode::NewSubstitutionToken => Some("shared folders"),
         RefusalCode::SecretInAnnotation => Some("partly written objects"),
+        RefusalCode::UnknownOrigin
+        | RefusalCode::TokenInName
+        | RefusalCode::EncryptedInput
+        | RefusalCode::EncryptedBase
+        | RefusalCode::SubstitutedValue
+        | RefusalCode::FirstFinalizer
+        | RefusalCode::AutoscalersUnknown
+        | RefusalCode::ClusterGenerated => Some("unwritten changes"),
         RefusalCode::ParentNotMerged => Some("pull requests"),
         RefusalCode::ControllerOwned
         | RefusalCode::Leftover

@@ -1,8 +1,18 @@
 //! What a plan leaves unwritten without refusing it.
+//!
+//! `compared` records what the planner's comparisons find, and `omitted` adds what follows from its decisions.
+
+mod compared;
+mod generated;
+mod omitted;
 
 use std::collections::BTreeMap;
 
 use model::{Refusal, ResourceId};
+
+pub(super) use compared::Comparison;
+pub use generated::report_reset_accounts;
+pub(super) use omitted::{complete, finalizers, lacks_finalizers};
 
 /// The differences that a plan found, and those that it cannot find.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -27,7 +37,8 @@ pub struct OpaqueValues {
 /// The digests of both sides of a value. A short secret can be guessed from them, so they are not printed.
 #[derive(Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct OpaqueDigests {
-    /// Of what Git has in its place, such as a token or ciphertext.
+    /// Of what Git has in its place, such as a token or ciphertext, and of the time of the last apply. So an
+    /// applier's write changes both digests.
     pub git: u64,
     pub live: u64,
 }
