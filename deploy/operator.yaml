@@ -63,7 +63,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [views.configbutler.ai]
-    resources: [branchstatuses, placementpreviews, refusalexplanations]
+    resources: [branchstatuses, gitchanges, placementpreviews, refusalexplanations]
     verbs: [get, list, watch]
 ---
 # Users who can edit a namespace can request previews and reviews.
@@ -550,6 +550,7 @@ spec:
               port: health
             initialDelaySeconds: 15
             periodSeconds: 20
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet:
               path: /readyz

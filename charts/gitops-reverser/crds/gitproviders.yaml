@@ -365,6 +365,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              knownKeys:
+                description: With generateWhenMissing, the public halves of the signing keys that the Secret is expected to have.
+                items:
+                  type: string
+                type: array
               lastHandledReconcileAt:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string

@@ -37,6 +37,9 @@ spec:
     - jsonPath: .status.appliedBy
       name: AppliedBy
       type: string
+    - jsonPath: .status.conditions[?(@.type=="InSync")].status
+      name: InSync
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -539,6 +542,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              knownKeys:
+                description: With generateWhenMissing, the public halves of the age keys that the Secret is expected to have.
+                items:
+                  type: string
+                type: array
               lastHandledReconcileAt:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
@@ -700,6 +708,28 @@ spec:
                       - object
                       type: object
                     type: array
+                  unlisted:
+                    description: Counts what those two lists have no room for. After a restart, what may have been among it is held back.
+                    items:
+                      description: The leftovers and refused fields of one watch that are only counted.
+                      properties:
+                        leftovers:
+                          description: The number of leftovers.
+                          format: int32
+                          type: integer
+                        objects:
+                          description: The type of the objects, followed by their namespace unless all are watched.
+                          type: string
+                        refusedFields:
+                          description: The number of refused fields.
+                          format: int32
+                          type: integer
+                      required:
+                      - leftovers
+                      - objects
+                      - refusedFields
+                      type: object
+                    type: array
                 type: object
               staleRecipientFiles:
                 description: Number of encrypted files whose recipients differ from their creation rule or, without one, from this target. Absent when there are none.
@@ -765,6 +795,62 @@ spec:
                 - from
                 - objects
                 - to
+                type: object
+              unwritten:
+                description: Changes that are not written. Absent when there are none; kubectl get refusals explains them.
+                properties:
+                  count:
+                    description: Number of unwritten changes.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  omitted:
+                    description: Number of further such changes.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  remembered:
+                    description: The first 20 of those that the operator could not find again after a restart.
+                    items:
+                      description: A change that is not written, or a period in which changes may have been missed.
+                      properties:
+                        deleted:
+                          description: Whether the object was deleted.
+                          type: boolean
+                        fields:
+                          description: The first 10 changed fields.
+                          items:
+                            type: string
+                          type: array
+                        message:
+                          description: What happened.
+                          type: string
+                        object:
+                          description: The object, as RESOURCE.GROUP NAMESPACE/NAME. Absent for a period.
+                          type: string
+                        reason:
+                          description: The reason of its refusal.
+                          type: string
+                        remedy:
+                          description: What to do.
+                          type: string
+                        since:
+                          description: When it was recorded, or the start of the period.
+                          format: date-time
+                          type: string
+                        until:
+                          description: End of the period.
+                          format: date-time
+                          type: string
+                      required:
+                      - message
+                      - reason
+                      - remedy
+                      - since
+                      type: object
+                    type: array
+                required:
+                - count
                 type: object
             type: object
         required:
