@@ -70,6 +70,32 @@ fn an_edit_that_an_apply_overwrites_returns_through_one_repair() {
 }
 
 #[test]
+fn leftovers_that_the_status_only_counts_stay_out_of_git_over_restarts() {
+    let mut sim = start_simulation(false);
+    let before = sim.git.objects(sim.git.tip());
+    for key in 0..70 {
+        sim.cluster
+            .edit("app", &format!("k{key}"), Some("x".to_owned()));
+    }
+    sim.settle();
+    sim.git.push("app", Some(&before["app"]));
+    let reverted = sim.git.tip();
+    sim.send(BranchMessage::PushNotice);
+    sim.end_cycle();
+    for _ in 0..3 {
+        for _ in 0..2 {
+            sim.list();
+            sim.settle();
+        }
+        assert_eq!(sim.git.tip(), reverted);
+        let counts = sim.shared_view().unlisted.into_values();
+        assert_eq!(Vec::from_iter(counts.map(|it| it.leftovers)), [6]);
+        sim.record_status();
+        sim.start();
+    }
+}
+
+#[test]
 fn a_field_that_an_apply_cannot_remove_is_a_leftover_and_stays_out_of_git() {
     let mut sim = start_simulation(false);
     sim.cluster.edit("app", "mine", Some("x".to_owned()));

@@ -109,41 +109,15 @@ fn a_snapshot_that_the_observer_does_not_answer_delays_edits_and_removes_nothing
 }
 
 #[test]
-fn leftovers_that_the_status_only_counts_stay_out_of_git_over_restarts() {
-    let mut sim = start_simulation();
-    let before = sim.git.objects(sim.git.tip());
-    for key in 0..70 {
-        sim.cluster
-            .edit("app", &format!("k{key}"), Some("x".to_owned()));
-    }
-    sim.cluster.edit("mistake", "key", Some("x".to_owned()));
-    catch_up(&mut sim);
-    sim.git.push("app", Some(&before["app"]));
-    sim.git.push("mistake", None);
-    let reverted = sim.git.tip();
-    sim.send(BranchMessage::PushNotice);
-    sim.end_cycle();
-    for _ in 0..3 {
-        for _ in 0..2 {
-            sim.list();
-            sim.settle();
-        }
-        assert_eq!(sim.git.tip(), reverted);
-        let counts = sim.shared_view().unlisted.into_values();
-        assert_eq!(Vec::from_iter(counts.map(|it| it.leftovers)), [7]);
-        sim.record_status();
-        sim.start();
-    }
-}
-
-#[test]
-fn a_difference_that_may_be_an_unlisted_refused_field_is_listed_as_one() {
+fn differences_that_may_be_unlisted_entries_are_held_back_and_listed() {
     let mut sim = start_simulation();
     let first = sim.git.tip();
     sim.cluster.edit("app", "image", Some("2".to_owned()));
     sim.record_status();
     let group = sim.status.unlisted.entry("configmaps team-a".to_owned());
-    group.or_default().refused_fields = 1;
+    let counts = group.or_default();
+    (counts.leftovers, counts.refused_fields) = (1, 1);
+    sim.cluster.edit("mistake", "key", Some("x".to_owned()));
     sim.start();
     catch_up(&mut sim);
     let view = sim.shared_view();
