@@ -87,6 +87,10 @@ fn two_operators_on_one_folder_do_not_start_a_commit_loop() {
         assert_eq!(repository.commits("main").unwrap(), commits);
     };
     quiet(one);
+    one.0
+        .conditions(TEAM, "gittarget/demo")
+        .wait_for("InSync", ["Unknown", "GitAhead", "shared"])
+        .unwrap();
     // An edit of something else leaves the document as it is.
     one.apply("own", "first");
     wait_value(&repository, "own", "first");
