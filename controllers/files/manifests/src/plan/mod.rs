@@ -124,7 +124,9 @@ pub fn plan(
     let is_planned = mode != Mode::Inspect;
     let mut generations = generations::Resolved::default();
     let mut supplied = supplied::SuppliedFields::default();
-    let mut outcome = match folder.accept() {
+    let verdict = folder.accept();
+    let mut accepted = verdict.as_ref().ok().copied();
+    let mut outcome = match verdict {
         Err(issues) => refused(issues, &desired_changes),
         Ok(folder) if is_planned && is_mixed => Outcome {
             folder: FolderVerdict::Accepted(folder.facts().clone()),
@@ -147,9 +149,9 @@ pub fn plan(
                 .plan(&desired_changes)?
         }
     };
-    folder.give_cache(cache);
     outcome.layout = folder.layout();
     if mode == Mode::Explain {
+        folder.give_cache(cache);
         let ground = PlanContext {
             tree,
             folder,
@@ -158,21 +160,20 @@ pub fn plan(
             namespaces: &namespaces,
         };
         outcome.explanations = explain::explain(&outcome, &desired_changes, ground)?;
-        let mut cache = folder.take_cache();
-        if !outcome.edits.is_empty()
-            && let Ok(folder) = folder.accept()
-        {
+        cache = folder.take_cache();
+        accepted = folder.accept().ok();
+        if let Some(folder) = accepted {
             outcome.renames = generations::renames(tree, folder, &outcome.edits, &mut cache)?;
         }
-        folder.give_cache(cache);
     }
     generations.complete(&mut outcome);
     supplied.complete(&mut outcome, mode);
     annotations::report(&mut outcome, &desired_changes);
-    if let Ok(folder) = folder.accept() {
+    if let Some(folder) = accepted {
         let rendered = RenderedFolder::of(folder, tree, policy);
         unwritten::complete(&mut outcome, (intents, &desired_changes), tree, rendered)?;
     }
+    folder.give_cache(cache);
     Ok(outcome)
 }
 
