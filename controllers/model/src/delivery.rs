@@ -122,7 +122,7 @@ pub struct Snapshot {
     pub gap: Option<Gap>,
 }
 
-/// News about which objects of a collection a controller owns. Such objects are not mirrored.
+/// News about which objects of a collection are not mirrored, because a controller owns them or they are malformed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Adoption {
     /// All of them, as of a list.
@@ -131,6 +131,8 @@ pub enum Adoption {
     Adopted(ResourceId),
     /// An owned object has lost its controller, or is gone.
     Released(ResourceId),
+    /// All objects that cannot be read, each with its problem.
+    Malformed(Vec<(ResourceId, String)>),
 }
 
 impl Delivery {

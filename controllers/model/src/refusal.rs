@@ -83,6 +83,8 @@ vocabulary!(
         UnknownType = "UnknownType",
         /// A controller owns the object, so its document is not updated.
         ControllerOwned = "ControllerOwned",
+        /// The object cannot be read.
+        Malformed = "Malformed",
         /// Git no longer has an object or field that is still live.
         Leftover = "Leftover",
         /// A removal in a shared folder may not be a user's.

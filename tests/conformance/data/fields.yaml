@@ -284,6 +284,22 @@ GitTarget:
   - {path: "status.unobservedDeletions.from", type: "string", required: true, list: status}
   - {path: "status.unobservedDeletions.objects", type: "[]string", required: true, list: status}
   - {path: "status.unobservedDeletions.to", type: "string", required: true, list: status}
+  - {path: "status.unwritten", type: "Object", list: status}
+  - {path: "status.unwritten.count", type: "integer", required: true, list: status}
+  - {path: "status.unwritten.omitted", type: "integer", list: status}
+  - {path: "status.unwritten.remembered", type: "[]Object", list: status}
+  - {path: "status.unwritten.remembered[].deleted", type: "boolean", list: status}
+  - {path: "status.unwritten.remembered[].fields", type: "[]string", list: status}
+  - {path: "status.unwritten.remembered[].message", type: "string", required: true, list: status}
+  - {path: "status.unwritten.remembered[].object", type: "string", list: status}
+  - {path: "status.unwritten.remembered[].reason", type: "string", required: true, list: status}
+  - {path: "status.unwritten.remembered[].remedy", type: "string", required: true, list: status}
+  - {path: "status.unwritten.remembered[].since", type: "string", required: true, list: status}
+  - {path: "status.unwritten.remembered[].until", type: "string", list: status}
+  - {path: "status.sharing.unlisted", type: "[]Object", list: status}
+  - {path: "status.sharing.unlisted[].leftovers", type: "integer", required: true, list: status}
+  - {path: "status.sharing.unlisted[].objects", type: "string", required: true, list: status}
+  - {path: "status.sharing.unlisted[].refusedFields", type: "integer", required: true, list: status}
 
 WatchRule:
   - {path: "spec.gitTargetRef", type: "Object", required: true, list: field table}

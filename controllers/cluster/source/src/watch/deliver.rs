@@ -261,21 +261,19 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.report_adoption(pipeline).await
     }
 
-    /// Reports changes in controller ownership to the sink.
+    /// Reports news about owned and malformed objects to the sink.
     pub(super) async fn report_adoption(&self, pipeline: &mut Pipeline) -> Flow {
-        let Some(adoption) = pipeline.session.take_adoption() else {
-            return Ok(());
-        };
-        if matches!(adoption, Adoption::Adopted(_)) {
-            // The object's creation may still wait for its author, and without it there is no document to report.
-            Box::pin(self.all_accepted(pipeline)).await?;
+        while let Some(adoption) = pipeline.session.take_adoption() {
+            if matches!(adoption, Adoption::Adopted(_)) {
+                // The object's creation may still wait for its author, and without it there is no document to report.
+                Box::pin(self.all_accepted(pipeline)).await?;
+            }
+            let (target, collection) = (self.target.clone(), self.collection.clone());
+            let sending = self.sink.adoption(target, collection, adoption);
+            let result = self.cancel.run_until_cancelled(sending).await;
+            self.check(result.ok_or(Ended::Terminal(WatchEnd::Stopped))?)?;
         }
-        let (target, collection) = (self.target.clone(), self.collection.clone());
-        let sending = self.sink.adoption(target, collection, adoption);
-        match self.cancel.run_until_cancelled(sending).await {
-            Some(result) => self.check(result),
-            None => Err(Ended::Terminal(WatchEnd::Stopped)),
-        }
+        Ok(())
     }
 
     /// Waits for a call to the sink, and reports the watch as blocked while intake is paused.

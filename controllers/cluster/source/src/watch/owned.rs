@@ -1,6 +1,7 @@
 //! Tracks the objects that a controller owns, so that the branch writer can report those that have a document.
+//! It also reports the malformed ones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Adoption, LeftOut, ResourceId};
 
@@ -12,10 +13,19 @@ pub(super) struct Owned {
     /// The objects that were reported as owned.
     objects: BTreeSet<ResourceId>,
     adoption: Option<Adoption>,
+    malformed: BTreeMap<ResourceId, String>,
+    /// Whether `malformed` has changed since it was reported.
+    has_malformed_news: bool,
 }
 
 impl Owned {
-    pub(super) fn listed(&mut self, objects: BTreeSet<ResourceId>) {
+    pub(super) fn listed(
+        &mut self,
+        objects: BTreeSet<ResourceId>,
+        malformed: BTreeMap<ResourceId, String>,
+    ) {
+        self.has_malformed_news = !malformed.is_empty();
+        self.malformed = malformed;
         self.objects.clone_from(&objects);
         self.adoption = Some(Adoption::Listed(objects));
     }
@@ -39,6 +49,13 @@ impl Owned {
             } => (id, matches!(reason, LeftOut::ControllerOwned { .. })),
             Classified::LeftOut { id: None, .. } => return,
         };
+        self.has_malformed_news |= match object {
+            Classified::LeftOut {
+                reason: LeftOut::Malformed { problem },
+                ..
+            } if !is_deleted => self.malformed.insert(id.clone(), problem.clone()).is_none(),
+            _ => self.malformed.remove(id).is_some(),
+        };
         if is_owned {
             if !is_deleted && mirrored.contains(id) && self.objects.insert(id.clone()) {
                 self.adoption = Some(Adoption::Adopted(id.clone()));
@@ -49,6 +66,9 @@ impl Owned {
     }
 
     pub(super) fn take_adoption(&mut self) -> Option<Adoption> {
-        self.adoption.take()
+        self.adoption.take().or_else(|| {
+            let is_due = std::mem::take(&mut self.has_malformed_news);
+            is_due.then(|| Adoption::Malformed(self.malformed.clone().into_iter().collect()))
+        })
     }
 }

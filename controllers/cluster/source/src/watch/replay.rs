@@ -133,6 +133,20 @@ impl Replay {
         owned.map(|(id, _)| id.clone()).collect()
     }
 
+    /// Returns the objects that cannot be read, each with its problem.
+    pub(super) fn malformed(&self) -> BTreeMap<ResourceId, String> {
+        let malformed = self
+            .objects
+            .iter()
+            .filter_map(|(id, replayed)| match replayed {
+                Replayed::LeftOut(LeftOut::Malformed { problem }) => {
+                    Some((id.clone(), problem.clone()))
+                }
+                _ => None,
+            });
+        malformed.collect()
+    }
+
     /// Builds the snapshot. Entries of `before` are kept for objects that still wait for finalizers, and for left-out
     /// objects whose documents are protected.
     pub(super) fn finish(

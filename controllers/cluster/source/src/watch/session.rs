@@ -3,7 +3,7 @@
 //! It has no connection, clock or sink. The loop feeds it events in order and delivers the results. The cursor advances
 //! only after a delivery is accepted, so anything lost in between is received again.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
@@ -132,6 +132,7 @@ enum Accepted {
     Snapshot {
         memory: KnownObjects,
         owned: BTreeSet<ResourceId>,
+        malformed: BTreeMap<ResourceId, String>,
         removals: Vec<SeenRemoval>,
         resource_version: String,
     },
@@ -387,11 +388,12 @@ impl Session {
             Accepted::Snapshot {
                 memory,
                 owned,
+                malformed,
                 removals,
                 resource_version,
             } => {
                 self.memory = memory;
-                self.owned.listed(owned);
+                self.owned.listed(owned, malformed);
                 self.interrupted_at = None;
                 self.deferred = removals.into();
                 self.phase = Phase::Live {
@@ -408,7 +410,7 @@ impl Session {
             Phase::Replaying(replay) => replay,
             Phase::Live { .. } => Replay::default(),
         };
-        let owned = replay.owned();
+        let (owned, malformed) = (replay.owned(), replay.malformed());
         let (set, memory, removals) = replay.finish(&self.memory);
         Step::Snapshot {
             set,
@@ -416,6 +418,7 @@ impl Session {
             receipt: Receipt(Accepted::Snapshot {
                 memory,
                 owned,
+                malformed,
                 removals,
                 resource_version,
             }),

@@ -467,7 +467,7 @@ fn adoption_and_release_are_reported_once() {
         let adoption = match session.0.take_adoption() {
             Some(Adoption::Adopted(id)) => format!("adopted {}", id.name),
             Some(Adoption::Released(id)) => format!("released {}", id.name),
-            Some(Adoption::Listed(_)) => "listed".to_owned(),
+            Some(Adoption::Listed(_) | Adoption::Malformed(_)) => "listed".to_owned(),
             None => String::new(),
         };
         assert_eq!(adoption, expected);

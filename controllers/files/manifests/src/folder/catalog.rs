@@ -51,6 +51,12 @@ impl TypeCatalog {
         self.groups.get(group)?.get(kind)
     }
 
+    /// Returns whether documents can be joined with the objects of a type.
+    pub fn knows(&self, type_id: &TypeId) -> bool {
+        let kinds = self.groups.get(&*type_id.group);
+        kinds.is_some_and(|kinds| kinds.values().any(|it| it.type_id == *type_id))
+    }
+
     /// Returns the kinds that are missing or different in another catalog.
     pub(super) fn kinds_unlike<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a str> {
         self.groups.iter().flat_map(move |(group, kinds)| {

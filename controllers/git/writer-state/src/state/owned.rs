@@ -26,7 +26,25 @@ impl BranchState {
         let Some(target) = self.targets.get_mut(key) else {
             return;
         };
+        if matches!(adoption, Adoption::Listed(_) | Adoption::Malformed(_)) {
+            target.record.resolve_all(|it| {
+                it.refusal.code == RefusalCode::Malformed
+                    && it
+                        .refusal
+                        .object
+                        .as_ref()
+                        .is_some_and(|id| collection.holds(id))
+            });
+        }
         let objects = match adoption {
+            Adoption::Malformed(objects) => {
+                for (id, problem) in objects {
+                    target
+                        .record
+                        .insert(entries::malformed(self.step_time, &id, &problem));
+                }
+                return;
+            }
             Adoption::Listed(objects) => {
                 let is_released = |id: &ResourceId| collection.holds(id) && !objects.contains(id);
                 target.unchecked_owned.retain(|id, _| !is_released(id));

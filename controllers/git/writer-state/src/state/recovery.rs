@@ -196,10 +196,12 @@ impl Recovery {
         seen.is_some_and(|seen| seen.contains(&Version::of(&delivery.change)))
     }
 
-    /// Forgets the recovered states of a collection, which its snapshot supersedes.
-    pub(super) fn forget_seen(&mut self, snapshot: &Snapshot) {
-        self.seen
-            .retain(|(target, id), _| *target != snapshot.target || !snapshot.collection.holds(id));
+    /// Forgets the recovered states of a collection, which its snapshot supersedes. Returns their objects.
+    pub(super) fn forget_seen(&mut self, snapshot: &Snapshot) -> Vec<ResourceId> {
+        let seen = self.seen.extract_if(.., |(target, id), _| {
+            *target == snapshot.target && snapshot.collection.holds(id)
+        });
+        seen.map(|((_, id), _)| id).collect()
     }
 
     fn see(&mut self, delivery: &Delivery) {

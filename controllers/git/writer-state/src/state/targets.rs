@@ -28,6 +28,8 @@ pub struct TargetState {
     pub(super) baselines: Baselines,
     /// The objects whose documents others have changed, until they are compared or applied.
     pub(super) uncompared: BTreeSet<ResourceId>,
+    /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
+    pub(super) replayed: BTreeSet<ResourceId>,
     /// The last write that was published or needed no commit.
     pub(super) last_written: Option<super::WriteId>,
     /// Progress of each collection's first snapshot. Shared with the view, which is rebuilt after every event.
@@ -236,6 +238,7 @@ impl TargetState {
             reported_gaps: BTreeMap::new(),
             baselines: Baselines::default(),
             uncompared: BTreeSet::new(),
+            replayed: BTreeSet::new(),
             last_written: None,
             collections: Arc::default(),
             retained: BTreeMap::new(),

@@ -251,7 +251,10 @@ impl BranchState {
     pub(super) fn queue_snapshot(&mut self, now: Now, mut snapshot: Snapshot) {
         self.close_window(now);
         self.gaps.carry_over(&mut snapshot);
-        self.recovery.forget_seen(&snapshot);
+        let replayed = self.recovery.forget_seen(&snapshot);
+        if let Some(target) = self.targets.get_mut(&snapshot.target) {
+            target.replayed.extend(replayed);
+        }
         self.supersede_removals(&snapshot);
         let Some(target) = self.targets.config(&snapshot.target) else {
             return;

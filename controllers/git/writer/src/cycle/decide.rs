@@ -268,8 +268,11 @@ impl Cycle<'_> {
         if let (Some(unobserved), Ok(folder)) =
             (self.request.unobserved.get(&target.key), folder.accept())
         {
+            // Before discovery, no document belongs to an object.
+            let is_removed =
+                |id: &&ResourceId| policy.catalog.knows(&id.type_id) && !folder.contains(id);
             scan.removed
-                .extend(unobserved.iter().filter(|id| !folder.contains(id)).cloned());
+                .extend(unobserved.iter().filter(is_removed).cloned());
         }
         if let Some(encryption) = keyring.encryption(&target.key) {
             let stale = folders

@@ -127,12 +127,12 @@ impl Writer {
             tree
         });
         let after: Vec<Tree> = after.collect();
-        // Only a delete may still be pending: it waits while its folder is refused, and such a folder is unchanged.
+        // A change may still be pending only while its folder is refused, and such a folder is unchanged.
         let unchanged = (0..scenarios.len()).filter(|at| before[*at] == after[*at]);
         let intents = unchanged.flat_map(|at| &scenarios[at].case.intents);
-        let deletes = intents.filter(|intent| matches!(intent, Intent::Remove { .. }));
+        let changes = intents.filter(|intent| !matches!(intent, Intent::Sweep { .. }));
         assert!(
-            unpublished <= deletes.count(),
+            unpublished <= changes.count(),
             "from {}",
             scenarios[0].title
         );

@@ -51,7 +51,8 @@ fn every_sample_is_accepted() -> Result<()> {
             "COMMIT",
             "PENDING",
             "AGE",
-            "APPLIEDBY"
+            "APPLIEDBY",
+            "INSYNC"
         ]
     );
     let wide = cluster

@@ -102,6 +102,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         RefusalCode::ParentNotMerged => Some("pull requests"),
         RefusalCode::ControllerOwned
         | RefusalCode::Leftover
+        | RefusalCode::Malformed
         | RefusalCode::RemovalWithheld
         | RefusalCode::HistoryUnavailable
         | RefusalCode::Suspended

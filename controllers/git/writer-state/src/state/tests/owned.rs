@@ -61,3 +61,15 @@ fn an_object_that_is_adopted_before_its_first_commit_is_reported_after_the_push(
     sim.advance(5_000);
     assert_eq!(scan(&mut sim, &["x"]), ["x"]);
 }
+
+#[test]
+fn a_malformed_object_is_reported_until_the_watch_can_read_it() {
+    let mut sim = Simulation::settled();
+    for objects in [
+        vec![(id("x"), "it is nested too deeply".to_owned())],
+        vec![],
+    ] {
+        report(&mut sim, Adoption::Malformed(objects.clone()));
+        assert_eq!(sim.target_view().unwritten.total(), objects.len());
+    }
+}

@@ -211,3 +211,14 @@ fn the_view_of_a_large_record_is_bounded_has_every_reason_and_is_not_rebuilt_by_
     sim.drain();
     assert!(Arc::ptr_eq(&view, &sim.target_view().unwritten));
 }
+
+#[test]
+fn a_document_that_an_outdated_journal_brings_back_is_recorded() {
+    let mut sim = listed();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.kill(false);
+    sim.drain();
+    sim.snapshot(None, &["x", "never-applied"]);
+    sim.drain();
+    assert_eq!(sim.reasons(), ["HistoryUnavailable"]);
+}

@@ -148,6 +148,16 @@ pub(super) fn truncated(now: Now, count: usize) -> Unwritten {
     found(now, UnwrittenKind::Period, refusal)
 }
 
+pub(crate) fn malformed(now: Now, id: &ResourceId, problem: &str) -> Unwritten {
+    let message = format!("the object is not mirrored, because {problem}");
+    let remedy = "change the object, or leave it out with the rule's selector";
+    found(
+        now,
+        UnwrittenKind::State,
+        refusal(RefusalCode::Malformed, Some(id), &message, remedy),
+    )
+}
+
 pub(crate) fn controller_owned(now: Now, id: &ResourceId) -> Unwritten {
     let refusal = refusal(
         RefusalCode::ControllerOwned,

@@ -188,6 +188,21 @@ impl TargetState {
                 self.record.insert(entry);
             }
         }
+        // An outdated journal brings back the document of an object that was deleted since. A gap reports that itself.
+        let is_reported =
+            self.config.prune == manifests::PruneMode::OnEvent && snapshot.gap.is_none();
+        for id in self.replayed.extract_if(.., is_listed) {
+            if is_reported
+                && verdict.retained.contains(&id)
+                && !self.record.has(&id, |it| it.is_deletion)
+            {
+                let cause = "the journal had an earlier change of it and lacked its deletion";
+                let refusal =
+                    entries::kept_document(model::RefusalCode::HistoryUnavailable, &id, cause);
+                self.record
+                    .insert(entries::found(now, UnwrittenKind::Deletion, refusal));
+            }
+        }
         self.baselines
             .forget(|id| is_listed(id) && !live.contains(id));
         if !verdict.findings.was_stale {
