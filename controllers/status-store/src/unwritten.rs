@@ -37,7 +37,7 @@ pub enum UnwrittenKind {
     Fields,
     /// A state of the object, for as long as the watch or the applier reports it.
     State,
-    /// Unknown changes. It ends after a day.
+    /// Unknown changes. With a period, it ends a day after that.
     Period,
 }
 
@@ -68,7 +68,9 @@ impl Unwritten {
         match self.kind {
             // The checkpoint keeps the period of a deletion that was not observed.
             UnwrittenKind::Deletion => self.period.is_none(),
-            UnwrittenKind::Fields | UnwrittenKind::Period => true,
+            UnwrittenKind::Fields => true,
+            // Without a period, it stands for entries that the status counts.
+            UnwrittenKind::Period => self.period.is_some(),
             UnwrittenKind::Refused | UnwrittenKind::Omitted | UnwrittenKind::State => {
                 self.is_deletion
             }

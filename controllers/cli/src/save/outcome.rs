@@ -55,7 +55,9 @@ impl Outcome {
             )
         });
         let is_unwritten = self.reason() == Some(Reason::FinalizeFailed)
-            || lag.is_some_and(|it| it.status == "False")
+            || lag.is_some_and(|it| {
+                it.status == "False" && it.reason != Reason::Progressing.as_str()
+            })
             || recent.iter().any(is_missing);
         let is_open = self.target.is_none()
             || lag.is_some()

@@ -54,7 +54,13 @@ pub struct CycleRequest {
     /// For each folder, the objects whose reports end with their documents. A scan finds out which have no document.
     #[serde(default, with = "crate::record::as_pairs")]
     pub unobserved: BTreeMap<TargetKey, Vec<ResourceId>>,
+    /// What is watched for each folder that is not shared.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub watched: BTreeMap<TargetKey, Watched>,
 }
+
+/// Collections, each with the type that it is read as.
+pub type Watched = Arc<Vec<(model::Collection, Arc<model::ServedType>)>>;
 
 /// Result of one Git cycle.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -75,6 +81,9 @@ pub struct CycleOutcome {
     /// For each folder whose files others have changed, the objects that it now renders differently.
     #[serde(default, with = "crate::record::as_pairs")]
     pub changed_by_others: BTreeMap<TargetKey, BTreeSet<ResourceId>>,
+    /// Those of them that were found to match the cluster.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub agreeing: BTreeMap<TargetKey, BTreeSet<ResourceId>>,
     /// Results of folder scans.
     pub folders: Vec<FolderScan>,
     /// Pending writes that were reapplied to a newer tip.

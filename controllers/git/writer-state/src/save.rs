@@ -136,7 +136,7 @@ impl SaveWrite {
             Some(DraftResult::Classified(verdict)) => {
                 let left_out = verdict.details.left_out.first_key_value();
                 let refusals = verdict.refused.values().filter(is_unwritten);
-                describe_refusals(refusals.chain(verdict.details.omitted.values())).or_else(|| {
+                describe_refusals(refusals).or_else(|| {
                     left_out
                         .map(|(object, why)| format!("{object} was not written: {}", why.message))
                 })

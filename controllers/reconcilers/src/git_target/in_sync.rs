@@ -101,7 +101,7 @@ fn describe(uncompared: &Uncompared, is_shared: bool) -> String {
     match is_shared {
         true => format!("Git has {what}"),
         false => format!(
-            "Git has {what}; apply them, or the next edit or snapshot of those objects replaces them"
+            "Git has {what}; apply them, or set the annotation reconcile.configbutler.ai/requestedAt to write the live state over them"
         ),
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
         .into_iter()
         .chain(objects)
         .take(MAX_REMEMBERED)
-        .map(|it| for_status(it))
+        .map(|it| for_status(it, &observed.sensitivity))
         .collect();
     (record.total() > 0).then(|| crd::Unwritten {
         count: count(record.total()),
@@ -64,12 +64,23 @@ fn stored(observed: &Observed) -> Option<&crd::Unwritten> {
         .filter(|_| observed.request.is_none())
 }
 
-fn for_status(entry: &Unwritten) -> UnwrittenChange {
+fn for_status(entry: &Unwritten, sensitivity: &model::Sensitivity) -> UnwrittenChange {
+    // Whoever may read the target need not be allowed to see the keys of a Secret.
+    let is_sensitive = entry
+        .refusal
+        .object
+        .as_ref()
+        .is_some_and(|id| sensitivity.is_sensitive(&id.type_id));
     let short = |text: &String| text[..text.floor_char_boundary(MAX_TEXT)].to_owned();
     UnwrittenChange {
         object: entry.refusal.object.as_ref().map(ToString::to_string),
         deleted: entry.is_deletion.then_some(true),
-        fields: entry.fields.iter().map(short).collect(),
+        fields: entry
+            .fields
+            .iter()
+            .filter(|_| !is_sensitive)
+            .map(short)
+            .collect(),
         reason: entry.refusal.code.to_string(),
         message: short(&entry.refusal.message),
         remedy: short(&entry.refusal.remedy),

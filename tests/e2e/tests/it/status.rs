@@ -330,3 +330,29 @@ fn a_deletion_during_a_suspension_is_reported_across_a_restart_until_its_object_
     wait(&env, ["True", "Succeeded", ""]);
     assert_eq!(gauge(), 0.0);
 }
+
+#[test]
+fn a_commit_makes_in_sync_unknown_until_git_and_the_cluster_agree() {
+    let options = EnvOptions::default();
+    let env = start_without_mirror(&options, &["drifted".to_owned()]);
+    env.apply_mirror(&options).unwrap();
+    let text = env.wait_file(&path("drifted"), |_| true).unwrap();
+    let clone = env.git.clone(REPOSITORY).unwrap();
+    for (value, expected) in [
+        ("pushed", ["Unknown", "GitAhead", "/drifted"]),
+        ("live", ["True", "Succeeded", ""]),
+    ] {
+        clone.pull().unwrap();
+        clone
+            .write(&path("drifted"), text.replace("live", value).as_str())
+            .unwrap();
+        clone.commit("Change a value").unwrap();
+        clone.push().unwrap();
+        // The push of another object finds the commit.
+        env.admin.apply(&config_map(value).to_string()).unwrap();
+        env.wait_file(&path(value), |_| true).unwrap();
+        env.conditions(TEAM, "gittarget/demo")
+            .wait_for("InSync", expected)
+            .unwrap();
+    }
+}

@@ -220,7 +220,7 @@ fn an_edit_of_what_cannot_be_compared_changes_only_the_live_digest_or_is_reporte
             "{code}"
         );
         let (_, applied) = opaque(&mut repo, &edited.replace("2026", "2027"));
-        assert_ne!(applied.git, before.git, "{code}");
+        assert_ne!(applied.apply, before.apply, "{code}");
 
         share(&mut repo);
         for changed in [vec![], vec![FieldPath::of_keys(&["data", "v"])]] {

@@ -179,7 +179,7 @@ impl Changes {
             let refusal = verdict
                 .refused
                 .get(id)
-                .or(details.omitted.get(id))
+                .or(additions.omission(verdict, id))
                 .or(opaque.map(|it| &it.refusal));
             let cause = (refusal.map(Cause::from))
                 .or_else(|| details.left_out.get(id).cloned())

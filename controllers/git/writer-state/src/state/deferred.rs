@@ -82,7 +82,8 @@ impl BranchState {
                     is_full: false,
                     refused: refused.clone(),
                 });
-            queue.is_full |= used + edits.bytes > self.settings.buffer_limit;
+            // A target takes at most half of what the others leave.
+            queue.is_full |= used + queue.bytes + 2 * edits.bytes > self.settings.buffer_limit;
             if !queue.is_full {
                 queue.objects += edits.len();
                 queue.bytes += edits.bytes;

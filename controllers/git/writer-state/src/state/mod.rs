@@ -491,6 +491,7 @@ impl BranchState {
             history: self.applies.history_queries(&self.targets),
             shared: self.applies.shared_folders(&self.writes),
             unobserved: self.document_queries(),
+            watched: self.targets.watched(),
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;

@@ -61,7 +61,7 @@ impl BranchState {
         }
         for (key, objects) in &outcome.changed_by_others {
             if let Some(target) = self.targets.get_mut(key) {
-                target.note_changed_by_others(objects);
+                target.note_changed_by_others(objects, outcome.agreeing.get(key));
             }
         }
         for scan in &outcome.folders {
@@ -251,15 +251,16 @@ impl BranchState {
         let additions = match self.targets.get_mut(&key) {
             Some(target) => target.record_verdict(now, draft, &verdict),
             // The target has left, but the outcome of its last changes is still reported.
-            None => Additions {
-                news: verdict.refused.values().cloned().collect(),
-                ..Additions::default()
-            },
+            None => Additions::unrecorded(&verdict),
         };
         self.changes.note_verdict(draft, &verdict, &additions);
-        if let Some(cause) =
-            describe_refusals(additions.opaque_edits.values().map(|it| &it.refusal))
-        {
+        let omitted = verdict
+            .details
+            .omitted
+            .keys()
+            .filter_map(|id| additions.omission(&verdict, id));
+        let unwritten = omitted.chain(additions.opaque_edits.values().map(|it| &it.refusal));
+        if let Some(cause) = describe_refusals(unwritten) {
             self.saves
                 .fail_writes(&key, |write| write == draft.id, &cause);
         }

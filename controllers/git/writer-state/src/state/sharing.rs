@@ -121,7 +121,7 @@ impl BranchState {
             match withheld {
                 Some(entry)
                     if entry.is_deletion && target.config.prune == manifests::PruneMode::Never => {}
-                Some(entry) => self.ls_remote_wanted |= target.record.insert(entry),
+                Some(entry) => self.ls_remote_wanted |= target.record.insert_partial(entry),
                 None => {
                     target.uncompared.remove(id);
                 }

@@ -7,7 +7,7 @@ use model::{Collection, CommitId, FolderPath, Layout, Millis, Now, ResourceId, T
 use status_store::{CollectionProgress, FolderState, LayoutView, Retention, UnwrittenKind};
 
 use super::unwritten::{Baselines, Record, is_planned};
-use crate::cycle::FolderScan;
+use crate::cycle::{FolderScan, Watched};
 use crate::message::TargetConfig;
 
 /// State of one target.
@@ -30,6 +30,7 @@ pub struct TargetState {
     pub(super) uncompared: BTreeSet<ResourceId>,
     /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
     pub(super) replayed: BTreeSet<ResourceId>,
+    watched: Watched,
     /// The last write that was published or needed no commit.
     pub(super) last_written: Option<super::WriteId>,
     /// Progress of each collection's first snapshot. Shared with the view, which is rebuilt after every event.
@@ -97,6 +98,16 @@ impl Targets {
         self.states
             .values()
             .map(|state| Arc::clone(&state.config))
+            .collect()
+    }
+
+    /// Returns what is watched for each folder that is not shared.
+    pub(super) fn watched(&self) -> BTreeMap<TargetKey, Watched> {
+        let unshared = self
+            .all()
+            .filter(|(_, it)| it.config.coordination.is_none());
+        unshared
+            .map(|(key, it)| (key.clone(), Arc::clone(&it.watched)))
             .collect()
     }
 
@@ -169,6 +180,7 @@ impl Targets {
             return;
         };
         Arc::make_mut(&mut state.collections).remove(collection);
+        Arc::make_mut(&mut state.watched).retain(|(it, _)| it != collection);
         state.retained.remove(collection);
         state.lost.remove(collection);
         state.unchecked_owned.retain(|id, _| !collection.holds(id));
@@ -186,8 +198,12 @@ impl Targets {
     }
 
     /// Records a new snapshot of the collection, which restores its dropped changes.
-    pub(super) fn note_queued(&mut self, key: &TargetKey, collection: &Collection) {
-        if let Some(state) = self.states.get_mut(key) {
+    pub(super) fn note_queued(&mut self, snapshot: &model::Snapshot) {
+        let collection = &snapshot.collection;
+        if let Some(state) = self.states.get_mut(&snapshot.target) {
+            let watched = Arc::make_mut(&mut state.watched);
+            watched.retain(|(it, _)| it != collection);
+            watched.push((collection.clone(), Arc::clone(&snapshot.served)));
             state.lost.remove(collection);
             Arc::make_mut(&mut state.collections)
                 .entry(collection.clone())
@@ -239,6 +255,7 @@ impl TargetState {
             baselines: Baselines::default(),
             uncompared: BTreeSet::new(),
             replayed: BTreeSet::new(),
+            watched: Arc::default(),
             last_written: None,
             collections: Arc::default(),
             retained: BTreeMap::new(),

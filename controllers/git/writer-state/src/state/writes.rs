@@ -259,8 +259,7 @@ impl BranchState {
         let Some(target) = self.targets.config(&snapshot.target) else {
             return;
         };
-        self.targets
-            .note_queued(&snapshot.target, &snapshot.collection);
+        self.targets.note_queued(&snapshot);
         if target.suspended {
             self.targets
                 .note_lost(&snapshot.target, snapshot.collection);

@@ -4,6 +4,7 @@
 //! ends, so two jobs cannot run at once. The input is a [`CycleRequest`] and the result a [`CycleOutcome`]; both are
 //! plain values. Retry timing and cooldowns belong to the state machine.
 
+mod agreement;
 mod batch;
 mod cycle_error;
 mod decide;

@@ -83,6 +83,7 @@ impl GitContext {
         if result.is_ok() && cycle.pending.is_empty() {
             cycle.release_baselines();
         }
+        cycle.find_agreeing();
         cycle.scan_remaining();
         cycle.forget_folders();
         if result.is_ok() && cycle.pending.is_empty() && cycle.git.renew_worn_store() {

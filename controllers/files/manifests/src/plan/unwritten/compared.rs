@@ -43,7 +43,8 @@ impl Differences {
 impl OpaqueDigests {
     pub(super) fn of(object: &DesiredObject, git: &impl Serialize, live: &impl Serialize) -> Self {
         Self {
-            git: Digest::of(&(git, object.applied_at())).short(),
+            git: Digest::of(git).short(),
+            apply: Digest::of(&object.applied_at()).short(),
             live: Digest::of(live).short(),
         }
     }

@@ -37,9 +37,10 @@ pub struct OpaqueValues {
 /// The digests of both sides of a value. A short secret can be guessed from them, so they are not printed.
 #[derive(Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct OpaqueDigests {
-    /// Of what Git has in its place, such as a token or ciphertext, and of the time of the last apply. So an
-    /// applier's write changes both digests.
+    /// Of what Git has in its place, such as a token or ciphertext.
     pub git: u64,
+    /// Of the time of the last apply.
+    pub apply: u64,
     pub live: u64,
 }
 

@@ -162,7 +162,7 @@ fn edits_beyond_the_limit_are_refused_and_pause_no_other_target() {
         sim.send(delivery("a", "x", version, "alice"));
         sim.refuse_all();
     }
-    assert!((50..64).contains(&sim.unsettled.len()));
+    assert!((25..32).contains(&sim.unsettled.len()));
     assert_eq!(
         [1, 100].map(|it| sim.reports.shown(it)),
         ["Pending", "UnsupportedContent"]

@@ -93,11 +93,11 @@ fn an_omitted_edit_is_recorded_with_its_author_until_it_is_written() {
 
 #[test]
 fn an_omitted_object_causes_no_snapshot_that_would_revert_a_commit() {
-    for (changed, is_rechecked) in [("x", true), ("other", false)] {
+    for (changed, is_rechecked) in [(&[][..], true), (&["x"], false), (&["other"], false)] {
         let mut sim = listed();
         sim.send(delivery("a", "x", 1, "alice"));
         sim.omit(["x"]);
-        sim.fetch(&[changed], &[]);
+        sim.fetch(changed, &[]);
         assert_eq!(!sim.target_view().resync_needed.is_empty(), is_rechecked);
     }
 }
@@ -118,17 +118,18 @@ fn a_pushed_change_is_uncompared_until_its_object_is_planned() {
 fn an_opaque_value_is_recorded_while_it_differs_from_the_applied_one() {
     let mut sim = listed();
     let cases = [
-        (1, 1, 0, "Unchanged"),
-        (1, 2, 1, "UnknownType"),
-        (1, 2, 1, "Unchanged"),
-        (1, 1, 0, "Unchanged"),
-        (2, 3, 0, "Unchanged"),
+        (1, 1, 1, 0, "Unchanged"),
+        (1, 1, 2, 1, "UnknownType"),
+        (1, 2, 2, 1, "Unchanged"),
+        (1, 2, 1, 0, "Unchanged"),
+        (2, 2, 3, 0, "Unchanged"),
+        (2, 3, 4, 0, "Unchanged"),
     ];
-    for (version, (git, live, entries, outcome)) in (1..).zip(cases) {
+    for (version, (git, apply, live, entries, outcome)) in (1..).zip(cases) {
         sim.send(delivery("a", "x", version, "alice"));
         let values = OpaqueValues {
             refusal: refusal(RefusalCode::UnknownType, &id("x")),
-            digests: [(".data.host".to_owned(), OpaqueDigests { git, live })].into(),
+            digests: [(".data.host".to_owned(), OpaqueDigests { git, apply, live })].into(),
         };
         sim.plan(|verdict| verdict.details.opaque = [(id("x"), values)].into());
         assert_eq!(
@@ -161,7 +162,7 @@ fn a_refused_deletion_outlasts_a_snapshot_and_ends_with_its_document() {
 }
 
 #[test]
-fn deletions_during_a_suspension_are_restored_after_a_restart_and_a_period_ends_after_a_day() {
+fn deletions_during_a_suspension_are_restored_after_a_restart() {
     let mut sim = listed();
     sim.send(suspension(true));
     sim.send(removal("gone", "alice"));
@@ -180,9 +181,7 @@ fn deletions_during_a_suspension_are_restored_after_a_restart_and_a_period_ends_
     );
     sim.send(restore.clone());
     assert_eq!(sim.reasons(), ["Suspended", "RecordTruncated"]);
-    sim.advance(86_400_000);
-    sim.drain();
-    assert_eq!(sim.reasons(), ["Suspended"]);
+    assert_eq!(sim.target_view().unwritten.to_store, 4);
     sim.send(BranchMessage::Record(
         target("a"),
         RecordRequest::Acknowledge,
@@ -221,4 +220,47 @@ fn a_document_that_an_outdated_journal_brings_back_is_recorded() {
     sim.snapshot(None, &["x", "never-applied"]);
     sim.drain();
     assert_eq!(sim.reasons(), ["HistoryUnavailable"]);
+}
+
+#[test]
+fn a_period_ends_after_a_day() {
+    let mut sim = listed();
+    let gap = model::Gap {
+        from: 0,
+        to: sim.now.wall,
+    };
+    let entries = vec![crate::state::unwritten::entries::unobserved_period(
+        sim.now, gap,
+    )];
+    sim.send(BranchMessage::Record(
+        target("a"),
+        RecordRequest::Restore {
+            entries,
+            unnamed: 0,
+        },
+    ));
+    for expected in [1, 0] {
+        sim.advance(50_000_000);
+        sim.drain();
+        assert_eq!(sim.entries().len(), expected);
+    }
+}
+
+#[test]
+fn a_written_edit_does_not_inherit_an_earlier_omission_of_its_object() {
+    let mut sim = listed();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.omit(["x"]);
+    sim.send(delivery("a", "x", 2, "bob"));
+    sim.advance(5_000);
+    let write = made(&sim.running.as_ref().unwrap().drafts[0], 0);
+    sim.plan(|verdict| {
+        verdict.write = Some(write);
+        verdict.details.omitted = [(id("x"), refusal(RefusalCode::UnknownType, &id("x")))].into();
+    });
+    sim.drain();
+    assert_eq!(
+        (&sim.entries()[0].author, sim.reports.shown(2)),
+        (&author("alice"), "Pushed")
+    );
 }

@@ -45,12 +45,11 @@ pub(crate) fn field_names(change: &Change) -> Vec<String> {
     let Change::Upsert { object, .. } = change else {
         return Vec::new();
     };
-    let names = object
-        .changed_fields()
-        .unwrap_or_default()
-        .iter()
-        .map(ToString::to_string);
-    first_fields(names)
+    let mut fields = object.changed_fields().unwrap_or_default().to_vec();
+    if object.is_sensitive() && !fields.is_empty() {
+        model::fields::cut_secrets(&mut fields, object.served(), &object.value().into());
+    }
+    first_fields(fields.iter().map(ToString::to_string))
 }
 
 pub(super) fn first_fields(names: impl Iterator<Item = String>) -> Vec<String> {
@@ -141,9 +140,7 @@ pub(super) fn truncated(now: Now, count: usize) -> Unwritten {
         &format!(
             "{count} more change(s) from before a restart are not written, and the status had no room to name them"
         ),
-        &format!(
-            "find them with kubectl reverser diff --prune, then {ACKNOWLEDGE}; this report also ends after a day"
-        ),
+        &format!("find them with kubectl reverser diff --prune, then {ACKNOWLEDGE}"),
     );
     found(now, UnwrittenKind::Period, refusal)
 }

@@ -95,27 +95,39 @@ impl TargetState {
     }
 
     /// Takes the objects whose documents somebody else's commit has changed.
-    pub(super) fn note_changed_by_others(&mut self, objects: &BTreeSet<ResourceId>) {
+    pub(super) fn note_changed_by_others(
+        &mut self,
+        objects: &BTreeSet<ResourceId>,
+        agreeing: Option<&BTreeSet<ResourceId>>,
+    ) {
+        let mut is_plan_due = false;
         for id in objects {
             let is_watched = self.collections.keys().any(|it| it.holds(id));
             let is_kept = self.record.has(id, ends_with_document)
                 || self.retained.values().any(|it| it.contains(id));
-            if is_watched && !is_kept {
+            if agreeing.is_some_and(|it| it.contains(id)) {
+                self.uncompared.remove(id);
+            } else if is_watched && !is_kept {
                 self.uncompared.insert(id.clone());
             }
-            self.record
-                .resolve(id, |entry| entry.kind == UnwrittenKind::Fields);
+            // The commit may not have touched the edited value, and only a plan shows that.
+            if self.baselines.is_edited(id) {
+                is_plan_due = true;
+            } else {
+                self.record
+                    .resolve(id, |entry| entry.kind == UnwrittenKind::Fields);
+            }
             if self.has_leftovers(id) {
                 self.request_snapshot_of(id);
             }
         }
-        // A snapshot of a folder that is not shared would revert what the commit did to other objects.
-        let mut others = self
-            .uncompared
-            .iter()
-            .filter(|id| !self.record.has(id, is_planned));
-        if self.config.coordination.is_some() || others.next().is_none() {
+        // A snapshot of a folder that is not shared would revert what is not applied yet.
+
+        if self.config.coordination.is_some() || self.uncompared.is_empty() {
             self.reconsider(UnwrittenKind::Omitted);
+            if is_plan_due {
+                self.reconsider(UnwrittenKind::Fields);
+            }
         }
     }
 
@@ -123,6 +135,8 @@ impl TargetState {
     pub(super) fn acknowledge(&mut self) {
         self.record
             .resolve_all(|entry| entry.is_deletion || entry.must_be_stored());
+        self.record.resolve_periods(|_| true);
+        self.record.unnamed = 0;
         self.baselines.accept();
     }
 
@@ -145,6 +159,7 @@ impl TargetState {
                 self.record.insert(entry);
             }
         }
+        self.record.unnamed = unnamed;
         if unnamed > 0 {
             self.record.insert(entries::truncated(now, unnamed));
         }
@@ -156,9 +171,7 @@ impl TargetState {
         self.record.resolve_periods(|entry| {
             entry
                 .period
-                .map_or(entry.since, |it| it.to)
-                .saturating_add(PERIOD_LIFETIME)
-                <= now.wall
+                .is_some_and(|it| it.to.saturating_add(PERIOD_LIFETIME) <= now.wall)
         });
         if self.record.summarize() {
             self.summarize_gaps();

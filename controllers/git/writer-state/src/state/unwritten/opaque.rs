@@ -56,9 +56,14 @@ impl Baselines {
             let known = before.binary_search_by(|(known, _)| known.cmp(field)).ok();
             let known = known
                 .map(|at| before[at].1)
-                .filter(|it| it.applied.git == now.git);
+                .filter(|it| it.applied.git == now.git)
+                // An apply that leaves an edited value in place has not replaced the edit.
+                .filter(|it| it.applied.apply == now.apply || it.last_live == now.live);
             let value = Value {
-                applied: known.map_or(*now, |it| it.applied),
+                applied: known.map_or(*now, |it| OpaqueDigests {
+                    apply: now.apply,
+                    ..it.applied
+                }),
                 last_live: now.live,
             };
             if value.is_edited() {
@@ -71,6 +76,12 @@ impl Baselines {
             self.0.insert(id.clone(), Baseline { values });
         }
         comparison
+    }
+
+    pub(super) fn is_edited(&self, id: &ResourceId) -> bool {
+        self.0
+            .get(id)
+            .is_some_and(|it| it.values.iter().any(|(_, value)| value.is_edited()))
     }
 
     /// Makes the last seen values the applied ones.

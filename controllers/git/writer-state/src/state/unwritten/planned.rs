@@ -17,6 +17,31 @@ pub(in crate::state) struct Additions {
     pub(in crate::state) news: Vec<Refusal>,
     /// The edits of values that the planner cannot compare.
     pub(in crate::state) opaque_edits: BTreeMap<ResourceId, Unwritten>,
+    /// The objects whose change is written, and whose omission is an earlier change's.
+    standing: BTreeSet<ResourceId>,
+}
+
+impl Additions {
+    /// Returns the additions for a target that has left, and has no record.
+    pub(in crate::state) fn unrecorded(verdict: &Verdict) -> Self {
+        Self {
+            news: verdict.refused.values().cloned().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the omission that the draft's own change of an object has caused.
+    pub(in crate::state) fn omission<'a>(
+        &self,
+        verdict: &'a Verdict,
+        id: &ResourceId,
+    ) -> Option<&'a Refusal> {
+        verdict
+            .details
+            .omitted
+            .get(id)
+            .filter(|_| !self.standing.contains(id))
+    }
 }
 
 /// One object of a planned draft.
@@ -103,13 +128,33 @@ impl TargetState {
             // Writing some fields of an object does not show whether its other ones are still unwritten.
             return self.recheck(id);
         }
+        if let Some(entry) = entry
+            .as_ref()
+            .filter(|it| it.kind == UnwrittenKind::Omitted && !is_partial)
+            && self.record.has(id, |known| {
+                (known.kind, known.refusal.code) == (entry.kind, entry.refusal.code)
+            })
+            && planned.change.is_some()
+            && planned
+                .verdict
+                .write
+                .as_ref()
+                .is_some_and(|it| it.objects.contains(id))
+        {
+            additions.standing.insert(id.clone());
+            return;
+        }
         let reason = entry.as_ref().map(|it| (it.kind, it.refusal.code));
         self.record.resolve(id, |known| {
             is_planned(known) && reason != Some((known.kind, known.refusal.code))
         });
         if let Some(entry) = entry {
             let refusal = entry.refusal.clone();
-            if self.record.insert(entry) {
+            let is_news = match is_partial {
+                true => self.record.insert_partial(entry),
+                false => self.record.insert(entry),
+            };
+            if is_news {
                 additions.news.push(refusal);
             }
         }

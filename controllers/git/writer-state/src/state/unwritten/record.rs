@@ -15,6 +15,8 @@ pub(crate) struct Record {
     /// No group is empty.
     groups: BTreeMap<(UnwrittenKind, RefusalCode), Group>,
     to_store: usize,
+    /// How many entries earlier processes have only counted.
+    pub(super) unnamed: usize,
     is_restored: bool,
     view: Arc<UnwrittenView>,
     is_view_stale: bool,
@@ -44,6 +46,17 @@ impl Record {
         group.insert(entry.refusal.object.clone(), Arc::new(entry));
         self.is_view_stale = true;
         is_news
+    }
+
+    /// Like [`insert`](Self::insert), for a change of some fields. Those of the known entry are still unwritten.
+    pub(crate) fn insert_partial(&mut self, mut entry: Unwritten) -> bool {
+        let group = self.groups.get(&(entry.kind, entry.refusal.code));
+        if let Some(known) = group.and_then(|it| it.get(&entry.refusal.object)) {
+            entry.fields.retain(|it| !known.fields.contains(it));
+            entry.fields =
+                super::entries::first_fields(known.fields.iter().cloned().chain(entry.fields));
+        }
+        self.insert(entry)
     }
 
     /// Removes the matching entries of one object.
@@ -137,7 +150,7 @@ impl Record {
         self.view = Arc::new(UnwrittenView {
             entries,
             counts: counts.collect(),
-            to_store: self.to_store,
+            to_store: self.to_store + self.unnamed,
             is_restored: self.is_restored,
         });
         true

@@ -525,6 +525,7 @@ pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -
         evicted: std::collections::BTreeSet::new(),
         saves: Vec::new(),
         unobserved: std::collections::BTreeMap::new(),
+        watched: std::collections::BTreeMap::new(),
         shared: BTreeMap::new(),
     }
 }
