@@ -110,7 +110,7 @@ pub(crate) fn omissions(streams: &TargetStreams) -> Vec<String> {
         match resolution {
             RuleResolution::Resolved { unresolved, .. } => omissions.extend_from_slice(unresolved),
             RuleResolution::Overlaps { message } | RuleResolution::NotAllowed { message } => {
-                omissions.push(message.clone())
+                omissions.push(message.clone());
             }
         }
     }

@@ -100,7 +100,7 @@ impl fmt::Display for Change {
         write!(f, ": {}", status.state)?;
         match &status.commit {
             Some(commit) if status.state == "NotWritten" => {
-                write!(f, ", except a part in {commit:.7}")?
+                write!(f, ", except a part in {commit:.7}")?;
             }
             Some(commit) => write!(f, " in {commit:.7}")?,
             None => {}

@@ -118,7 +118,7 @@ impl BranchState {
             match self.targets.get(&key) {
                 None => self.drop_edits(&key, DropReason::TargetGone),
                 Some(target) if target.config.suspended => {
-                    self.drop_edits(&key, DropReason::Suspended)
+                    self.drop_edits(&key, DropReason::Suspended);
                 }
                 Some(target)
                     if target.folder == FolderState::Accepted && self.cycle != CycleState::Runs =>

@@ -69,7 +69,7 @@ fn in_sync_is_true_only_when_nothing_is_known_or_suspected_to_be_missing() {
                 it.uncompared = Some(Uncompared {
                     count: 0,
                     first: None,
-                })
+                });
             }),
             "Unknown GitAhead",
             true,
@@ -87,7 +87,7 @@ fn in_sync_is_true_only_when_nothing_is_known_or_suspected_to_be_missing() {
 #[test]
 fn a_large_record_keeps_the_status_small_and_reaches_the_next_branch_writer() {
     let status = decision(&with(|it| {
-        it.unwritten = record((0..5_000).map(deletion).collect())
+        it.unwritten = record((0..5_000).map(deletion).collect());
     }))
     .status;
     assert!(serde_json::to_string(&status).unwrap().len() < 10_000);

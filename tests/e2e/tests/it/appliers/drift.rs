@@ -64,6 +64,16 @@ fn assert_edits_return(folder: &Folder) {
     folder.assert_data("db", json!({"shape": "round", "size": "small"}));
     assert_eq!(folder.our_commits(), [USER]);
     assert_eq!(folder.warnings().unwrap(), [""; 0]);
+    folder.wait("InSync, without an unwritten change", || {
+        let status = &folder.target()["status"];
+        let mut conditions = status["conditions"].as_array().into_iter().flatten();
+        ensure!(
+            conditions.any(|it| it["type"] == "InSync" && it["status"] == "True"),
+            "{status}"
+        );
+        ensure!(status["unwritten"].is_null(), "{status}");
+        Ok(())
+    });
     let applier = folder.applier();
     assert_eq!(held_by(&applier), None);
     assert!(folder.suite.applier.is_automatic(&applier));

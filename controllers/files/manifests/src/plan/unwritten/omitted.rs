@@ -49,7 +49,7 @@ pub(in crate::plan) fn complete(
         match decision {
             Decision::LeftOut { why } => left_out(differences, object, why, tree, &mut folder)?,
             Decision::NoChange | Decision::Edited { .. } => {
-                first_finalizer(differences, object, &mut folder)?
+                first_finalizer(differences, object, &mut folder)?;
             }
             Decision::Refused(_) => drop(differences.omitted.remove(id)),
             Decision::Created { .. } | Decision::Removed { .. } | Decision::Retained { .. } => {}

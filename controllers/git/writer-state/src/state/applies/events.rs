@@ -52,6 +52,10 @@ pub(in crate::state) struct Classified {
 }
 
 /// A change or snapshot that has stopped waiting.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all are changes, and none is stored"
+)]
 pub(in crate::state) enum Released {
     Change(Classified),
     Snapshot {

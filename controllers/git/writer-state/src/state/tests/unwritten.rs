@@ -149,7 +149,7 @@ fn a_refused_deletion_outlasts_a_snapshot_and_ends_with_its_document() {
             id("x"),
             refusal(RefusalCode::WriteBoundaryRefused, &id("x")),
         )]
-        .into()
+        .into();
     });
     sim.snapshot(None, &["x"]);
     sim.drain();
@@ -201,7 +201,7 @@ fn the_view_of_a_large_record_is_bounded_has_every_reason_and_is_not_rebuilt_by_
             id("z"),
             refusal(RefusalCode::WriteBoundaryRefused, &id("z")),
         )]
-        .into()
+        .into();
     });
     let view = sim.target_view().unwritten;
     assert_eq!((view.total(), view.entries.len()), (5_001, MAX_EXPLAINED));
