@@ -154,6 +154,9 @@ pub struct RemovalQuery {
     pub commits: Vec<CommitId>,
     /// What the applier had attempted before. Commits in between may have been applied unseen.
     pub since: Vec<CommitId>,
+    /// Whether the removal of something applied is withheld anyway, so that the answer only decides about a report.
+    #[serde(default)]
+    pub is_withheld: bool,
 }
 
 /// What the commits of a [`RemovalQuery`] say about it.

@@ -81,7 +81,8 @@ fn pending_writes_and_the_retry_time_are_shown_while_the_git_host_is_down() {
             "COMMIT",
             "PENDING",
             "AGE",
-            "APPLIEDBY"
+            "APPLIEDBY",
+            "INSYNC"
         ]
     );
     env.stop_operator().unwrap();

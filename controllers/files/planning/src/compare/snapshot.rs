@@ -480,6 +480,7 @@ impl Comparison<'_> {
         let live = self.tip.matching(rendered, object);
         let mut fields = diff(rendered, &live, &[owners]).all();
         fields.retain(|field| is_users(field, &live, owners));
+        fields.extend(self.tip.hidden_edits(rendered, object, owners));
         fields
     }
 }

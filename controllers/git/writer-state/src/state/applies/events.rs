@@ -145,6 +145,7 @@ impl Parked {
             delivery: accepted.delivery.clone(),
             commits: self.attempted.clone()?,
             since: self.evidence.since.clone(),
+            is_withheld: self.evidence.objection.is_some() && !accepted.delivery.writer.is_user(),
         })
     }
 

@@ -87,7 +87,7 @@ impl<'a> Queries<'a> {
                 }
             }
         }
-        if !is_applied && !query.commits.is_empty() {
+        if !is_applied && !query.commits.is_empty() && !query.is_withheld {
             return Ok(RemovalAnswer::Unexplained);
         }
         let is_in_git = match self.history.tip() {

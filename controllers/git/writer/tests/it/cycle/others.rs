@@ -146,10 +146,10 @@ fn only_objects_that_others_made_render_differently_are_reported() {
     for (path, text, expected) in [
         ("base/b.yaml", document("b", "1", ""), None),
         (X, document("x", "2", "# reworded"), Some("")),
-        ("apps/z.yaml", document("y", "1", ""), Some("y")),
+        ("apps/z.yaml", document("w", "1", ""), Some("w")),
         ("apps/z.yaml", "a: [".to_owned(), Some("")),
         (X, document("x", "3", ""), Some("")),
-        ("apps/z.yaml", document("z", "1", ""), Some("xyz")),
+        ("apps/z.yaml", document("z", "1", ""), Some("wxz")),
         ("base/kustomization.yaml", base("one"), None),
         (
             "apps/sub/kustomization.yaml",

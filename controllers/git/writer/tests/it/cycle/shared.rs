@@ -271,6 +271,7 @@ fn deleting_an_earlier_output_of_a_generator_is_a_prune() {
         .history
         .removals
         .push(writer::applier::RemovalQuery {
+            is_withheld: false,
             number: writer_state::journal::DeliveryNumber(1),
             target: apps,
             delivery: entries[0].clone(),

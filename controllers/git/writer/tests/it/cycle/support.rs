@@ -252,11 +252,13 @@ impl Remote for FakeRemote {
 }
 
 /// Knows no types. Its cluster has one object, the ConfigMap `late`.
-pub(crate) struct NoCatalog;
+pub(crate) struct ConfigMapCluster;
 
-impl Catalogs for NoCatalog {
+impl Catalogs for ConfigMapCluster {
     fn of(&self, _: &TargetKey) -> Arc<TypeCatalog> {
-        Arc::default()
+        let mut catalog = TypeCatalog::default();
+        catalog.insert(&served());
+        Arc::new(catalog)
     }
 
     fn list(
@@ -340,7 +342,7 @@ impl Fixture {
         let git_context = GitContext::new(
             identity,
             remote,
-            Arc::new(NoCatalog),
+            Arc::new(ConfigMapCluster),
             Arc::new(keyring.clone()),
             &folder.path().join("store"),
         );
@@ -367,7 +369,7 @@ impl Fixture {
         self.git_context = GitContext::new(
             identity(None),
             remote,
-            Arc::new(NoCatalog),
+            Arc::new(ConfigMapCluster),
             Arc::new(self.keyring.clone()),
             &self.folder.path().join(store),
         );
