@@ -251,7 +251,7 @@ impl Remote for FakeRemote {
     }
 }
 
-/// Knows no types. Its cluster has one object, the ConfigMap `late`.
+/// Knows only ConfigMaps. Its cluster has one object, the ConfigMap `late`.
 pub(crate) struct ConfigMapCluster;
 
 impl Catalogs for ConfigMapCluster {
