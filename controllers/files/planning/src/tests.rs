@@ -196,3 +196,50 @@ fn a_count_without_an_owner_is_reported_if_the_autoscalers_are_unknown() {
         assert_eq!(outcome.counts().left_out, reported);
     }
 }
+
+#[test]
+fn a_key_that_git_removed_from_an_encrypted_document_is_a_leftover() {
+    let managed =
+        "shop\n  managedFields: [{manager: kubectl-edit, fieldsV1: {'f:spec': {'f:old': {}}}}]";
+    let text = deployment("web", "{kept: a, old: b}").replace("shop", managed);
+    let value = manifests::yaml::values(&text).unwrap().remove(0);
+    let owners = model::fields::Ownership::of(value.as_object().unwrap());
+    let snapshot = model::Snapshot {
+        target: model::TargetKey::new(
+            Namespace::new("shop").unwrap(),
+            model::ObjectName::new("apps").unwrap(),
+        ),
+        collection: Collection {
+            type_id: served("v1").type_id,
+            scope: Scope::AllNamespaces,
+            selector: Selector::everything(),
+        },
+        served: Arc::new(served("v1")),
+        objects: vec![Arc::new(object(&text).with_ownership(&owners))],
+        protected: Vec::new(),
+        resource_version: "1".to_owned(),
+        gap: None,
+    };
+    let catalog: TypeCatalog = [served("v1")].iter().collect();
+    let policy = Policy::new(FolderPath::new("apps").unwrap(), catalog);
+    let mut commits = ["{kept: x}", "{kept: x, old: x}"].map(|spec| {
+        let (mut files, text) = (
+            FilesInMemory::default(),
+            deployment("web", spec) + "sops: {mac: x, version: 3.9.0}\n",
+        );
+        files.put(&RepoPath::new("apps/web.yaml").unwrap(), text.as_bytes());
+        (Folder::new(policy.folder.clone()), files)
+    });
+    let [tip, earlier] = commits.each_mut().map(|(folder, files)| {
+        manifests::plan::RenderedFolder::read(folder, files.tree(), &policy).unwrap()
+    });
+    let base = compare::SnapshotBase {
+        finds_leftovers: true,
+        ..Default::default()
+    };
+    let (mut intent, findings) = compare::Reduction::of(&snapshot, &base, tip.unwrap(), earlier)
+        .unwrap()
+        .finish();
+    assert_eq!(findings.leftovers[0].field, ".spec.old");
+    assert!(intent.objects_mut().is_empty());
+}

@@ -349,6 +349,7 @@ impl Comparison<'_> {
             Some(_)
                 if at_base == at_tip
                     && !is_overwritten(&FieldPath::default())
+                    && !was_leftover(&FieldPath::default())
                     && object.applier().is_none() =>
             {
                 return Ok(Write::Whole);
@@ -387,17 +388,28 @@ impl Comparison<'_> {
 
         // Live, and not in Git: a leftover if it was one before, or if the apply that was just made removed it from Git.
         let is_removed = |field: &FieldPath| {
-            let was_there = at_base
-                .as_ref()
-                .is_some_and(|at_base| field.get(at_base).is_some());
+            let was_there = at_base.as_ref().is_some_and(|at_base| {
+                field
+                    .get(&manifests::plan::as_stored(at_base, object.served()))
+                    .is_some()
+            });
             self.base.finds_leftovers
                 && was_there
                 && (is_opaque || !fields.iter().any(|edit| edit.overlaps(field)))
         };
         let mut left = match &at_tip {
             None => vec![FieldPath::default()],
-            Some(_) if is_opaque || (at_base == at_tip && self.base.leftovers.is_empty()) => {
-                Vec::new()
+            Some(_) if at_base == at_tip && self.base.leftovers.is_empty() => Vec::new(),
+            // The keys of an encrypted document are readable, apart from those of list items.
+            Some(at_tip) if is_opaque => {
+                let at_tip = manifests::plan::as_stored(at_tip, object.served());
+                let mut surplus = users_fields(object, &owners);
+                surplus.retain(|field| {
+                    field.get(&at_tip).is_none()
+                        && is_unseen(field)
+                        && *field == field.clone().without_items()
+                });
+                surplus
             }
             Some(at_tip) => {
                 let mut surplus = self.users_changes(at_tip, object, &owners);
