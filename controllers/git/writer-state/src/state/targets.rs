@@ -31,6 +31,8 @@ pub struct TargetState {
     /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
     pub(super) replayed: BTreeSet<ResourceId>,
     watched: Watched,
+    /// The kinds of entries that the commits of others may have ended.
+    pub(super) to_reconsider: BTreeSet<UnwrittenKind>,
     /// The last write that was published or needed no commit.
     pub(super) last_written: Option<super::WriteId>,
     /// Progress of each collection's first snapshot. Shared with the view, which is rebuilt after every event.
@@ -256,6 +258,7 @@ impl TargetState {
             uncompared: BTreeSet::new(),
             replayed: BTreeSet::new(),
             watched: Arc::default(),
+            to_reconsider: BTreeSet::new(),
             last_written: None,
             collections: Arc::default(),
             retained: BTreeMap::new(),

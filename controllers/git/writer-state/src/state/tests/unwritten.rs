@@ -99,6 +99,11 @@ fn an_omitted_object_causes_no_snapshot_that_would_revert_a_commit() {
         sim.omit(["x"]);
         sim.fetch(changed, &[]);
         assert_eq!(!sim.target_view().resync_needed.is_empty(), is_rechecked);
+        if changed == ["other"] {
+            sim.send(delivery("a", "other", 2, "pipeline"));
+            sim.plan(|_| {});
+            assert_eq!(sim.target_view().resync_needed, [collection()]);
+        }
     }
 }
 

@@ -100,7 +100,6 @@ impl TargetState {
         objects: &BTreeSet<ResourceId>,
         agreeing: Option<&BTreeSet<ResourceId>>,
     ) {
-        let mut is_plan_due = false;
         for id in objects {
             let is_watched = self.collections.keys().any(|it| it.holds(id));
             let is_kept = self.record.has(id, ends_with_document)
@@ -112,7 +111,7 @@ impl TargetState {
             }
             // The commit may not have touched the edited value, and only a plan shows that.
             if self.baselines.is_edited(id) {
-                is_plan_due = true;
+                self.to_reconsider.insert(UnwrittenKind::Fields);
             } else {
                 self.record
                     .resolve(id, |entry| entry.kind == UnwrittenKind::Fields);
@@ -121,14 +120,7 @@ impl TargetState {
                 self.request_snapshot_of(id);
             }
         }
-        // A snapshot of a folder that is not shared would revert what is not applied yet.
-
-        if self.config.coordination.is_some() || self.uncompared.is_empty() {
-            self.reconsider(UnwrittenKind::Omitted);
-            if is_plan_due {
-                self.reconsider(UnwrittenKind::Fields);
-            }
-        }
+        self.to_reconsider.insert(UnwrittenKind::Omitted);
     }
 
     /// Ends the entries that no comparison can end, because a user has seen them.
@@ -166,13 +158,19 @@ impl TargetState {
         self.kept_documents().next().is_some()
     }
 
-    /// Ends old periods and updates what is derived from the record. Called at the end of every step.
+    /// Ends old periods, asks for due snapshots and updates what is derived from the record. Called at the end of every step.
     pub(super) fn summarize_unwritten(&mut self, now: Now) {
         self.record.resolve_periods(|entry| {
             entry
                 .period
                 .is_some_and(|it| it.to.saturating_add(PERIOD_LIFETIME) <= now.wall)
         });
+        // A snapshot of a folder that is not shared would revert what is not applied yet.
+        if self.config.coordination.is_some() || self.uncompared.is_empty() {
+            for kind in std::mem::take(&mut self.to_reconsider) {
+                self.reconsider(kind);
+            }
+        }
         if self.record.summarize() {
             self.summarize_gaps();
         }

@@ -61,8 +61,17 @@ impl Cycle<'_> {
         for target in self.request.targets.clone() {
             let (key, policy) = (&target.key, self.git.policy(&target, target.prune, &[]));
             let accepted = self.git.foreign_changes.last_accepted.get(key);
-            let from = accepted.unwrap_or(&moved.from).clone();
-            let diff = self.history().diff(&policy, from.as_ref(), &moved.to)?;
+            let mut from = accepted.unwrap_or(&moved.from).clone();
+            let mut diff = self.history().diff(&policy, from.as_ref(), &moved.to)?;
+            // This process has only seen the folder refused. The status has the last commit that the cluster matched.
+            let recorded = target
+                .coordination
+                .as_ref()
+                .and_then(|it| it.recorded.base_commit.as_ref());
+            if let (FolderDiff::Unknown, Some(base)) = (&diff, recorded) {
+                diff = self.history().diff(&policy, Some(base), &moved.to)?;
+                from = Some(base.clone());
+            }
             let known = &mut self.git.foreign_changes;
             known.last_accepted.remove(key);
             let objects = match diff {

@@ -212,3 +212,18 @@ fn nothing_is_sent_while_the_fence_is_closed() {
     );
     assert_eq!(fixture.server(|server| server.pushes), 0);
 }
+
+#[test]
+fn after_a_start_on_a_refused_folder_its_repair_is_compared_with_the_recorded_base() {
+    let (mut fixture, mut apps) = (Fixture::with_document(), target("apps"));
+    let shared = Arc::make_mut(&mut apps)
+        .coordination
+        .get_or_insert_default();
+    shared.recorded.base_commit =
+        Some(fixture.server(|server| server.commit(X, &document("x", "2", ""))));
+    fixture.server(|server| server.commit(X, "a: ["));
+    fixture.run(request(&[&apps], Vec::new()));
+    fixture.server(|server| server.commit(X, &document("x", "3", "")));
+    let outcome = fixture.run(request(&[&apps], Vec::new()));
+    assert_eq!(outcome.changed_by_others[&apps.key].len(), 1);
+}
