@@ -18,7 +18,7 @@ use crate::words::words;
 
 mod status;
 
-pub use status::{Unlisted, 
+pub use status::{
     ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
     UnobservedDeletions, Unwritten, UnwrittenChange,

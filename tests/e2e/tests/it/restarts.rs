@@ -120,7 +120,10 @@ fn deletions_reach_git_after_a_stop_and_after_a_kill_during_a_git_outage() {
     clone.write(&path("typo"), "a: [").unwrap();
     clone.commit("Break the folder").unwrap();
     clone.git(&["revert", "--no-edit", "HEAD"]).unwrap();
-    let text = clone.read(&path("stays")).unwrap().replace("start", "unapplied");
+    let text = clone
+        .read(&path("stays"))
+        .unwrap()
+        .replace("start", "unapplied");
     clone.write(&path("stays"), &text).unwrap();
     clone.commit("Change a value").unwrap();
     clone.push().unwrap();

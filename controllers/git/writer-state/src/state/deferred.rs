@@ -4,14 +4,13 @@
 //! They have a limit of their own: counted against the buffer, one broken folder would pause the whole branch. Later
 //! drafts of the target queue up behind them. Deletions wait in [`removals`](super::removals), without a limit.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Operation, Refusal, ResourceId, TargetKey};
+use model::{Operation, Refusal, TargetKey};
 use status_store::{Cause, FolderState};
 
 use super::changes::Outcome;
-use super::unwritten::entries::outdated_edit;
 use super::{BranchState, CycleState, Draft, DraftKind, WriteId};
 use crate::effect::DropReason;
 
@@ -93,40 +92,6 @@ impl BranchState {
             }
         }
         self.settle(edits.numbers, &refused);
-    }
-
-    /// Refuses the deferred edits of a shared folder's documents that others have changed. The commit may be days newer.
-    pub(super) fn refuse_outdated(
-        &mut self,
-        key: &TargetKey,
-        changed: &BTreeSet<ResourceId>,
-    ) -> Vec<Refusal> {
-        let is_shared = self
-            .targets
-            .get(key)
-            .is_some_and(|it| it.config.coordination.is_some());
-        let Some(queue) = self.deferred.targets.get_mut(key).filter(|_| is_shared) else {
-            return Vec::new();
-        };
-        let mut outdated = Vec::new();
-        for draft in queue.drafts.values_mut() {
-            if let DraftKind::Window { entries, .. } = &mut draft.kind {
-                for entry in entries.extract_if(.., |it| changed.contains(it.object_id())) {
-                    let (own, others) = self
-                        .changes
-                        .split(&draft.numbers, std::slice::from_ref(&entry));
-                    draft.numbers = others;
-                    outdated.push((own, outdated_edit(entry.object_id())));
-                }
-            }
-        }
-        queue.objects -= outdated.len();
-        queue.drafts.retain(|_, draft| !draft.is_empty());
-        let refuse = |(numbers, refusal)| {
-            self.settle(numbers, &Outcome::refused(&refusal));
-            refusal
-        };
-        outdated.into_iter().map(refuse).collect()
     }
 
     /// Keeps drafts from overtaking the deferred edits of their target. No cycle may be running.

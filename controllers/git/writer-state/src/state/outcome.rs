@@ -60,7 +60,6 @@ impl BranchState {
             self.foreign = outcome.foreign;
         }
         for (key, objects) in &outcome.changed_by_others {
-            effects.extend(reported(key, self.refuse_outdated(key, objects)));
             if let Some(target) = self.targets.get_mut(key) {
                 target.note_changed_by_others(objects, outcome.agreeing.get(key));
             }

@@ -172,21 +172,3 @@ fn edits_beyond_the_limit_are_refused_and_pause_no_other_target() {
         (IntakeState::Open, 0)
     );
 }
-
-#[test]
-fn a_deferred_edit_of_a_shared_folder_yields_to_a_commit_of_its_document() {
-    let (mut sim, mut shared) = (Simulation::settled(), config("a"));
-    if let BranchMessage::ConfigureTarget(config) = &mut shared {
-        config.coordination = Some(crate::applier::Coordination::default());
-    }
-    sim.send(shared);
-    sim.send(delivery("a", "x", 1, "alice"));
-    sim.send(delivery("a", "y", 2, "alice"));
-    sim.refuse_all();
-    sim.feed(Event::CycleDone(Box::new(CycleOutcome {
-        changed_by_others: [(target("a"), [object("x", 1).id().clone()].into())].into(),
-        ..CycleOutcome::default()
-    })));
-    assert_eq!(sim.fix_folder(), [("y".to_owned(), author("alice"))]);
-    assert_eq!(sim.reports.shown(1), "DocumentChanged");
-}

@@ -145,15 +145,6 @@ pub(super) fn truncated(now: Now, count: usize) -> Unwritten {
     found(now, UnwrittenKind::Period, refusal)
 }
 
-pub(crate) fn outdated_edit(id: &ResourceId) -> Refusal {
-    refusal(
-        RefusalCode::DocumentChanged,
-        Some(id),
-        "an edit waited for the refused folder, and a commit changed its document meanwhile",
-        "repeat the edit if Git lacks it and you still want it",
-    )
-}
-
 pub(crate) fn malformed(now: Now, id: &ResourceId, problem: &str) -> Unwritten {
     let message = format!("the object is not mirrored, because {problem}");
     let remedy = "change the object, or leave it out with the rule's selector";
