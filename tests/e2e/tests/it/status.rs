@@ -336,7 +336,8 @@ fn a_commit_makes_in_sync_unknown_until_git_and_the_cluster_agree() {
     let options = EnvOptions::default();
     let env = start_without_mirror(&options, &["drifted".to_owned()]);
     env.apply_mirror(&options).unwrap();
-    let text = env.wait_file(&path("drifted"), |_| true).unwrap();
+    let written = |name: &str| env.wait_file(&format!("{TEAM}/configmaps/{name}.yaml"), |_| true);
+    let text = written("drifted").unwrap();
     let clone = env.git.clone(REPOSITORY).unwrap();
     for (value, expected) in [
         ("pushed", ["Unknown", "GitAhead", "/drifted"]),
@@ -350,7 +351,7 @@ fn a_commit_makes_in_sync_unknown_until_git_and_the_cluster_agree() {
         clone.push().unwrap();
         // The push of another object finds the commit.
         env.admin.apply(&config_map(value).to_string()).unwrap();
-        env.wait_file(&path(value), |_| true).unwrap();
+        written(value).unwrap();
         env.conditions(TEAM, "gittarget/demo")
             .wait_for("InSync", expected)
             .unwrap();
