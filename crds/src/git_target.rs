@@ -16,8 +16,10 @@ use crate::references::{NamespacedReference, SecretReference};
 use crate::schema;
 use crate::words::words;
 
+mod exclude;
 mod status;
 
+pub use exclude::Exclusion;
 pub use status::{
     ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
@@ -114,6 +116,19 @@ pub struct GitTargetSpec {
     /// Which deletions reach Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prune: Option<Prune>,
+    /// Which changes are written. Everything mirrors the source cluster. Edits is for a folder that people own: it
+    /// writes only what editors change, and reports other differences.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = "Everything"))]
+    pub capture: Option<Capture>,
+    /// Usernames and field managers whose changes count as edits, besides people and their tools. * matches any text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 253)))]
+    pub editors: Option<Vec<String>>,
+    /// Objects and fields that are not written. Their documents and values in Git stay, in every prune mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub exclude: Option<Vec<Exclusion>>,
     /// The tool that applies this folder to the source cluster. Its writes are not mirrored. Auto finds it from the
     /// labels and annotations of the watched objects. None mirrors every write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -299,6 +314,21 @@ pub struct Prune {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "OnEvent"))]
     pub mode: Option<PruneMode>,
+    /// How many documents may be removed within a minute. Beyond it, removals are reported instead of written, until
+    /// a minute has had none. If omitted, there is no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub limit: Option<i64>,
+}
+
+words! {
+    /// Which changes are written.
+    pub enum Capture {
+        /// Every change but those of appliers and well-known controllers.
+        Everything = "Everything",
+        /// Only the changes of editors.
+        Edits = "Edits",
+    }
 }
 
 words! {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use manifests::object_diff::DiffBase;
 use manifests::placement::TypeKey;
-use manifests::plan::{Omission, PlacementSource, RetainedReason};
+use manifests::plan::{ObjectDecision, Omission, PlacementSource, RetainedReason};
 use manifests::{Decision, FileContent, FileEdit, Intent, Outcome};
 use model::{LeftOut, ReadError, Refusal, RefusalScope, RepoPath};
 use views::planner::{Action, FileAction, Planned};
@@ -34,8 +34,23 @@ pub(crate) fn objects(
     let edits: BTreeMap<_, _> = outcome.edits.iter().map(|one| (&one.path, one)).collect();
     // A get for a name that has neither an object nor a document finds nothing.
     let is_absent = matches!(input.intents.as_slice(), [Intent::Replay(_)]);
-    for one in &outcome.decisions {
-        if is_absent && (one.decision == Decision::NoChange || folder.is_none()) {
+    // An object that was taken out of the plan has only a report.
+    let omitted = &outcome.differences.omitted;
+    let undecided = omitted.keys().filter(|id| {
+        outcome
+            .decisions
+            .binary_search_by(|it| it.id.cmp(id))
+            .is_err()
+    });
+    let undecided = Vec::from_iter(undecided.map(|id| ObjectDecision {
+        id: id.clone(),
+        decision: Decision::NoChange,
+    }));
+    for one in outcome.decisions.iter().chain(&undecided) {
+        if is_absent
+            && !omitted.contains_key(&one.id)
+            && (one.decision == Decision::NoChange || folder.is_none())
+        {
             continue;
         }
         let Some(mut planned) = new(&one.id, Action::None) else {
@@ -161,6 +176,7 @@ pub(crate) fn left_out(why: &LeftOut) -> (&'static str, String) {
         LeftOut::ControllerOwned { owner } => {
             ("ControllerOwned", format!("it is controlled by {owner}"))
         }
+        LeftOut::Excluded => ("Excluded", "the GitTarget excludes it".to_owned()),
         LeftOut::Terminating => ("Terminating", "it is being deleted".to_owned()),
         LeftOut::Malformed { problem } => ("Malformed", problem.clone()),
     }

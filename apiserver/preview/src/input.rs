@@ -6,7 +6,7 @@ use std::sync::Arc;
 use manifests::plan::{DecidedRemoval, RemovalCause};
 use manifests::{DecidedActions, Intent};
 use model::fields::as_edit;
-use model::sanitize::{identity, left_out_by_wildcard, sanitize};
+use model::sanitize::{identity, left_out_by_wildcard};
 use model::{
     Collection, DesiredObject, FieldPath, LeftOut, LiveObject, ResourceId, Scope, ServedType,
     TypeId,
@@ -16,7 +16,7 @@ use status_store::{ApiHealth, RuleResolution, TargetStreams};
 use supervisor::Mirror;
 use views::planner::{PlanError, Question};
 
-use crate::sharing::with_owners;
+use crate::sharing::{sanitize, with_owners};
 use crate::unavailable;
 
 /// The most bytes of objects that one plan holds.
@@ -61,7 +61,7 @@ pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, Plan
         Question::Live(id) => input.read_one(mirror, id)?,
         Question::Upsert(manifest) => {
             let (live, id) = input.submitted(mirror, manifest)?;
-            match sanitize(&live) {
+            match sanitize(mirror, &live) {
                 Ok(object) => {
                     let object = input.as_change(mirror, object, &live)?;
                     input.intents.push(Intent::Upsert(Arc::new(object)));
@@ -71,6 +71,10 @@ pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, Plan
         }
         Question::Delete(manifest) => {
             let (live, id) = input.submitted(mirror, manifest)?;
+            if mirror.config.capture.exclude.excludes_object(&id) {
+                input.left_out.insert(id, LeftOut::Excluded);
+                return Ok(input);
+            }
             input
                 .intents
                 .push(match shared_object(mirror, &id, &live.served)? {
@@ -164,7 +168,7 @@ impl Input {
         }
         let mut objects = Vec::new();
         let take = |live: LiveObject| {
-            let sanitized = sanitize(&live).and_then(|object| {
+            let sanitized = sanitize(mirror, &live).and_then(|object| {
                 let left_out = by_wildcard.then(|| left_out_by_wildcard(&live));
                 left_out.flatten().map_or(Ok(object), Err)
             });
@@ -266,6 +270,8 @@ impl Input {
             .insert(served.type_id.clone(), Arc::clone(&served));
         let mut value = manifest.clone();
         if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
+            // An object that is created from the manifest is not older than the target.
+            metadata.remove("creationTimestamp");
             if served.namespaced {
                 let own = mirror.config.key.namespace.as_str();
                 metadata.entry("namespace").or_insert_with(|| own.into());

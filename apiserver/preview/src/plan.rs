@@ -4,7 +4,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use manifests::object_diff::DiffBase;
 use manifests::{EncryptionContext, Folder, Mode};
-use model::{DesiredObject, FileTree, Namespace, ServedType};
+use model::applier::SubstitutedSecrets;
+use model::{ApplierOwner, DesiredObject, FileTree, Namespace, ServedType};
 use planning::Planner;
 use rand::Rng as _;
 use supervisor::Mirror;
@@ -39,7 +40,7 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
     let planner = Planner {
         input: match input.is_submitted {
             true => planning::Input::Changes,
-            false => planning::Input::LiveObjects,
+            false => planning::Input::Snapshot,
         },
         mode: match input.is_single {
             true => |_| Mode::Explain,
@@ -51,6 +52,7 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
             now: now(),
         }),
         cluster: Some(&mut lookups),
+        prune_limit: config.prune_limit,
         ..Planner::new(folder, tree)
     };
     let plan = planner
@@ -84,6 +86,16 @@ impl planning::Cluster for Lookups<'_> {
     ) -> Result<Vec<DesiredObject>, String> {
         let target = &self.mirror.config.key;
         self.mirror.catalogs.list(target, served, namespace, name)
+    }
+
+    fn substituted_secrets(&mut self, owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
+        // The answer about a submitted manifest would confirm a guessed secret.
+        if self.input.is_submitted {
+            return Ok(SubstitutedSecrets::default());
+        }
+        self.mirror
+            .catalogs
+            .substituted_secrets(&self.mirror.config.key, owner, now())
     }
 
     fn convert(

@@ -19,7 +19,7 @@ use super::explained::SupplierReport;
 use super::objects::{Types, read_standard_input_once};
 use super::plan::diagnostics;
 use super::report::{AnalyzeReport, BuildReport, BuiltReport, FolderReport, Issue, LayoutReport};
-use super::{Problem, Verdict, print, recursion};
+use super::{Problem, Verdict, print};
 
 /// Files per scan batch. Small, so that large files do not leave the other threads idle.
 const PIECE: usize = 64;
@@ -36,7 +36,6 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     let whole = read_folder(&disk, &FolderPath::root(), &joining).map_err(unread)?;
     let mut folders = Vec::new();
     find_folders(disk.tree(), &whole, &mut folders)?;
-    let plain = plain_folders(folders.iter().filter(|folder| folder.accepted));
     let report = AnalyzeReport {
         folder: classify(&whole),
         inventory: inventory(&whole),
@@ -54,7 +53,6 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
             unrendered_notes(&whole),
             package_notes(&arguments.folder, &whole),
             sops_config_notes(disk.tree().files, &folders),
-            recursion::notes(disk.tree(), &whole, &plain).map_err(unread)?,
         ]
         .concat(),
         suggested_git_targets: folders

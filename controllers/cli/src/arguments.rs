@@ -182,7 +182,7 @@ pub struct Plan {
     #[arg(long, requires = "applier")]
     pub applier_substitutes: bool,
     /// Objects before a user's edit, with managedFields. The same objects under --upsert are planned as that edit.
-    #[arg(long, value_name = "FILE", requires_all = ["applier", "upsert"])]
+    #[arg(long, value_name = "FILE", requires = "upsert")]
     pub before: Vec<PathBuf>,
     /// An age recipient (age1…) for new encrypted files; with it, sensitive objects are encrypted.
     #[arg(long, value_name = "KEY")]

@@ -46,11 +46,18 @@ impl Checkout {
     }
 
     /// Runs `git` in the root, and returns its output without the last line break.
+    pub(crate) fn git(&self, arguments: &[&str]) -> Result<String> {
+        Ok(String::from_utf8_lossy(&self.git_bytes(arguments)?)
+            .trim_end_matches('\n')
+            .to_owned())
+    }
+
+    /// Runs `git` in the root, and returns its output.
     #[expect(
         clippy::disallowed_methods,
         reason = "only the command line runs git, never the operator"
     )]
-    pub(crate) fn git(&self, arguments: &[&str]) -> Result<String> {
+    pub(crate) fn git_bytes(&self, arguments: &[&str]) -> Result<Vec<u8>> {
         ensure!(
             self.is_repository,
             "{} is not in a Git repository",
@@ -69,9 +76,7 @@ impl Checkout {
             arguments.first().unwrap_or(&""),
             String::from_utf8_lossy(&output.stderr).trim_end()
         );
-        Ok(String::from_utf8_lossy(&output.stdout)
-            .trim_end_matches('\n')
-            .to_owned())
+        Ok(output.stdout)
     }
 
     /// Returns the URLs of all remotes. They may contain credentials.

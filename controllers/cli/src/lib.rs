@@ -21,7 +21,6 @@ pub mod panic_hook;
 mod plan;
 mod pull;
 mod question;
-mod recursion;
 mod report;
 mod save;
 mod write;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use manifests::folder::{TypeCatalog, built_in_types, custom_type};
 use manifests::plan::{DecidedActions, Defaults};
-use manifests::{Intent, yaml};
-use model::sanitize::{identity, sanitize};
+use manifests::{Intent, Policy, yaml};
+use model::sanitize::identity;
 use model::{
     Collection, DesiredObject, LeftOut, LiveObject, Namespace, ResourceId, Scope, Selector,
     Sensitivity, ServedType, TypeId,
@@ -170,7 +170,7 @@ impl Types {
     }
 
     /// Reads an object as the operator would.
-    pub(super) fn given(&self, object: Map<String, Value>) -> Given {
+    pub(super) fn given(&self, object: Map<String, Value>, policy: &Policy) -> Given {
         let Some(served) = self.of_object(&object) else {
             return Given::UnknownType(object);
         };
@@ -181,7 +181,7 @@ impl Types {
         if is_never_mirrored(&live.served.type_id) {
             return Given::NeverMirrored(identity(&live).ok(), live.value);
         }
-        match sanitize(&live) {
+        match policy.capture.sanitize(&live, policy.sharing.is_some()) {
             Ok(desired) => Given::Desired(Arc::new(desired)),
             Err(left_out) => Given::LeftOut(identity(&live).ok(), live.value, left_out),
         }

@@ -29,7 +29,10 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     let policy = &question.policy;
     let disk = Disk::read(&arguments.repository)?;
     let mut folder = Folder::new(policy.folder.clone());
-    let planner = Planner::new(&mut folder, disk.tree());
+    let planner = Planner {
+        prune_limit: question.prune_limit,
+        ..Planner::new(&mut folder, disk.tree())
+    };
     let encryption = question.encryption.as_ref();
     let outcome = plan_live_objects(planner, &question.intents, policy, encryption)?.outcome;
     let mut stale = BTreeMap::new();
@@ -48,6 +51,9 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         ));
     }
     report_recipients(&mut report, stale, &outcome.edits);
+    report
+        .diagnostics
+        .extend(folder.unreadable_file().map(|it| it.to_string()));
     let verdict = if report.folder.accepted && report.refusals.is_empty() {
         Verdict::Fine
     } else {

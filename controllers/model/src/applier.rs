@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::applier_owner::ApplierOwner;
 use crate::name::{Namespace, ObjectName};
+use crate::{DesiredObject, FieldPath, FolderPath, Secret};
 
 /// The field manager of every patch that the operator sends to an applier.
 pub const FIELD_MANAGER: &str = "gitops-reverser";
@@ -123,7 +124,80 @@ pub struct Sharing {
     /// The directories that the appliers build. Those below the target's folder are never removed, like the folder
     /// itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub paths: Vec<crate::path::FolderPath>,
+    pub paths: Vec<FolderPath>,
+    /// The build of each applier that is known to read the folder.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub builds: Vec<ApplierBuild>,
+    /// Whether people own the folder although no applier is known, as `capture: Edits` says.
+    #[serde(default)]
+    pub has_no_applier: bool,
+}
+
+/// What one applier reads, and what its own spec sets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplierBuild {
+    pub owner: ApplierOwner,
+    /// The directory that it builds, which may be outside of the target's folder.
+    pub path: FolderPath,
+    /// Whether it reads the subfolders of a directory that has no kustomization.
+    pub is_recursive: bool,
+    /// The names in its `images`, before and after renaming.
+    pub images: Vec<String>,
+    /// The names in its `replicas`.
+    pub replicas: Vec<String>,
+}
+
+impl Sharing {
+    /// Returns whether the `images` or `replicas` of the object's applier would replace the live value of this field.
+    pub fn overrides(&self, object: &DesiredObject, field: &FieldPath) -> bool {
+        let Some(build) = self
+            .builds
+            .iter()
+            .find(|it| Some(&it.owner) == object.applier())
+        else {
+            return false;
+        };
+        let path = field.to_string();
+        if path == ".spec.replicas" {
+            let kinds = [
+                "Deployment",
+                "StatefulSet",
+                "ReplicaSet",
+                "ReplicationController",
+            ];
+            return kinds.contains(&object.served().kind.as_str())
+                && build
+                    .replicas
+                    .iter()
+                    .any(|it| it == object.id().name.as_str());
+        }
+        let is_image = path.ends_with("].image")
+            && (path.contains(".containers[") || path.contains(".initContainers["));
+        if !is_image || build.images.is_empty() {
+            return false;
+        }
+        let live = serde_json::Value::Object(object.value());
+        let image = field.get(&live).and_then(serde_json::Value::as_str);
+        image.is_some_and(|image| build.images.iter().any(|it| it == image_name(image)))
+    }
+}
+
+/// Returns an image without its tag and digest.
+pub fn image_name(image: &str) -> &str {
+    let image = image.split('@').next().unwrap_or_default();
+    match image.rsplit_once(':') {
+        Some((name, tag)) if !tag.contains('/') => name,
+        _ => image,
+    }
+}
+
+/// What a Kustomization substitutes from Secrets. It cannot be serialized, so no message or record can have it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SubstitutedSecrets {
+    /// The current values, and earlier ones that objects may still have.
+    pub values: Vec<Secret<String>>,
+    /// The Secrets that may not be read, in their display form.
+    pub unreadable: Vec<String>,
 }
 
 /// Who made a change in a shared folder, as far as managed fields show.
@@ -171,6 +245,17 @@ pub struct Unlisted {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_image_name_keeps_the_port_of_its_registry() {
+        for image in [
+            "host:5000/web",
+            "host:5000/web:1",
+            "host:5000/web:1@sha256:ab",
+        ] {
+            assert_eq!(image_name(image), "host:5000/web");
+        }
+    }
 
     #[test]
     fn an_applier_owns_only_objects_with_its_tracking_mark() {

@@ -9,6 +9,8 @@ use crate::applier::ApplierKind;
 use crate::resource::ResourceId;
 
 pub(crate) const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
+/// The labels by which Argo CD tracks objects: that of its Helm chart, and its default.
+const TRACKING_LABELS: [&str; 2] = ["argocd.argoproj.io/instance", "app.kubernetes.io/instance"];
 
 /// The applier that manages an object, according to its labels or annotations.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -47,8 +49,26 @@ impl ApplierOwner {
         if let Some((namespace, name)) = labelled("helm.toolkit.fluxcd.io") {
             return Some(Self::HelmRelease { namespace, name });
         }
+        let Some(tracking_id) = read("annotations", TRACKING_ID) else {
+            let (key, instance) = TRACKING_LABELS
+                .iter()
+                .find_map(|key| Some((key, read("labels", key)?)))?;
+            // Charts set the default label too. Argo CD replaces it, except on a CRD.
+            let is_set_by_argocd = |entry: &Value| {
+                let manager = entry["manager"].as_str();
+                matches!(
+                    manager,
+                    Some("argocd-controller" | "argocd-application-controller")
+                ) && !entry["fieldsV1"]["f:metadata"]["f:labels"][format!("f:{key}")].is_null()
+            };
+            let mut entries = metadata.get("managedFields")?.as_array()?.iter();
+            let is_mark = kind != "CustomResourceDefinition" && entries.any(is_set_by_argocd);
+            return is_mark.then(|| Self::ArgoCd {
+                instance: instance.to_owned(),
+            });
+        };
         // Argo CD ignores an annotation that names another object, such as one that came with a copy.
-        let (instance, tracked) = read("annotations", TRACKING_ID)?.split_once(':')?;
+        let (instance, tracked) = tracking_id.split_once(':')?;
         let (group_kind, place) = tracked.split_once(':')?;
         let (namespace, name) = place.split_once('/')?;
         let is_own = group_kind.split_once('/') == Some((&*id.type_id.group, kind))
@@ -116,6 +136,26 @@ mod tests {
             "web:rbac.authorization.k8s.io/Role:shop/a",
         ] {
             assert_eq!(owner(Some("shop"), other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn an_instance_label_is_a_mark_only_if_argo_cd_has_set_it() {
+        let id = ResourceId {
+            type_id: TypeId::new("", "namespaces"),
+            namespace: None,
+            name: ObjectName::new("shop").unwrap(),
+        };
+        for key in TRACKING_LABELS {
+            for (manager, expected) in [
+                ("argocd-controller", Some("Application web")),
+                ("helm", None),
+            ] {
+                let fields = json!({"f:metadata": {"f:labels": {format!("f:{key}"): {}}}});
+                let metadata = json!({"labels": {key: "web"}, "managedFields": [{"manager": manager, "fieldsV1": fields}]});
+                let owner = ApplierOwner::of(metadata.as_object().unwrap(), &id, "Namespace");
+                assert_eq!(owner.map(|it| it.to_string()).as_deref(), expected);
+            }
         }
     }
 

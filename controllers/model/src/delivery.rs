@@ -30,15 +30,18 @@ pub struct Delivery {
     /// The applier of a deleted object, in a shared folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<ApplierOwner>,
-    /// Set for a deletion that no watch saw live.
+    /// Set for a change that no watch saw live.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovered: Option<Recovered>,
+    /// Why a deletion in a folder that people own must not be written, as a clause that follows "because".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub objection: Option<String>,
 }
 
-/// Marks a deletion that was read from the API server's history, starting at a checkpoint.
+/// Marks a change that was read from the API server's history, starting at a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovered {
-    /// The branch's commit at the checkpoint. A document that somebody else has changed since then is kept.
+    /// The branch's commit at the checkpoint. What somebody else has changed since then is kept.
     pub since: Option<CommitId>,
 }
 
@@ -47,14 +50,27 @@ pub struct Recovered {
 pub struct Gap {
     pub from: Millis,
     pub to: Millis,
+    /// Whether the deletions of the period are known, so that only reverted edits can be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_edits: bool,
 }
 
 impl Gap {
+    /// Creates a period of which nothing is known.
+    pub const fn new(from: Millis, to: Millis) -> Self {
+        Self {
+            from,
+            to,
+            only_edits: false,
+        }
+    }
+
     /// Returns the shortest period that covers all of the gaps.
     pub fn covering(gaps: impl IntoIterator<Item = Self>) -> Option<Self> {
         gaps.into_iter().reduce(|one, other| Self {
             from: one.from.min(other.from),
             to: one.to.max(other.to),
+            only_edits: one.only_edits && other.only_edits,
         })
     }
 }
@@ -117,7 +133,7 @@ pub struct Snapshot {
     pub protected: Vec<ResourceId>,
     /// The resourceVersion at which the set was complete.
     pub resource_version: String,
-    /// Set if deletions before the snapshot may have been missed.
+    /// Set if changes before the snapshot may have been missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gap: Option<Gap>,
 }

@@ -7,6 +7,7 @@
 pub mod applier;
 mod applier_owner;
 pub mod author;
+pub mod capture;
 pub mod delivery;
 mod fence;
 pub mod fields;
@@ -32,6 +33,7 @@ pub mod time;
 pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Leftover, Sharing, Writer};
 pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature};
+pub use capture::Capture;
 pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};
 pub use fence::Fence;
 pub use fields::FieldPath;

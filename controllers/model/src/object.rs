@@ -8,7 +8,8 @@ use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
 use crate::applier_owner::ApplierOwner;
-use crate::fields::{FieldPath, Ownership, Replaced};
+use crate::capture::{Creation, Kept, Write};
+use crate::fields::{FieldPath, Ownership, Replaced, copy_fields};
 use crate::name::Uid;
 use crate::resource::{ResourceId, Sensitivity, ServedType};
 
@@ -68,6 +69,14 @@ pub struct DesiredObject {
     /// The applier's values that a user's edit replaced, in such a folder.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) replaced: Vec<Replaced>,
+    #[serde(default, skip_serializing_if = "Kept::is_empty")]
+    pub(crate) kept: Kept,
+    /// Who created it and when, in a folder that people own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) creation: Option<Box<Creation>>,
+    /// The write that led to this state, if a watch saw it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) write: Option<Box<Write>>,
     /// Its [`Ownership`] as JSON text, in such a folder.
     #[serde(skip)]
     pub(crate) ownership: Option<Arc<str>>,
@@ -129,6 +138,8 @@ pub enum LeftOut {
         /// The owner as `Kind/name`.
         owner: String,
     },
+    /// The target excludes the object.
+    Excluded,
     /// The object is being deleted, so it is no longer desired.
     Terminating,
     /// The object has no usable name, namespace or kind.
@@ -145,7 +156,7 @@ impl LeftOut {
             Self::ClusterGenerated {
                 protects_document, ..
             } => *protects_document,
-            Self::ControllerOwned { .. } | Self::Malformed { .. } => true,
+            Self::ControllerOwned { .. } | Self::Excluded | Self::Malformed { .. } => true,
             Self::Terminating => false,
         }
     }
@@ -182,7 +193,7 @@ impl DesiredObject {
         serde_json::from_slice(&self.content).unwrap_or_default()
     }
 
-    /// Returns the content of a new document: the value, with the finalizers that a user set.
+    /// Returns the content of a new document: the value without its kept fields, with the finalizers that a user set.
     pub fn new_document(&self) -> Map<String, Value> {
         let mut value = self.value();
         if let Some(Value::Object(metadata)) = value.get_mut("metadata")
@@ -190,7 +201,7 @@ impl DesiredObject {
         {
             metadata.insert("finalizers".to_owned(), self.user_finalizers.clone().into());
         }
-        value
+        self.without_kept(value)
     }
 
     /// Returns the finalizers that a user set, as opposed to a controller.
@@ -199,7 +210,7 @@ impl DesiredObject {
     }
 
     /// Returns the value with the withheld fields in their places, for comparing states. An annotation that was taken
-    /// out has an empty text, so that adding it is a change.
+    /// out has an empty text, so that adding it is a change. Excluded fields are absent.
     pub fn value_with_withheld(&self) -> Value {
         let mut value = Value::Object(self.value());
         for key in self
@@ -224,6 +235,7 @@ impl DesiredObject {
                 place.clone_from(&field.value);
             }
         }
+        self.kept.restore_excluded(&Value::Null, &mut value);
         value
     }
 
@@ -344,8 +356,8 @@ impl DesiredObject {
         .finish()
     }
 
-    /// Returns the digest of the desired content, including withheld and filled fields. States with equal digests need
-    /// no write.
+    /// Returns the digest of the desired content, with withheld and filled fields and without kept ones. States with
+    /// equal digests need no write.
     pub fn digest(&self) -> ObjectDigest {
         self.digest
     }
@@ -405,6 +417,8 @@ impl DesiredObject {
             withheld: Vec::new(),
             user_finalizers: Vec::new(),
             filled: Vec::new(),
+            kept: Kept::default(),
+            write: self.write.as_ref().map(|it| Box::new(it.without_content())),
             replaced: Vec::new(),
             ownership: None,
             ..self.clone()
@@ -421,6 +435,12 @@ impl DesiredObject {
         let mut hasher = Sha256::new();
         hasher.update(&self.content);
         self.content_digest = ObjectDigest::of(hasher.clone());
+        let scaled: Vec<_> = self.scaled_or_held().collect();
+        if !self.kept.is_empty() || !scaled.is_empty() {
+            let mut written = Value::Object(self.without_kept(self.value()));
+            copy_fields(&mut written, &Value::Null, &scaled);
+            hasher = Sha256::new_with_prefix(written.to_string());
+        }
         for withheld in &self.withheld {
             hasher.update(withheld.path.join("\u{0}").as_bytes());
             hasher.update(withheld.value.to_string().as_bytes());

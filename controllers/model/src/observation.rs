@@ -16,8 +16,6 @@ pub struct Observation {
     /// The request that was published before the reads began.
     pub request: u64,
     pub readings: Vec<(ApplierOwner, Reading)>,
-    /// The requested namespaces that are being deleted or are gone.
-    pub terminating: Vec<Namespace>,
     /// The resourceVersion of each collection after the reads, if one of them found a new apply.
     pub fences: Vec<(Collection, String)>,
 }

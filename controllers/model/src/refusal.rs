@@ -79,6 +79,10 @@ vocabulary!(
         AutoscalersUnknown = "AutoscalersUnknown",
         /// The object is back in its generated state, and its document is not.
         ClusterGenerated = "ClusterGenerated",
+        /// An edited object has no document, and gets none in a folder that people own.
+        NoDocument = "NoDocument",
+        /// A skipped file cannot be read, and may hold any object that has no other document.
+        UnreadableFile = "UnreadableFile",
         /// The kind is not known.
         UnknownType = "UnknownType",
         /// A controller owns the object, so its document is not updated.
@@ -87,6 +91,8 @@ vocabulary!(
         Malformed = "Malformed",
         /// Git no longer has an object or field that is still live.
         Leftover = "Leftover",
+        /// An edit is in Git, and applying its commit did not bring it back.
+        NotApplied = "NotApplied",
         /// A removal in a shared folder may not be a user's.
         RemovalWithheld = "RemovalWithheld",
         /// The API server has no watch history for a period.
@@ -95,8 +101,18 @@ vocabulary!(
         Suspended = "Suspended",
         /// Somebody changed the document after its object was deleted.
         DocumentChanged = "DocumentChanged",
+        /// More documents would be removed than `spec.prune.limit` allows.
+        PruneLimitExceeded = "PruneLimitExceeded",
         /// A previous process had more unwritten changes than the status can name.
         RecordTruncated = "RecordTruncated",
+        /// Under `capture: Edits`, the writer of a change is not known to be an editor.
+        UnknownEditor = "UnknownEditor",
+        /// Git has a field that the object lacks, and no event shows who removed it.
+        MissingField = "MissingField",
+        /// A live value may be that of an earlier commit.
+        GitMayBeAhead = "GitMayBeAhead",
+        /// The object has, or may have, a value that its applier takes from a Secret.
+        SubstitutedSecret = "SubstitutedSecret",
         /// A placement leaves the folder or is no legal path.
         InvalidPath = "invalid_path",
         /// A sensitive object would join an existing file.

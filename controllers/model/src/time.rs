@@ -41,6 +41,30 @@ pub fn backoff_millis(first: Millis, max: Millis, retries: u32) -> Millis {
     delay.as_millis().try_into().unwrap_or(max)
 }
 
+/// Reads a timestamp as the API server writes it, such as `2026-01-31T12:00:00Z`, as wall time.
+pub fn parse_timestamp(text: &str) -> Option<Millis> {
+    let parts = text.strip_suffix('Z')?.split(['-', 'T', ':']);
+    let parts: Option<Vec<_>> = parts
+        .map(|it| it.parse::<u16>().ok().map(u64::from))
+        .collect();
+    let [
+        year @ 1970..=9999,
+        month @ 1..=12,
+        day @ 1..=31,
+        hour,
+        minute,
+        second,
+    ] = parts?[..]
+    else {
+        return None;
+    };
+    // In a year that starts in March, the leap day comes last.
+    let (year, month) = (year - u64::from(month < 3), (month + 9) % 12);
+    let days =
+        year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 719_469;
+    Some((((days * 24 + hour) * 60 + minute) * 60 + second) * 1000)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -140,7 +140,9 @@ pub(crate) fn git_provider(change: &Change<GitProvider>, stores: &Stores) -> Vec
         .into_iter()
         .map(Wake::GitProvider);
     let branches = git_branch::watches::on_git_provider(change, stores).into_iter();
+    let targets = git_target::watches::on_git_provider(change, stores).into_iter();
     own.chain(branches.map(Wake::GitBranch))
+        .chain(targets.map(Wake::GitTarget))
         .chain(applier_claim::watches::on_git_provider(change, stores))
         .collect()
 }

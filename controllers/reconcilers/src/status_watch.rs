@@ -290,6 +290,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         read_request: _,
         // These two only move checkpoints.
         unpublished_deletions: _,
+        unpublished_edits: _,
         gaps: _,
     } = now;
     let waits = |count: usize| count > 0;

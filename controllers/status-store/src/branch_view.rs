@@ -1,6 +1,6 @@
 //! The published state of a branch writer and of each target on its branch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{
@@ -216,6 +216,22 @@ pub struct PushView {
     pub at: Millis,
 }
 
+/// Which edits of a collection a later watch has to read again, by resourceVersion.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UnpublishedEdits {
+    /// The oldest edit that has not reached Git.
+    pub oldest: Option<u64>,
+    /// The oldest of those that the branch writer still has.
+    pub oldest_waiting: Option<u64>,
+    /// The latest edits that got their outcome while an earlier change had none.
+    pub settled: BTreeSet<u64>,
+}
+
+impl UnpublishedEdits {
+    /// The bound of `settled`.
+    pub const MAX_SETTLED: usize = 64;
+}
+
 /// Published state of one target.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TargetView {
@@ -242,6 +258,8 @@ pub struct TargetView {
     pub resync_needed: Vec<Collection>,
     /// The resourceVersion of each collection's oldest deletion that has not reached Git. Checkpoints stay behind it.
     pub unpublished_deletions: BTreeMap<Collection, u64>,
+    /// Empty unless people own the folder.
+    pub unpublished_edits: BTreeMap<Collection, UnpublishedEdits>,
     /// The gaps that are not evaluated yet, or that left documents without an object.
     pub gaps: BTreeMap<Collection, Gap>,
     /// The documents that those gaps left.

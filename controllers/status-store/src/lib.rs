@@ -27,7 +27,7 @@ pub use applier_view::{
 pub use branch_view::{
     BaseView, BranchView, CollectionProgress, DrainState, FolderState, IntakeState, JournalState,
     LayoutView, ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind,
-    PushView, Retention, StaleRecipients, TargetView, Unobserved, WindowView,
+    PushView, Retention, StaleRecipients, TargetView, Unobserved, UnpublishedEdits, WindowView,
 };
 pub use change::{Cause, ChangeReport, ChangeState, ChangeSubject};
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};

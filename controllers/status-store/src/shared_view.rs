@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{ApplierOwner, CommitId, Namespace, ResourceId};
+use model::{ApplierOwner, CommitId, ResourceId};
 
 use crate::applier_view::Leftover;
 
@@ -34,6 +34,4 @@ pub struct ReadRequest {
     pub number: u64,
     /// The appliers to read; `None` is all of them.
     pub appliers: BTreeSet<Option<ApplierOwner>>,
-    /// The namespaces of deleted objects.
-    pub namespaces: BTreeSet<Namespace>,
 }

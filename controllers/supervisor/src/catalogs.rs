@@ -6,6 +6,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use manifests::TypeCatalog;
 use manifests::plan::Defaults;
+use model::applier::SubstitutedSecrets;
 use model::{DesiredObject, TargetKey};
 use source::{Connection, TypeCatalogView};
 use status_store::Reader;
@@ -24,7 +25,7 @@ pub(crate) struct Cluster {
     pub(crate) catalog: Reader<TypeCatalogView>,
     pub(crate) connection: Connection,
     pub(crate) settings: Arc<source::Settings>,
-    /// Set if the folder is shared.
+    pub(crate) is_shared: bool,
     pub(crate) appliers: Option<source::ApplierLookup>,
 }
 
@@ -110,6 +111,21 @@ impl Catalogs for CatalogsByTarget {
         tokio::runtime::Handle::current().block_on(read)
     }
 
+    fn substituted_secrets(
+        &self,
+        target: &TargetKey,
+        owner: &model::ApplierOwner,
+        since: model::Millis,
+    ) -> Result<SubstitutedSecrets, String> {
+        if owner.kind() != Some(model::ApplierKind::Flux) {
+            return Ok(SubstitutedSecrets::default());
+        }
+        let clusters = self.clusters.load_full();
+        let appliers = clusters.get(target).and_then(|it| it.appliers.as_ref());
+        let appliers = appliers.ok_or("the target's source cluster is no longer connected")?;
+        tokio::runtime::Handle::current().block_on(appliers.0.secrets(owner, since))
+    }
+
     fn is_terminating(&self, target: &TargetKey, namespace: &model::Namespace) -> bool {
         let clusters = self.clusters.load_full();
         clusters.get(target).is_none_or(|cluster| {
@@ -136,8 +152,8 @@ impl Catalogs for CatalogsByTarget {
             .look_up(served, namespace, name, &cluster.settings);
         let objects = tokio::runtime::Handle::current().block_on(list)?;
         let mark = |object: DesiredObject| match &cluster.appliers {
-            Some(appliers) => appliers.mark_other(object),
-            None => object,
+            Some(appliers) if cluster.is_shared => appliers.mark_other(object),
+            _ => object,
         };
         Ok(objects.into_iter().map(mark).collect())
     }

@@ -134,6 +134,7 @@ pub(crate) enum Command {
     MirrorOf(TargetKey, oneshot::Sender<Option<Arc<crate::Mirror>>>),
     SourceOf(TargetKey, oneshot::Sender<Option<SourceHandle>>),
     Record(TargetKey, writer::message::RecordRequest),
+    RestoreFirst(TargetKey, writer::message::RecordRequest),
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
@@ -287,6 +288,19 @@ impl SupervisorHandle {
         request: writer::message::RecordRequest,
     ) -> Result<(), SupervisorGone> {
         self.send(Command::Record(target.clone(), request)).await
+    }
+
+    /// Restores the record of a target that is about to be mirrored, before any watch delivers for it.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn restore_first(
+        &self,
+        target: &TargetKey,
+        request: writer::message::RecordRequest,
+    ) -> Result<(), SupervisorGone> {
+        self.send(Command::RestoreFirst(target.clone(), request))
+            .await
     }
 
     /// Returns once the supervisor has carried out every earlier request, or has stopped.

@@ -121,6 +121,8 @@ mod tests {
             source: KubeProviderKey::new(namespace.clone(), name("local")),
             config: TargetConfig {
                 coordination: None,
+                prune_limit: None,
+                capture: std::sync::Arc::default(),
                 key: TargetKey::new(namespace, name("apps")),
                 folder: FolderPath::root(),
                 window: CommitWindow {

@@ -83,6 +83,11 @@ impl Sink for BranchSink {
                     .or_else(|| base.parent.as_ref()?.commit.clone())
             }),
             oldest_deletion: target.unpublished_deletions.get(collection).copied(),
+            edits: target
+                .unpublished_edits
+                .get(collection)
+                .cloned()
+                .unwrap_or_default(),
             others_with_deletions: (target.unpublished_deletions.keys())
                 .filter(|other| other.type_id == collection.type_id && *other != collection)
                 .cloned()

@@ -18,6 +18,36 @@ pub fn prune(target: &GitTarget) -> manifests::PruneMode {
     }
 }
 
+/// Returns how many documents may be removed within a minute.
+pub fn prune_limit(target: &GitTarget) -> Option<u32> {
+    let limit = target.spec.prune.as_ref()?.limit?;
+    Some(u32::try_from(limit.max(0)).unwrap_or(u32::MAX))
+}
+
+/// Reads which changes are captured.
+///
+/// # Errors
+///
+/// Returns a problem for each invalid entry of `spec.exclude`.
+pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
+    let (mut exclude, mut problems) = (model::capture::Exclusions::default(), Vec::new());
+    for (index, it) in target.spec.exclude.iter().flatten().enumerate() {
+        if let Err(problem) = exclude.add(&it.api_groups, &it.resources, &it.names, &it.fields) {
+            problems.push(format!("spec.exclude[{index}]: {problem}"));
+        }
+    }
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    let created = target.metadata.creation_timestamp.as_ref();
+    Ok(model::Capture {
+        edits_only: target.spec.capture == Some(crds::git_target::Capture::Edits),
+        since: created.and_then(|it| u64::try_from(it.0.as_millisecond()).ok()),
+        editors: target.spec.editors.clone().unwrap_or_default(),
+        exclude,
+    })
+}
+
 /// Reads what may be written in a kustomize folder.
 pub fn kustomize(target: &GitTarget) -> manifests::kustomize::WriteOptions {
     use crds::git_target::{PatchMode, SharedFiles, Substitutions};

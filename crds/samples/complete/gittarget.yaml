@@ -46,6 +46,14 @@ spec:
   serializeNamespace: true
   prune:
     mode: Always
+    limit: 10
+  capture: Edits
+  editors: ["system:serviceaccount:portal:*"]
+  exclude:
+    - apiGroups: [apps]
+      resources: [deployments]
+      names: ["press-*"]
+      fields: [/spec/replicas]
   applierClaimRef:
     kind: FluxClaim
     name: vineyard-flux

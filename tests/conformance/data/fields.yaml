@@ -214,6 +214,13 @@ GitTarget:
   - {path: "spec.kustomize.patches", type: "string", enum: ["ReadOnly", "Edit", "Author"], default: "ReadOnly", list: field table}
   - {path: "spec.kustomize.sharedFiles", type: "string", enum: ["Refuse", "Edit"], default: "Refuse", list: field table}
   - {path: "spec.appliedBy", type: "string", enum: ["Auto", "Flux", "ArgoCD", "None"], default: "Auto", list: field table}
+  - {path: "spec.capture", type: "string", enum: ["Everything", "Edits"], default: "Everything", list: field table}
+  - {path: "spec.editors", type: "[]string", list: field table}
+  - {path: "spec.exclude", type: "[]Object", list: field table}
+  - {path: "spec.exclude[].apiGroups", type: "[]string", list: field table}
+  - {path: "spec.exclude[].fields", type: "[]string", list: field table}
+  - {path: "spec.exclude[].names", type: "[]string", list: field table}
+  - {path: "spec.exclude[].resources", type: "[]string", list: field table}
   - {path: "spec.substitutions", type: "string", enum: ["Refuse", "Keep"], default: "Refuse", list: field table}
   - {path: "spec.onRefusal", type: "string", enum: ["Ignore", "Reapply"], default: "Ignore", list: field table}
   - {path: "spec.parentBranch", type: "string", list: refused by name}
@@ -223,6 +230,7 @@ GitTarget:
   - {path: "spec.placement.default", type: "string", list: field table}
   - {path: "spec.placement.useKustomize", type: "boolean", list: field table}
   - {path: "spec.prune", type: "Object", list: field table}
+  - {path: "spec.prune.limit", type: "integer", list: field table}
   - {path: "spec.prune.mode", type: "string", enum: ["Never", "OnEvent", "Always"], default: "OnEvent", list: field table}
   - {path: "spec.serializeNamespace", type: "boolean", list: field table}
   - {path: "spec.suspend", type: "boolean", default: false, list: field table}

@@ -1409,6 +1409,81 @@ cases:
     says:
       - "PLACE: Invalid value: appliedBy contradicts applierClaimRef: a claim implies its kind, so use Auto"
   - at:
+      - GitTarget spec.capture
+    accepted: Edits
+    refused: All
+    says:
+      - "PLACE: Unsupported value: \"All\": supported values: \"Everything\", \"Edits\""
+  - at:
+      - GitTarget spec.prune.limit
+    accepted: 0
+    refused: -1
+    says:
+      - "PLACE: Invalid value: -1: PLACE in body should be greater than or equal to 0"
+  - at:
+      - GitTarget spec.editors
+    accepted: {list: "a%", times: 64}
+    refused: {list: "a%", times: 65}
+    says:
+      - "PLACE: Too many: 65: must have at most 64 items"
+  - at:
+      - GitTarget spec.editors
+    accepted: [{text: a, times: 253}]
+    refused: ["", {text: a, times: 254}]
+    says:
+      - "PLACE[0]: Invalid value: \"\": PLACE[0] in body should be at least 1 chars long"
+      - "PLACE[1]: Too long: may not be more than 253 bytes"
+  - at:
+      - GitTarget spec.exclude
+    accepted: {repeat: {names: [a]}, times: 64}
+    refused: {repeat: {names: [a]}, times: 65}
+    says:
+      - "PLACE: Too many: 65: must have at most 64 items"
+  - at:
+      - GitTarget spec.exclude
+    accepted: [{apiGroups: [""]}]
+    refused: [{}]
+    says:
+      - "PLACE[0]: Invalid value: set at least one of apiGroups, resources, names and fields"
+  - at:
+      - GitTarget spec.exclude
+    accepted: [{apiGroups: [a], resources: [a], names: [a], fields: [/a]}]
+    refused: [{apiGroups: [], resources: [], names: [], fields: []}]
+    says:
+      - "PLACE[0].apiGroups: Invalid value: 0: PLACE[0].apiGroups in body should have at least 1 items"
+      - "PLACE[0].resources: Invalid value: 0: PLACE[0].resources in body should have at least 1 items"
+      - "PLACE[0].names: Invalid value: 0: PLACE[0].names in body should have at least 1 items"
+      - "PLACE[0].fields: Invalid value: 0: PLACE[0].fields in body should have at least 1 items"
+  - at:
+      - GitTarget spec.exclude
+    accepted: [{apiGroups: {repeat: a, times: 32}, resources: {repeat: a, times: 32}, names: {repeat: a, times: 32}, fields: {repeat: /a, times: 32}}]
+    refused: [{apiGroups: {repeat: a, times: 33}, resources: {repeat: a, times: 33}, names: {repeat: a, times: 33}, fields: {repeat: /a, times: 33}}]
+    says:
+      - "PLACE[0].apiGroups: Too many: 33: must have at most 32 items"
+      - "PLACE[0].resources: Too many: 33: must have at most 32 items"
+      - "PLACE[0].names: Too many: 33: must have at most 32 items"
+      - "PLACE[0].fields: Too many: 33: must have at most 32 items"
+  - at:
+      - GitTarget spec.exclude
+    accepted: [{apiGroups: [{text: a, times: 253}], resources: [{text: a, times: 253}], names: [{text: a, times: 253}], fields: [{text: /a, times: 256}]}]
+    refused: [{apiGroups: [{text: a, times: 254}], resources: [{text: a, times: 254}], names: [{text: a, times: 254}], fields: [{text: /a, times: 257}]}]
+    says:
+      - "PLACE[0].apiGroups[0]: Too long: may not be more than 253 bytes"
+      - "PLACE[0].resources[0]: Too long: may not be more than 253 bytes"
+      - "PLACE[0].names[0]: Too long: may not be more than 253 bytes"
+      - "PLACE[0].fields[0]: Too long: may not be more than 512 bytes"
+  - at:
+      - GitTarget spec.exclude
+    accepted: [{apiGroups: ["*.io"], resources: ["*"], names: ["a:*"], fields: ["/a/0/b~1*"]}]
+    refused: [{apiGroups: [apps/v1], resources: [Pod], names: ["^a"], fields: [a.b, /kind, /a/0]}]
+    says:
+      - "PLACE[0].apiGroups[0]: Invalid value: \"apps/v1\": use a lowercase group without a version, such as apps"
+      - "PLACE[0].resources[0]: Invalid value: \"Pod\": use a lowercase plural without a group, such as deployments"
+      - "PLACE[0].names[0]: Invalid value: \"^a\": use a name without a namespace, with * as the only wildcard"
+      - "PLACE[0].fields[0]: Invalid value: \"a.b\": use a JSON pointer such as /spec/replicas, with ~1 for / and ~0 for ~ in a key"
+      - "PLACE[0].fields[1]: Invalid value: \"/kind\": it identifies the object, so omit fields to exclude the object"
+      - "PLACE[0].fields[2]: Invalid value: \"/a/0\": name the list or a field of the item; for a numeric key, append *"
+  - at:
       - GitTarget spec.onRefusal
     accepted: Reapply
     refused: Retry

@@ -35,11 +35,11 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Takes the reviews that reach the leader.
 pub trait ReviewSink: Send + Sync + 'static {
-    /// Records a review and returns its uid.
+    /// Records a review and returns its uid, with a warning for the user if there is one.
     ///
     /// # Errors
     /// Returns what is wrong with the body, without quoting it.
-    fn receive(&self, body: &[u8]) -> Result<String, String>;
+    fn receive(&self, body: &[u8]) -> Result<(String, Option<String>), String>;
 
     /// Notes a review that was not recorded. `outcome` is a metric label.
     fn refused(&self, outcome: &str, is_from_api_server: bool);
@@ -185,7 +185,7 @@ impl ReviewRoute {
         &self,
         (body, permit): (Bytes, OwnedSemaphorePermit),
     ) -> Result<Response<Body>, Status> {
-        let uid = if body.len() <= MAX_INLINE {
+        let received = if body.len() <= MAX_INLINE {
             self.sink.receive(&body)
         } else {
             let sink = Arc::clone(&self.sink);
@@ -194,11 +194,15 @@ impl ReviewRoute {
                 .map_err(|_| Status::internal("cannot process the review"))?
                 .0
         };
-        let allowed = json!({
+        let (uid, warning) = received.map_err(Status::bad_request)?;
+        let mut allowed = json!({
             "apiVersion": "admission.k8s.io/v1",
             "kind": "AdmissionReview",
-            "response": {"uid": uid.map_err(Status::bad_request)?, "allowed": true},
+            "response": {"uid": uid, "allowed": true},
         });
+        if let Some(warning) = warning {
+            allowed["response"]["warnings"] = json!([warning]);
+        }
         let mut response = Response::new(Bytes::from(allowed.to_string()));
         response
             .headers_mut()

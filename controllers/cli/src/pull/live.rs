@@ -10,7 +10,9 @@ use manifests::Intent;
 use manifests::plan::RenderedFolder;
 use model::fields::Ownership;
 use model::sanitize::{identity, left_out_by_wildcard, sanitize};
-use model::{ApplierOwner, Collection, DesiredObject, LiveObject, ResourceId, Scope, Selector};
+use model::{
+    ApplierOwner, Collection, DesiredObject, LeftOut, LiveObject, ResourceId, Scope, Selector,
+};
 
 use super::planning::Planning;
 use super::progress::Progress;
@@ -37,7 +39,7 @@ pub(super) struct Live {
     complete: Vec<Collection>,
     pub(super) unlisted: Vec<UnlistedReport>,
     pub(super) left_out: Vec<LeftOutReport>,
-    /// Generated and new objects without a document, which the text output only counts.
+    /// Excluded objects, and generated and new ones without a document, which the text output only counts.
     pub(super) undocumented: Vec<LeftOutReport>,
     /// The names of the new ones.
     new: Vec<String>,
@@ -68,12 +70,13 @@ impl Live {
         let Some(folder) = folder.map_err(unread)? else {
             return Ok(live);
         };
+        let is_owned = !folder.objects().is_empty();
         let (documents, count) = (&folder, &Cell::new(0_usize));
         let lists = collections.iter().map(|(collection, served)| async move {
             progress.set(format!("listing {}", collection.type_id));
             let mut part = Self::default();
             let take = |object: LiveObject| {
-                part.add(&object, collection, documents, adds_new);
+                part.add(&object, collection, documents, adds_new, is_owned);
                 count.set(count.get() + 1);
                 if count.get().is_multiple_of(100) {
                     progress.set(format!("read {} objects", count.get()));
@@ -129,6 +132,7 @@ impl Live {
         collection: &Collection,
         folder: &RenderedFolder<'_>,
         adds_new: bool,
+        is_owned: bool,
     ) {
         let Ok(id) = identity(live) else {
             return;
@@ -160,10 +164,10 @@ impl Live {
             return;
         }
         let generated = left_out_by_wildcard(live).filter(|_| !has_document);
-        match generated.map_or_else(|| sanitize(live), Err) {
+        match generated.map_or_else(|| folder.policy().capture.sanitize(live, is_owned), Err) {
             Ok(mut object) if has_document || adds_new => {
                 let ownership = Ownership::of(&live.value);
-                if ownership.has_applier() {
+                if has_document || ownership.has_applier() {
                     object = object.with_ownership(&ownership);
                 }
                 self.objects.push(Arc::new(object));
@@ -172,14 +176,22 @@ impl Live {
             Ok(object) => {
                 self.unselected_appliers
                     .extend(object.applier().map(|owner| (owner.clone(), false)));
-                let reason = match object.applier() {
-                    Some(owner) => format!("it has no document, and {owner} applies it"),
-                    None => {
+                let reason = match (
+                    object.applier(),
+                    folder.policy().capture.bars_document(&object),
+                ) {
+                    (None, Some(bar)) => format!("it has no document, and {bar}"),
+                    (Some(owner), _) => format!("it has no document, and {owner} applies it"),
+                    (None, None) => {
                         self.new.push(format!("{kind} {}", id.name));
                         "it has no document; --new adds one".to_owned()
                     }
                 };
                 self.undocumented.push(left_out(&id, kind, reason));
+            }
+            Err(why @ LeftOut::Excluded) => {
+                self.undocumented.push(left_out(&id, kind, reason(&why)));
+                self.documented.extend(has_document.then_some(id));
             }
             Err(why) if has_document => {
                 self.left_out.push(left_out(&id, kind, reason(&why)));

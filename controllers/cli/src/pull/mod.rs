@@ -1,8 +1,9 @@
 //! `diff` and `pull`: plan the live objects into a folder, then show or write the edits.
 //!
-//! `scope` chooses the collections, `live` lists them, `sharing` finds the appliers, `keys` reads the age keys, and
-//! `planning` runs the planner. `output`, `progress` and `interrupt` deal with the terminal.
+//! `scope` chooses the collections, `live` lists them, `sharing` finds the appliers, `keys` reads the age keys,
+//! `history` the earlier commits, and `planning` runs the planner. `output`, `progress` and `interrupt` deal with the terminal.
 
+mod history;
 mod interrupt;
 mod keys;
 mod live;
@@ -11,6 +12,8 @@ mod planning;
 mod progress;
 mod scope;
 mod sharing;
+
+use std::sync::Arc;
 
 use manifests::folder::Joining;
 use manifests::kustomize::PatchMode;
@@ -128,11 +131,15 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         })?;
     }
     let checkout = Checkout::find(&flags.path)?;
-    let target = flags
+    let mut target = flags
         .target
         .as_deref()
         .map(|file| question::target(file, Some(checkout.folder.as_str())))
         .transpose()?;
+    if let Some(target) = &mut target {
+        // `--new` also imports the objects that are older than the target.
+        target.metadata.creation_timestamp = None;
+    }
     let mut notes = Vec::new();
     let encryption = keys::read(flags, target.as_ref(), &checkout, &mut notes)?;
     let sensitivity = parse_sensitivity(&flags.sensitive)?;
@@ -144,6 +151,9 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
     if let Some(target) = &target {
         question::apply_target(&mut policy, target, &types)?;
     }
+    policy.is_working_copy = true;
+    // `--new` imports objects of any age.
+    Arc::make_mut(&mut policy.capture).since = None;
     policy.prune = if flags.prune {
         PruneMode::Always
     } else {
@@ -161,12 +171,16 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         namespace: None,
     };
     let mut folder = read_folder(&disk, &checkout.folder, &joining).map_err(unread)?;
+    folder.set_usage(policy.usage());
+    folder.update(tree, &joining).map_err(unread)?;
+    notes.extend(folder.unreadable_file().map(|it| it.to_string()));
     let guess = scope::assume_namespace(&mut folder, tree, &mut policy, flags, &cluster)?;
     notes.extend(guess.iter().map(Guess::note));
     let selection = Selection::of(&folder, &policy, flags, &cluster, &mut notes)?;
     let skips_kinds = selection.skips_kinds;
     let mut planning = Planning {
         cluster: &cluster,
+        checkout: &checkout,
         tree,
         folder,
         policy,

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use manifests::plan::EncryptReason;
 use manifests::{Encryption, Folder, Intent, Outcome, Policy};
-use model::{DesiredObject, FileTree, Namespace, RefusalCode, ServedType};
+use model::{DesiredObject, FileTree, FolderPath, Layout, Namespace, RefusalCode, ServedType};
 use planning::{Plan, Planner, SecretGuard, Withheld, WithheldReason};
 
+use super::history::Commits;
 use super::live::{Live, left_out};
 use super::sharing::Appliers;
+use crate::checkout::Checkout;
 use crate::cluster::Cluster;
 use crate::plan::plan_live_objects;
 use crate::report::LeftOutReport;
@@ -17,6 +19,7 @@ use crate::report::LeftOutReport;
 /// The inputs of a plan, apart from the objects.
 pub(super) struct Planning<'a> {
     pub(super) cluster: &'a Cluster,
+    pub(super) checkout: &'a Checkout,
     pub(super) tree: FileTree<'a>,
     pub(super) folder: Folder,
     pub(super) policy: Policy,
@@ -37,6 +40,17 @@ impl Planning<'_> {
         Ok(outcome)
     }
 
+    /// Returns the directory that has all the files which the folder reads.
+    pub(super) fn inputs(&self) -> FolderPath {
+        match self.folder.layout() {
+            Layout::Plain => self.policy.folder.clone(),
+            Layout::Kustomized(root) if root.read_only_bases.is_empty() => {
+                self.policy.folder.clone()
+            }
+            _ => FolderPath::root(),
+        }
+    }
+
     fn plan(
         &mut self,
         intents: &[Intent],
@@ -44,9 +58,14 @@ impl Planning<'_> {
         cluster: Option<&Cluster>,
     ) -> Result<Plan<'_>> {
         let mut lookups = cluster.map(|cluster| Lookups { cluster, guard });
+        let commits = Commits {
+            checkout: self.checkout,
+            inputs: self.inputs(),
+        };
         let planner = Planner {
             cluster: lookups.as_mut().map(|it| it as _),
             guard: Some(guard),
+            history: Some(&commits),
             ..Planner::new(&mut self.folder, self.tree)
         };
         plan_live_objects(planner, intents, &self.policy, Some(&self.encryption))

@@ -6,7 +6,7 @@ use anyhow::Result;
 use applier_api::source::Source;
 use applier_api::{Described, describe_marked};
 use crds::git_target::AppliedBy;
-use model::{ApplierKind, ApplierOwner, FolderPath, Layout, RepositoryUrl, ResourceId, Sharing};
+use model::{ApplierKind, ApplierOwner, RepositoryUrl, ResourceId, Sharing};
 use planning::{ApplierFacts, SecretGuard};
 
 use super::live::Live;
@@ -99,6 +99,8 @@ impl Appliers {
     pub(super) fn sharing(&self) -> Option<Sharing> {
         (!self.own.is_empty()).then(|| Sharing {
             substitutes: self.own.values().any(|found| found.substitutes),
+            builds: self.builds().filter_map(|it| it.build.clone()).collect(),
+            has_no_applier: false,
             paths: self
                 .builds()
                 .filter_map(|build| build.path.folder())
@@ -184,11 +186,7 @@ fn doubt(
     if reading.may_drop_fields || !is_inside {
         return Some("its build may drop them");
     }
-    let inputs = match planning.folder.layout() {
-        Layout::Plain => folder.clone(),
-        Layout::Kustomized(root) if root.read_only_bases.is_empty() => folder.clone(),
-        _ => FolderPath::root(),
-    };
+    let inputs = planning.inputs();
     // An apply that failed or still runs may have removed fields too.
     let mut commits = reading.applied.iter().chain(&reading.attempt.commits);
     let is_applied = !reading.is_new

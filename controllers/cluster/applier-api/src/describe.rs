@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use manifests::kustomize::AppliedPath;
+use model::applier::{ApplierBuild, image_name};
 use model::observation::{Attempt, Inventory, Reading};
 use model::{Applier, ApplierKind, ApplierOwner};
 use serde_json::Value;
@@ -15,11 +16,34 @@ use crate::{argocd, flux, hold};
 /// One path that an applier builds.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Build {
-    /// `None` unless it follows a branch. The branch `HEAD` is the default one.
+    /// `None` unless it reads a Git repository. The branch `HEAD` is the default one; a pinned source has its tag or commit there.
     pub source: Option<Source>,
     pub path: AppliedPath,
     /// The index among an Application's `spec.sources`.
     pub index: Option<usize>,
+    /// The names in the applier's own `images` and `replicas`.
+    images: Vec<String>,
+    replicas: Vec<String>,
+}
+
+impl Build {
+    /// Returns `None` if the path leaves the repository.
+    pub fn for_planner(&self, owner: &ApplierOwner) -> Option<ApplierBuild> {
+        Some(ApplierBuild {
+            owner: owner.clone(),
+            path: self.path.folder()?,
+            is_recursive: self.path.is_recursive,
+            images: self.images.clone(),
+            replicas: self.replicas.clone(),
+        })
+    }
+}
+
+/// Returns the names in a list of Flux's entries, or of Argo CD's `[NAME=]IMAGE`.
+fn names(list: &Value) -> Vec<String> {
+    let names = items(list).flat_map(|entry| [entry, &entry["name"], &entry["newName"]]);
+    let names = names.filter_map(text).flat_map(|name| name.split('='));
+    names.map(|name| image_name(name).to_owned()).collect()
 }
 
 fn strings(list: &Value) -> Vec<String> {
@@ -35,7 +59,9 @@ fn has_any(object: &Value, keys: &[&str]) -> bool {
 pub fn flux_build(kustomization: &Value, source: Option<Source>, repository: &Value) -> Build {
     let spec = &kustomization["spec"];
     Build {
-        source,
+        source: source.or_else(|| flux::pinned_source(repository)),
+        images: names(&spec["images"]),
+        replicas: Vec::new(),
         path: AppliedPath {
             path: text(&spec["path"]).unwrap_or_default().to_owned(),
             is_recursive: true,
@@ -77,6 +103,7 @@ pub fn argocd_builds(application: &Value) -> Vec<Build> {
         // A chart has no path, and neither has a source that only lends its files to another.
         let has_path = text(&source["chart"]).is_none()
             && (text(&source["ref"]).is_none() || !path.path.is_empty());
+        let kustomize = &source["kustomize"];
         let source = text(url)
             .filter(|_| has_path)
             .map(|url| Source::new(url, branch));
@@ -84,6 +111,8 @@ pub fn argocd_builds(application: &Value) -> Vec<Build> {
             source,
             path,
             index,
+            images: names(&kustomize["images"]),
+            replicas: names(&kustomize["replicas"]),
         }
     };
     let plain =
@@ -443,6 +472,41 @@ mod tests {
             .map(|it| Some(it.source.as_ref()?.branch.as_str()))
             .collect();
         assert_eq!(branches, [None, None, Some("HEAD"), Some("main")]);
+    }
+
+    #[test]
+    fn a_build_has_the_names_that_the_applier_overrides() {
+        let kustomize = json!({"images": ["web:1", "db=host/db@sha256:ab"], "replicas": [{"name": "web", "count": 2}]});
+        let build = argocd_builds(&json!({"spec": {"source": {"kustomize": kustomize}}})).remove(0);
+        assert_eq!(build.images, ["web", "db", "host/db"]);
+        assert_eq!(build.replicas, ["web"]);
+        let spec = json!({"spec": {"images": [{"name": "db", "newName": "host/db"}]}});
+        assert_eq!(
+            flux_build(&spec, None, &Value::Null).images,
+            ["db", "host/db"]
+        );
+    }
+
+    #[test]
+    fn tags_and_commits_pin_a_source_and_other_refs_do_not() {
+        for (git_ref, expected) in [
+            (json!({"branch": "main", "tag": "v1"}), true),
+            (json!({"semver": "1.x"}), true),
+            (json!({"commit": commit("a")}), true),
+            (json!({"name": "refs/pull/1/head"}), false),
+        ] {
+            let build = flux_build(
+                &Value::Null,
+                None,
+                &json!({"spec": {"url": "u", "ref": git_ref}}),
+            );
+            assert_eq!(
+                build.source.unwrap().is_pinned(),
+                Some(expected),
+                "{git_ref}"
+            );
+        }
+        assert_eq!(Source::new("u", "v1").is_pinned(), None);
     }
 
     #[test]

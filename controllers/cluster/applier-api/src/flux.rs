@@ -114,6 +114,16 @@ pub fn source(reference: &Reference, repository: &Value) -> Result<Source, Probl
     })
 }
 
+/// Returns the source of a GitRepository that is pinned to a commit, a tag or a range of tags.
+pub(crate) fn pinned_source(repository: &Value) -> Option<Source> {
+    let field = |name: &str| text(&repository["spec"]["ref"][name]);
+    let revision = match field("commit").or(field("name")) {
+        Some(revision) => revision.to_owned(),
+        None => format!("refs/tags/{}", field("semver").or(field("tag"))?),
+    };
+    Some(Source::new(text(&repository["spec"]["url"])?, &revision))
+}
+
 /// Returns the commit of a GitRepository's artifact.
 pub fn artifact(repository: &Value) -> Option<CommitId> {
     commit_of(repository["status"]["artifact"]["revision"].as_str()?)

@@ -14,6 +14,7 @@ pub mod inspection;
 pub mod locate;
 mod once;
 pub mod operation;
+pub mod secrets;
 pub mod source;
 
 pub use once::{Described, describe_marked};

@@ -1,22 +1,22 @@
 //! Reads an applier once, for a command that has a working copy instead of a target.
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use manifests::kustomize::AppliedPath;
+use model::applier::ApplierBuild;
 use model::observation::Reading;
 use model::{ApplierKind, ApplierOwner};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use crate::client::{Api, ApiError, Reference, SECRET, items};
+use crate::client::{Api, ApiError, Reference, items};
 use crate::describe;
-use crate::inputs::variable_sources;
 use crate::locate::{candidates, source_of_kustomization};
 
 /// One build of an applier. Not `Debug`, because it has values of Secrets.
 pub struct Described {
-    /// The repository, if the applier is known to follow a branch of one.
+    /// The repository, if the applier is known to fetch one.
     pub url: Option<String>,
     pub path: AppliedPath,
+    /// `None` if the path leaves the repository.
+    pub build: Option<ApplierBuild>,
     pub reading: Reading,
     /// Whether it substitutes `${…}` tokens.
     pub substitutes: bool,
@@ -55,8 +55,10 @@ pub async fn describe_marked(
             ApplierKind::ArgoCd => describe::argocd_builds(&object),
         };
         let status = &object["status"];
+        let secrets = crate::secrets::of_applier(&api, &object).await?;
         for build in builds {
             described.push(Described {
+                build: build.for_planner(owner),
                 url: build.source.map(|source| source.url),
                 path: build.path,
                 reading: match applier.kind {
@@ -67,30 +69,18 @@ pub async fn describe_marked(
                 decrypts: !object["spec"]["decryption"].is_null(),
                 has_plugin: status["sourceType"] == "Plugin"
                     || items(&status["sourceTypes"]).any(|it| it == "Plugin"),
-                secret_values: secret_values(&api, &object).await?,
+                secret_values: secrets
+                    .values
+                    .iter()
+                    .map(|it| it.expose().clone())
+                    .collect(),
             });
         }
     }
     Ok(described)
 }
 
-async fn secret_values(api: &Api, applier: &Value) -> Result<Vec<String>, String> {
-    let decode =
-        |value: &Value| String::from_utf8(BASE64_STANDARD.decode(value.as_str()?).ok()?).ok();
-    let mut values = Vec::new();
-    for source in variable_sources(applier)
-        .iter()
-        .filter(|it| it.resource == SECRET)
-    {
-        let secret = readable(api.get(source).await)?.unwrap_or_default();
-        let data = secret["data"].as_object().into_iter().flat_map(Map::values);
-        // Flux removes the line breaks of a variable.
-        values.extend(data.filter_map(decode).map(|value| value.replace('\n', "")));
-    }
-    Ok(values)
-}
-
-fn readable<T>(read: Result<T, ApiError>) -> Result<Option<T>, String> {
+pub(crate) fn readable<T>(read: Result<T, ApiError>) -> Result<Option<T>, String> {
     match read {
         Ok(value) => Ok(Some(value)),
         Err(ApiError::NotFound(_) | ApiError::Forbidden(..) | ApiError::Rejected(..)) => Ok(None),

@@ -33,6 +33,16 @@ impl Source {
         }
     }
 
+    /// Returns whether it names a tag or a commit in place of a branch; `None` if only the repository can tell.
+    pub fn is_pinned(&self) -> Option<bool> {
+        let revision = self.branch.as_str();
+        if revision.starts_with("refs/tags/") || model::CommitId::new(revision).is_ok() {
+            return Some(true);
+        }
+        (self.git_repository.is_some() || revision == "HEAD" || revision.starts_with("refs/"))
+            .then_some(false)
+    }
+
     /// Returns whether this is that branch of that repository, however its URL is spelled.
     pub fn is(&self, repository: &RepositoryId, branch: &BranchName) -> bool {
         self.branch == branch.as_str()

@@ -4,7 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{ApplierOwner, ApplierRole, DesiredObject};
+use model::applier::SubstitutedSecrets;
+use model::{ApplierOwner, ApplierRole, DesiredObject, Millis};
 use tokio::sync::watch;
 
 /// Knows the appliers of one target.
@@ -15,6 +16,13 @@ pub trait Appliers: Send + Sync + 'static {
 
     /// Returns the last known role, without a read.
     fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole>;
+
+    /// Returns the values from Secrets that an object may have got from its applier until the wall time `since`.
+    fn secrets<'a>(
+        &'a self,
+        owner: &'a ApplierOwner,
+        since: Millis,
+    ) -> BoxFuture<'a, Result<SubstitutedSecrets, String>>;
 }
 
 /// A shared [`Appliers`] that equals only its clones.
@@ -48,7 +56,9 @@ impl fmt::Debug for ApplierLookup {
 pub struct ApplierSettings {
     /// Whether the folder is shared, so that changes name their writer and their fields.
     pub is_shared: bool,
-    /// `None` if the target ignores appliers.
+    /// Which changes are captured.
+    pub capture: Arc<model::Capture>,
+    /// `None` while the target has no observer.
     pub lookup: Option<ApplierLookup>,
 }
 

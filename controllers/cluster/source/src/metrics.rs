@@ -52,6 +52,10 @@ label!(
         ControllerOwned = "controller_owned",
         /// The object belongs to another applier than the folder's.
         OtherApplier = "other_applier",
+        /// The target excludes the object.
+        Excluded = "excluded",
+        /// A well-known controller made the change.
+        ControllerWrite = "controller_write",
     }
 );
 

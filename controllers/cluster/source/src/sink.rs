@@ -55,6 +55,8 @@ pub struct Published {
     pub matched: Option<CommitId>,
     /// The resourceVersion of the oldest deletion that is not in Git.
     pub oldest_deletion: Option<u64>,
+    /// Empty unless people own the folder.
+    pub edits: status_store::UnpublishedEdits,
     /// The target's other collections of the type that have such a deletion.
     pub others_with_deletions: Vec<Collection>,
     /// The gap that is still reported for the collection, or has yet to be.

@@ -1,17 +1,17 @@
 //! Keeps values that an applier may have filled in from a secret out of files and explanations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
 use manifests::{Folder, Intent, Outcome, Policy};
-use model::{ApplierOwner, DesiredObject, FileTree, IssueKind, Namespace, ReadError};
+use model::{ApplierOwner, DesiredObject, FileTree, IssueKind, Namespace, ReadError, ResourceId};
 use serde_json::Value;
 
 use crate::compare::distrust_lists;
 
 /// Shorter values of a Secret occur in other objects by chance.
-const MIN_SECRET_LENGTH: usize = 8;
+pub(crate) const MIN_SECRET_LENGTH: usize = 8;
 
 /// The appliers of the live objects, and the values that they substitute. Not `Debug`, because those are secret.
 #[derive(Default)]
@@ -86,7 +86,7 @@ impl SecretGuard {
                 return Some(WithheldReason::Decrypted(owner.clone()));
             }
             // Without the applier's field manager, its values cannot be told from a user's.
-            let is_reducible = facts.is_own && object.has_ownership();
+            let is_reducible = facts.is_own && object.ownership().has_applier();
             (facts.may_inject && !is_reducible).then(|| WithheldReason::Substituted(owner.clone()))
         })
     }
@@ -178,37 +178,44 @@ fn withhold(
     mut reason: impl FnMut(&DesiredObject) -> Option<WithheldReason>,
 ) -> Vec<Withheld> {
     let mut withheld = Vec::new();
-    let mut is_safe = |object: &Arc<DesiredObject>| {
-        let Some(reason) = reason(object) else {
-            return true;
-        };
-        let object = Arc::clone(object);
-        withheld.push(Withheld { object, reason });
-        false
-    };
-    intents.retain_mut(|intent| match intent {
-        Intent::Upsert(object) => is_safe(object),
-        Intent::Sweep { objects, .. } => {
-            objects.retain(&mut is_safe);
-            true
-        }
-        Intent::Remove { .. } | Intent::Replay(_) => true,
-    });
-    for intent in intents {
-        if let Intent::Sweep {
-            collection,
-            protected,
-            ..
-        } = intent
-        {
-            let ids = withheld.iter().map(|it| it.object.id());
-            protected.extend(ids.filter(|id| collection.holds(id)).cloned());
-        }
+    for object in intents.iter_mut().flat_map(Intent::objects_mut) {
+        withheld.extend(reason(object).map(|reason| Withheld {
+            object: Arc::clone(object),
+            reason,
+        }));
     }
+    leave_out(intents, &withheld.iter().map(|it| it.object.id()).collect());
     withheld
 }
 
-fn contains(value: &Value, secret: &str) -> bool {
+/// Changes the intents so that the documents of these objects stay as they are.
+pub(crate) fn leave_out(intents: &mut Vec<Intent>, ids: &BTreeSet<&ResourceId>) {
+    intents.retain_mut(|intent| match intent {
+        Intent::Upsert(object) => !ids.contains(object.id()),
+        Intent::Remove { id } => !ids.contains(&*id),
+        Intent::Sweep {
+            collection,
+            objects,
+            protected,
+        } => {
+            objects.retain(|it| !ids.contains(it.id()));
+            protected.extend(
+                ids.iter()
+                    .copied()
+                    .filter(|id| collection.holds(id))
+                    .cloned(),
+            );
+            true
+        }
+        Intent::Replay(actions) => {
+            actions.upserts.retain(|it| !ids.contains(it.id()));
+            actions.removals.retain(|it| !ids.contains(&it.id));
+            true
+        }
+    });
+}
+
+pub(crate) fn contains(value: &Value, secret: &str) -> bool {
     match value {
         Value::String(text) => text.contains(secret),
         Value::Array(items) => items.iter().any(|item| contains(item, secret)),

@@ -1,18 +1,23 @@
 //! The one way to plan: the branch writer, previews and the commands all call [`Planner::plan`].
 //!
 //! `manifests` decides from files and objects alone, so some of its results depend on facts that it lacks. This crate
-//! has those [`questions`] answered and plans again. Before that, [`compare`] reduces live objects to what users
-//! changed, and the [`guard`] keeps out secrets that an applier filled in.
+//! has those [`questions`] answered and plans again. Before that, [`compare`] reduces live objects to what editors
+//! changed and to [`doubts`], which are reported. The [`guard`] of the commands and the operator's check of
+//! [`substituted`] values keep out secrets that an applier filled in.
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
 pub mod compare;
+mod doubts;
 mod guard;
 mod planner;
 mod questions;
+mod removals;
+mod substituted;
 #[cfg(test)]
 mod tests;
 
+pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason};
 pub use planner::{Error, Input, Plan, Planner};
 pub use questions::Cluster;

@@ -1,14 +1,18 @@
 //! The sequence: select what may be written, plan, answer the questions, plan again.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use manifests::plan::{report_reset_accounts, report_unknown_scaling};
 use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
-use model::{ApplierOwner, FileTree, ReadError};
+use model::{FileTree, ReadError};
 
-use crate::compare::keep_users_changes;
-use crate::guard::{SecretGuard, Withheld};
+use crate::compare::{History, keep_edits};
+use crate::doubts::{self, Doubt};
+use crate::guard::{SecretGuard, Withheld, leave_out};
 use crate::questions::{Cluster, Inputs, Question};
+use crate::{removals, substituted};
 
 /// The files and the options of one plan.
 pub struct Planner<'a> {
@@ -23,6 +27,12 @@ pub struct Planner<'a> {
     /// Without it, questions about live objects stay open.
     pub cluster: Option<&'a mut dyn Cluster>,
     pub guard: Option<&'a SecretGuard>,
+    /// The commits of a working copy. With them, people own the folder even if it is not shared.
+    pub history: Option<&'a dyn History>,
+    /// What the reduction of a snapshot has left to report.
+    pub doubts: Vec<Doubt>,
+    /// The most documents that the plan may remove. The branch writer counts across plans instead.
+    pub prune_limit: Option<u32>,
 }
 
 /// The meaning of the objects in the intents.
@@ -30,7 +40,9 @@ pub struct Planner<'a> {
 pub enum Input {
     /// Changes, which are written as they are.
     Changes,
-    /// Objects as the cluster lists them. In a shared folder, only the fields that users changed are written.
+    /// Objects as the cluster lists them. In a folder that people own, only editors' values are written.
+    Snapshot,
+    /// The same for the objects of sweeps. A person reviews the upserts, so those also remove fields.
     LiveObjects,
 }
 
@@ -69,6 +81,9 @@ impl<'a> Planner<'a> {
             encryption: None,
             cluster: None,
             guard: None,
+            history: None,
+            doubts: Vec::new(),
+            prune_limit: None,
         }
     }
 
@@ -83,14 +98,19 @@ impl<'a> Planner<'a> {
             unlisted: Vec::new(),
         };
         let withheld = self.select(&mut inputs.intents, policy)?;
+        let trial = self.try_doubts(policy)?;
         let mut outcome = self.pass(&inputs)?;
         for question in Question::IN_ORDER {
             if question.answer(&mut self, &outcome, &mut inputs)? {
                 outcome = self.pass(&inputs)?;
             }
         }
+        self.withhold_writes(&mut inputs, &mut outcome)?;
+        if let Some(trial) = trial.filter(|_| outcome.folder.is_accepted()) {
+            doubts::report(&self.doubts, trial, &mut outcome);
+        }
         // Changes without a cluster are replays, whose questions an earlier plan has asked.
-        let is_offline = self.cluster.is_none() && self.input == Input::LiveObjects;
+        let is_offline = self.cluster.is_none() && self.input != Input::Changes;
         report_unknown_scaling(&inputs.intents, policy, &mut outcome, |namespace| {
             is_offline || inputs.unlisted.contains(namespace)
         });
@@ -124,16 +144,8 @@ impl<'a> Planner<'a> {
             Some(guard) => guard.withhold_by_applier(intents.to_mut()),
             None => Vec::new(),
         };
-        if self.input == Input::LiveObjects && policy.sharing.is_some() {
-            let is_verified =
-                |owner: &ApplierOwner| self.guard.is_none_or(|it| it.is_verified(owner));
-            keep_users_changes(
-                intents.to_mut(),
-                self.folder,
-                self.tree,
-                policy,
-                is_verified,
-            )?;
+        if self.input != Input::Changes && (policy.sharing.is_some() || self.history.is_some()) {
+            self.doubts = keep_edits(self, intents.to_mut(), policy)?;
         }
         if let Some(guard) = self.guard {
             guard.distrust_patched_lists(intents.to_mut());
@@ -145,6 +157,48 @@ impl<'a> Planner<'a> {
             )?);
         }
         Ok(withheld)
+    }
+
+    /// Plans the doubted fields alone, because only a plan compares encrypted values.
+    fn try_doubts(&mut self, policy: &Policy) -> Result<Option<Outcome>, ReadError> {
+        let inputs = Inputs {
+            intents: self
+                .doubts
+                .iter()
+                .map(|it| Intent::Upsert(Arc::clone(&it.object)))
+                .collect(),
+            policy: Cow::Borrowed(policy),
+            unlisted: Vec::new(),
+        };
+        (!self.doubts.is_empty())
+            .then(|| self.pass(&inputs))
+            .transpose()
+    }
+
+    /// Plans again without the writes that reveal a secret or remove too much, and reports them.
+    fn withhold_writes(
+        &mut self,
+        inputs: &mut Inputs<'_, '_>,
+        outcome: &mut Outcome,
+    ) -> Result<(), ReadError> {
+        let mut reports = BTreeMap::new();
+        loop {
+            let known = reports.len();
+            reports.extend(substituted::revealing_writes(self, inputs, outcome)?);
+            if self.history.is_none() {
+                reports.extend(removals::withheld(
+                    outcome,
+                    &inputs.policy,
+                    self.prune_limit,
+                ));
+            }
+            if reports.len() == known {
+                outcome.differences.omitted.extend(reports);
+                return Ok(());
+            }
+            leave_out(inputs.intents.to_mut(), &reports.keys().collect());
+            *outcome = self.pass(inputs)?;
+        }
     }
 
     fn pass(&mut self, inputs: &Inputs<'_, '_>) -> Result<Outcome, ReadError> {

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use manifests::plan::{in_other_versions, with_live_generations, with_manual_scaling};
 use manifests::{Intent, Outcome, Policy};
-use model::{DesiredObject, Namespace, ServedType};
+use model::applier::SubstitutedSecrets;
+use model::{ApplierOwner, DesiredObject, Namespace, ServedType};
 
 use crate::planner::{Error, Planner};
 
@@ -35,6 +36,14 @@ pub trait Cluster {
         namespace: Option<&Namespace>,
     ) -> Result<Vec<DesiredObject>, String> {
         self.list(served, namespace, None)
+    }
+
+    /// Returns what an applier substitutes from Secrets. A plan with a guard needs no answer.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be read. No object of the applier is then written whole.
+    fn substituted_secrets(&mut self, _owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
+        Ok(SubstitutedSecrets::default())
     }
 
     /// Reads the same state of an object in another API version. With `None`, the object stays refused.
@@ -114,7 +123,9 @@ impl Question {
                         .map_err(Error::Unanswered)?
                     {
                         // Of several upserts of one object, the last counts.
-                        intents.to_mut().push(Intent::Upsert(Arc::new(converted)));
+                        intents
+                            .to_mut()
+                            .push(Intent::Upsert(Arc::new(converted.with_marks_of(&object))));
                     }
                 }
                 intents.len() > before

@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
 use manifests::{FileContent, Folder, Intent, Policy, PruneMode, TypeCatalog};
+use model::applier::SubstitutedSecrets;
 use model::sanitize::sanitize;
 use model::{
     ApplierOwner, Collection, DesiredObject, FilesInMemory, FolderPath, LiveObject, Namespace,
@@ -83,6 +84,7 @@ struct Answers {
     converted: Option<DesiredObject>,
     asked: Vec<String>,
     is_forbidden: bool,
+    secrets: SubstitutedSecrets,
 }
 
 impl Cluster for Answers {
@@ -96,6 +98,10 @@ impl Cluster for Answers {
         (!self.is_forbidden)
             .then(Vec::new)
             .ok_or("forbidden".to_owned())
+    }
+
+    fn substituted_secrets(&mut self, _: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
+        Ok(self.secrets.clone())
     }
 
     fn convert(
@@ -194,6 +200,39 @@ fn a_count_without_an_owner_is_reported_if_the_autoscalers_are_unknown() {
         let outcome = planner.plan(&intents, &policy).unwrap().outcome;
         assert_eq!(outcome.differences.omitted.len(), reported);
         assert_eq!(outcome.counts().left_out, reported);
+    }
+}
+
+#[test]
+fn a_mirror_leaves_out_only_what_may_add_a_substituted_secret() {
+    let flux = ApplierOwner::Flux {
+        namespace: "flux-system".to_owned(),
+        name: "apps".to_owned(),
+    };
+    let web = |note: &str| deployment("web", &format!("note: {note}"));
+    for (note, version, is_readable, is_written) in [
+        ("short", "v1", true, true),
+        ("short", "v2", true, true),
+        ("short", "v1", false, false),
+        (PASSWORD, "v1", true, false),
+        (PASSWORD, "v2", true, false),
+    ] {
+        let [old, new] = ["none", note].map(|it| web(it).replace("v1", version));
+        let mut cluster = Answers {
+            converted: Some(object(&new)),
+            ..Answers::default()
+        };
+        cluster
+            .secrets
+            .values
+            .extend([PASSWORD, "short"].map(|it| model::Secret::new(it.to_owned())));
+        cluster
+            .secrets
+            .unreadable
+            .extend((!is_readable).then(|| "vars".to_owned()));
+        let live = [object(&web(note)).with_applier(Some(flux.clone()))];
+        let (file, _) = mirror(&old, &live, Some(&mut cluster), None).unwrap();
+        assert_eq!(file, if is_written { new } else { old });
     }
 }
 

@@ -54,6 +54,9 @@ pub struct CycleRequest {
     /// For each folder, the objects whose reports end with their documents. A scan finds out which have no document.
     #[serde(default, with = "crate::record::as_pairs")]
     pub unobserved: BTreeMap<TargetKey, Vec<ResourceId>>,
+    /// The recent and the withheld removals of each target that has a draft.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub prune_limits: BTreeMap<TargetKey, crate::state::PruneLimit>,
     /// What is watched for each folder that is not shared.
     #[serde(default, with = "crate::record::as_pairs")]
     pub watched: BTreeMap<TargetKey, Watched>,
@@ -158,6 +161,9 @@ pub struct FolderScan {
     /// Its encrypted files with outdated recipients.
     #[serde(default)]
     pub stale_recipients: Option<status_store::StaleRecipients>,
+    /// The report about a skipped file that cannot be read.
+    #[serde(default)]
+    pub unreadable_file: Option<Refusal>,
     /// Those of the request's `unobserved` objects that have no document any more.
     #[serde(default)]
     pub removed: Vec<ResourceId>,
@@ -239,6 +245,9 @@ pub struct Details {
     pub opaque: BTreeMap<ResourceId, manifests::plan::OpaqueValues>,
     /// The objects whose replica count an autoscaler has changed.
     pub scaled: BTreeSet<ResourceId>,
+    /// How many documents the folder had before. Counted only if the plan removes one.
+    #[serde(default)]
+    pub documents: usize,
 }
 
 /// The writes that reached the remote.

@@ -149,6 +149,15 @@ pub enum Occurrence {
         is_deletion: bool,
         cause: String,
     },
+    /// A target without a prune limit has removed most of its folder within a minute.
+    MassRemoval {
+        target: TargetKey,
+        /// How many documents were removed, and how many are left.
+        removed: usize,
+        left: usize,
+        /// The commits that removed them, oldest first.
+        commits: Vec<CommitId>,
+    },
     /// A change was not written.
     Refused {
         /// The target whose folder it was for.

@@ -122,6 +122,12 @@ pub struct TargetConfig {
     pub window: CommitWindow,
     /// Which removals reach Git.
     pub prune: manifests::PruneMode,
+    /// How many documents may be removed within a minute.
+    #[serde(default)]
+    pub prune_limit: Option<u32>,
+    /// Which changes are captured.
+    #[serde(default)]
+    pub capture: std::sync::Arc<model::Capture>,
     /// Whether documents carry their namespace; `None` infers it for each document.
     pub serialize_namespace: Option<bool>,
     /// The namespaces that its rules select from, for documents that may omit theirs; `None` means all.

@@ -133,7 +133,13 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
             + state.deferred_changes(key)
             + state.parked_changes(Some(key)),
         resync_needed: target.resync_needed(),
-        unpublished_deletions: state.unpublished_deletions(key),
+        unpublished_deletions: state.unpublished.deletions(key),
+        unpublished_edits: target
+            .config
+            .coordination
+            .as_ref()
+            .map(|_| state.unpublished.edits(key))
+            .unwrap_or_default(),
         gaps: state.open_gaps(key, target),
         unobserved: target.unobserved.clone(),
         shared: state.shared_view(key),

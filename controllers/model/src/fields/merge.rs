@@ -43,6 +43,22 @@ pub fn copies_other_fields(
     get(&others, &steps[..depth]).is_some_and(|parent| !is_empty(parent))
 }
 
+/// Returns whether a changed field contains one that `new` lacks, or may be invalid beside it: a new neighbour, as
+/// `valueFrom` in place of `value`, or the `type` that chooses between them.
+pub fn may_replace(old: &Value, new: &Value, changed: &FieldPath, removed: &FieldPath) -> bool {
+    let Some(at) = (0..removed.0.len()).find(|at| get(new, &removed.0[..=*at]).is_none()) else {
+        return false;
+    };
+    let parent = &removed.0[..at];
+    let Some([neighbour, ..]) = changed.0.strip_prefix(parent) else {
+        return removed.starts_with(changed);
+    };
+    parent.last().is_some_and(|it| {
+        is_copied_whole(it, neighbour) && !matches!(it, Step::Key(key) if key == "metadata")
+    }) && (get(old, &changed.0[..=at]).is_none()
+        || matches!(neighbour, Step::Key(key) if key == "type"))
+}
+
 /// Returns whether a missing parent is copied whole, as opposed to starting empty.
 fn is_copied_whole(parent: &Step, next: &Step) -> bool {
     match (parent, next) {
@@ -53,7 +69,7 @@ fn is_copied_whole(parent: &Step, next: &Step) -> bool {
 }
 
 /// Sets one field, and creates the maps and lists above it.
-pub(super) fn put(target: &mut Value, field: &FieldPath, value: Value) {
+pub fn put(target: &mut Value, field: &FieldPath, value: Value) {
     let Some((last, parents)) = field.0.split_last() else {
         return;
     };

@@ -14,14 +14,15 @@ mod writer;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
+use crate::capture::matches;
 use crate::resource::ServedType;
 use crate::sanitize::copies::SensitiveValues;
 
 pub use diff::{Difference, diff, diff_by_name};
 pub use masked::{MaskedValue, masked_values};
-pub use merge::{copies_other_fields, copy_fields};
+pub use merge::{copies_other_fields, copy_fields, may_replace, put};
 pub(crate) use ownership::APPLIERS;
 pub use ownership::Ownership;
 pub use replaced::{Replaced, as_edit, replaced_values};
@@ -93,6 +94,57 @@ impl FieldPath {
                 .map(|key| Step::Key((*key).to_owned()))
                 .collect(),
         )
+    }
+
+    /// Returns the fields whose keys and item names match the patterns.
+    pub(crate) fn find(object: &Map<String, Value>, patterns: &[&str]) -> Vec<Self> {
+        let Some((key, value)) = patterns.first().and_then(|it| object.get_key_value(*it)) else {
+            return Vec::new();
+        };
+        let mut found = vec![(vec![Step::Key(key.clone())], value)];
+        for pattern in &patterns[1..] {
+            for (path, value) in std::mem::take(&mut found) {
+                let keys = value
+                    .as_object()
+                    .into_iter()
+                    .flatten()
+                    .filter(|(key, _)| matches(pattern, key));
+                let keys = keys.map(|(key, below)| (Step::Key(key.clone()), below));
+                let items = value.as_array().into_iter().flatten().filter_map(|item| {
+                    item["name"]
+                        .as_str()
+                        .filter(|name| matches(pattern, name))?;
+                    Some((Step::Item(ItemKey::of(item, &["name".to_owned()])?), item))
+                });
+                found.extend(
+                    keys.chain(items)
+                        .map(|(step, below)| ([&path[..], &[step]].concat(), below)),
+                );
+            }
+        }
+        found.into_iter().map(|(path, _)| Self(path)).collect()
+    }
+
+    /// Returns the keys and list indexes that lead to the field. An absent item has an empty index.
+    pub(crate) fn segments(&self, object: &Value) -> Vec<String> {
+        let segment = |(depth, step): (usize, &Step)| match step {
+            Step::Key(key) => Some(key.clone()),
+            Step::Item(key) => Some(
+                key.position(get(object, &self.0[..depth])?.as_array()?)?
+                    .to_string(),
+            ),
+        };
+        self.0
+            .iter()
+            .enumerate()
+            .map(segment)
+            .map(Option::unwrap_or_default)
+            .collect()
+    }
+
+    /// Returns whether this is the other field or a part of it.
+    pub fn starts_with(&self, other: &Self) -> bool {
+        self.0.starts_with(&other.0)
     }
 
     /// Returns the field's value.

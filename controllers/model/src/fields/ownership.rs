@@ -1,5 +1,7 @@
 //! Which fields of an object belong to the applier and which to others, from `metadata.managedFields`.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -16,9 +18,9 @@ pub(crate) const APPLIERS: [&str; 4] = [
 /// The manager of `kubectl apply`. Argo CD 3.1 and 3.2 use it too, before a server-side apply of an object that has it.
 const CLIENT_SIDE_APPLY: &str = "kubectl-client-side-apply";
 
-/// The field managers of one object. Not `Debug`, because the keys of list items are values.
+/// The field managers of one object, and kubectl's last-applied manifest. Not `Debug`, because the keys of list items are values.
 #[derive(Default, Serialize, Deserialize)]
-pub struct Ownership(Vec<Manager>);
+pub struct Ownership(Vec<Manager>, Option<String>);
 
 #[derive(Serialize, Deserialize)]
 struct Manager {
@@ -50,7 +52,34 @@ impl Ownership {
                     fields: entry["fieldsV1"].clone(),
                 }
             });
-        Self(managers.collect())
+        let managers: Vec<_> = managers.collect();
+        // Argo CD writes the annotation too.
+        let is_kubectls = managers.iter().all(|it| !it.is_applier)
+            || managers.iter().any(|it| it.name == CLIENT_SIDE_APPLY);
+        Self(
+            managers,
+            last_applied.filter(|_| is_kubectls).map(str::to_owned),
+        )
+    }
+
+    /// Returns the manifest of the last `kubectl apply`, or null.
+    pub fn last_applied(&self) -> Value {
+        let manifest = self
+            .1
+            .as_deref()
+            .and_then(|it| serde_json::from_str(it).ok());
+        manifest.map(Value::Object).unwrap_or_default()
+    }
+
+    /// Returns whether only `kubectl apply` has written the field.
+    pub fn is_applied_client_side(&self, field: &FieldPath) -> bool {
+        self.managers(field) == [CLIENT_SIDE_APPLY]
+    }
+
+    /// Returns whether the applier owns the field itself, as opposed to a value around it.
+    pub fn applier_lists(&self, field: &FieldPath) -> bool {
+        self.appliers()
+            .any(|it| field.0.iter().try_fold(&it.fields, child).is_some())
     }
 
     pub(super) fn field_sets(&self) -> impl Iterator<Item = &Value> {
@@ -99,7 +128,7 @@ impl Ownership {
     }
 
     /// Returns whether a user has applied `stringData` since an earlier state. That changes `data` and not its owners.
-    pub(super) fn has_new_string_data(&self, earlier: &Self) -> bool {
+    pub(crate) fn has_new_string_data(&self, earlier: &Self) -> bool {
         let is_same = |now: &Manager, old: &Manager| {
             (&now.name, &now.time, &now.fields) == (&old.name, &old.time, &old.fields)
         };
@@ -135,6 +164,53 @@ impl Ownership {
             .map(|manager| manager.name.as_str())
     }
 
+    /// Returns the names of the field's managers.
+    pub fn managers(&self, field: &FieldPath) -> Vec<&str> {
+        self.owners(field)
+            .into_iter()
+            .map(|it| it.name.as_str())
+            .collect()
+    }
+
+    /// Returns the manager of a write that has just set these fields. Only a list or a map can have others too.
+    pub(crate) fn last_writer(&self, set: &[FieldPath]) -> Option<&str> {
+        let candidates = set.iter().flat_map(|field| {
+            let owners = self.owners(field);
+            let is_sole = owners.len() == 1;
+            owners
+                .into_iter()
+                .filter(|it| !it.is_applier)
+                .map(move |it| (&it.time, is_sole, it.name.as_str()))
+        });
+        candidates.max().map(|(.., name)| name)
+    }
+
+    /// Returns the manager that most likely created the object, which the API server does not record: an applier, or
+    /// else the one that added a top-level field, or else the one with the most content.
+    pub(crate) fn creator(&self) -> Option<&str> {
+        let claims = self.0.iter().filter_map(|manager| {
+            let sets = manager
+                .fields
+                .as_object()?
+                .iter()
+                .filter(|(key, _)| *key != "f:status");
+            sets.clone().next()?;
+            let content = sets
+                .filter(|(key, _)| *key != "f:metadata")
+                .map(|(_, set)| set);
+            let has_added = content.clone().any(|set| set.get(".").is_some());
+            let size: usize = content.map(count).sum();
+            Some((
+                manager.is_applier && size > 0,
+                has_added,
+                size,
+                Reverse(&manager.time),
+                manager.name.as_str(),
+            ))
+        });
+        claims.max().map(|(.., name)| name)
+    }
+
     /// Returns the managers that list the field. If none does, those that own an atomic value around it. Such a value
     /// is recorded like an empty map, so it cannot count while somebody lists the field itself.
     fn owners(&self, field: &FieldPath) -> Vec<&Manager> {
@@ -153,6 +229,15 @@ impl Ownership {
         }
         if exact.is_empty() { around } else { exact }
     }
+}
+
+fn count(set: &Value) -> usize {
+    1 + set
+        .as_object()
+        .into_iter()
+        .flat_map(Map::values)
+        .map(count)
+        .sum::<usize>()
 }
 
 /// Returns whether a field set has every member of another.

@@ -33,7 +33,11 @@ pub fn replaced_values(before: &DesiredObject, after: &DesiredObject) -> Vec<Rep
     if !owners.has_applier() {
         return Vec::new();
     }
-    let [old, new] = [before, after].map(|object| Value::Object(object.value()));
+    let [old, new] = [before, after].map(|object| {
+        let mut value = Value::Object(object.value());
+        object.kept.restore_excluded(&Value::Null, &mut value);
+        value
+    });
     let labels = FieldPath::of_keys(&["metadata", "labels"]);
     let fields = diff(&old, &new, &[&after.ownership(), &owners])
         .all()
@@ -57,7 +61,9 @@ pub fn as_edit(before: &DesiredObject, after: &DesiredObject) -> DesiredObject {
         applier: before.applier.clone(),
         is_of_other_applier: before.is_of_other_applier,
         replaced: replaced_values(before, after),
-        ..after.restricted_to(Some(fields))
+        ..after
+            .restricted_to(Some(fields))
+            .with_write(Some(before), after)
     }
 }
 

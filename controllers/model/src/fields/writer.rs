@@ -15,7 +15,10 @@ pub fn classify_change(
     before: Option<&DesiredObject>,
     after: &DesiredObject,
 ) -> Option<(Writer, DesiredObject)> {
-    let (writer, fields) = match before.filter(|before| before.digest() == after.digest()) {
+    let is_same = |it: &&DesiredObject| {
+        it.digest() == after.digest() && after.controlled_since(before).is_empty()
+    };
+    let (writer, fields) = match before.filter(is_same) {
         Some(_) => (Writer::User, Some(Vec::new())),
         None => classify_write(before, after),
     };
@@ -31,7 +34,10 @@ pub fn classify_change(
     let replaced = before
         .filter(|_| writer != Writer::Applier)
         .map(|before| replaced_values(before, after));
-    let object = after.restricted_to(fields.or(copy));
+    let mut object = after.restricted_to(fields.or(copy));
+    if writer != Writer::Applier {
+        object = object.with_write(before, after);
+    }
     Some((writer, object.with_replaced(replaced.unwrap_or_default())))
 }
 

@@ -4,16 +4,9 @@
 use serde_json::{Map, Value};
 
 use super::managers::{Step, is_control_plane, owners};
+use crate::capture::controllers::is_listed;
 use crate::object::WithheldField;
 use crate::resource::ServedType;
-
-/// Annotations by which a controller says that it injects `caBundle`.
-const CA_INJECTORS: &[&str] = &[
-    "cert-manager.io/inject-ca-from",
-    "cert-manager.io/inject-ca-from-secret",
-    "cert-manager.io/inject-apiserver-ca",
-    "service.beta.openshift.io/inject-cabundle",
-];
 
 /// Moves allocated fields from the value into `withheld`.
 pub(super) fn take_out(
@@ -147,9 +140,9 @@ impl Taker<'_> {
     fn ca_is_injected(&self) -> bool {
         let annotations = self.metadata.get("annotations").and_then(Value::as_object);
         annotations.is_some_and(|annotations| {
-            CA_INJECTORS
-                .iter()
-                .any(|key| annotations.contains_key(*key))
+            annotations
+                .keys()
+                .any(|key| is_listed(|it| it.ca_requests, key))
         })
     }
 

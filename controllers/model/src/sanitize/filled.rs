@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::managers::{Step, is_unowned, owners, scaled};
+use crate::fields::FieldPath;
 use crate::object::{DesiredObject, FilledField, Filler};
 use crate::resource::ServedType;
 
@@ -64,6 +65,19 @@ fn unowned_replicas() -> FilledField {
 }
 
 impl DesiredObject {
+    /// Returns the fields that a recorded autoscaler or an applier claim has set.
+    pub(crate) fn scaled_or_held(&self) -> impl Iterator<Item = FieldPath> {
+        let fields = self
+            .filled
+            .iter()
+            .filter(|it| it.by != Filler::ApiServer && **it != unowned_replicas());
+        fields.map(|it| FieldPath::of_keys(&Vec::from_iter(it.path.iter().map(String::as_str))))
+    }
+
+    pub(crate) fn is_scaled_or_held(&self, field: &FieldPath) -> bool {
+        self.scaled_or_held().any(|it| it == *field)
+    }
+
     /// Returns whether the replica count is taken for an autoscaler's only because it has no field manager.
     pub fn has_unowned_replicas(&self) -> bool {
         !self.filled.is_empty() && self.filled.contains(&unowned_replicas())

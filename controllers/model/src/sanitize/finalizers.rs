@@ -6,21 +6,10 @@
 use serde_json::{Map, Value};
 
 use super::managers::entries;
+use crate::capture::controllers::is_listed;
 
 /// Argo CD's finalizer for cascading deletion, which may be followed by `/background` or `/foreground`.
 const ARGO_CD_CASCADE: &str = "resources-finalizer.argocd.argoproj.io";
-
-/// Controllers' finalizers. A user's tool owns them in an object that was created from a copy of a live one.
-const CONTROLLER_FINALIZERS: [&str; 8] = [
-    "kubernetes.io/pvc-protection",
-    "kubernetes.io/pv-protection",
-    "kubernetes.io/vac-protection",
-    "service.kubernetes.io/load-balancer-cleanup",
-    "foregroundDeletion",
-    "orphan",
-    "finalizers.fluxcd.io",
-    "argocd.argoproj.io/hook-finalizer",
-];
 
 /// Field managers of tools that send only what a user wrote. Browsers are recorded as `Mozilla`.
 const USER_TOOLS: [&str; 8] = [
@@ -68,7 +57,7 @@ pub(super) fn set_by_users(metadata: &Map<String, Value>) -> Vec<String> {
     names
         .iter()
         .filter_map(Value::as_str)
-        .filter(|name| !CONTROLLER_FINALIZERS.contains(name))
+        .filter(|name| !is_listed(|it| it.finalizers, name))
         .filter(is_users)
         .map(str::to_owned)
         .collect()

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::generated::{is_generated_endpoints, is_generated_slice};
+use crate::capture::controllers::is_listed;
 use crate::object::{LeftOut, LiveObject};
 use crate::resource::ResourceId;
 
@@ -43,9 +44,7 @@ fn generated(
     let name = id.name.as_str();
     let leader = annotated("control-plane.alpha.kubernetes.io/leader");
     match (&*id.type_id.group, &*id.type_id.resource) {
-        ("", "configmaps") if name == "kube-root-ca.crt" || name == "openshift-service-ca.crt" => {
-            Some("root CA of the cluster")
-        }
+        ("", "configmaps") if is_listed(|it| it.root_cas, name) => Some("root CA of the cluster"),
         ("", "secrets") if secret_type == Some("kubernetes.io/service-account-token") => {
             Some("token of a service account")
         }

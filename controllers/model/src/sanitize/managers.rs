@@ -2,15 +2,7 @@
 
 use serde_json::{Map, Value};
 
-/// Field manager names of the built-in controllers. The name is that of the binary, so it differs where a
-/// distribution runs the whole control plane in one process (k3s, MicroK8s).
-const CONTROL_PLANE: [&str; 5] = [
-    "kube-controller-manager",
-    "kube-apiserver",
-    "k3s",
-    "k3s-server",
-    "kubelite",
-];
+use crate::capture::controllers::{CONTROL_PLANE, is_listed};
 
 /// Returns whether a field manager is part of the Kubernetes control plane.
 pub(super) fn is_control_plane(manager: &str) -> bool {
@@ -74,7 +66,7 @@ pub(super) fn scaled(metadata: &Map<String, Value>) -> Vec<(Vec<String>, &str)> 
 /// Returns whether a manager is a controller that scales. People scale through the same subresource with many tools, so
 /// only what is known to be a controller counts as one.
 fn is_autoscaler(manager: &str) -> bool {
-    is_control_plane(manager) || manager.starts_with("keda") || manager.contains("autoscaler")
+    is_listed(|it| it.scalers, manager)
 }
 
 /// Collects the paths that end in no further field.

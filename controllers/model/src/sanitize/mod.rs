@@ -20,6 +20,7 @@ mod tests;
 use serde_json::{Map, Value};
 
 use crate::applier_owner::ApplierOwner;
+use crate::capture::Kept;
 use crate::name::{Namespace, ObjectName, Uid};
 use crate::object::{DesiredObject, LeftOut, LiveObject, ObjectDigest, text_of};
 use crate::resource::ResourceId;
@@ -73,6 +74,9 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
         served: live.served.clone(),
         applier: ApplierOwner::of(metadata, &id, &live.served.kind),
         applied_at: managers::applied_at(metadata).map(Box::from),
+        kept: Kept::always(&id, &value),
+        creation: None,
+        write: None,
         id,
         uid: Uid::new(text("uid")).ok(),
         resource_version: text("resourceVersion"),

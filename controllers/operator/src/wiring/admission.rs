@@ -6,7 +6,9 @@ use aggregation::server::{ApiServer, ReviewSink};
 use apiservice::WebhookKeeper;
 use attribution::AdmissionSource;
 use reconcilers::Reconcilers;
+use supervisor::Mirrors;
 
+use crate::admission_warning::warning;
 use crate::settings::Settings;
 
 fn path() -> String {
@@ -19,9 +21,13 @@ pub(super) fn source(settings: &Settings) -> Option<AdmissionSource> {
 }
 
 /// Adds the route for reviews, if there is a source.
-pub(super) fn serve(server: ApiServer, source: Option<AdmissionSource>) -> ApiServer {
+pub(super) fn serve(
+    server: ApiServer,
+    source: Option<AdmissionSource>,
+    mirrors: Mirrors,
+) -> ApiServer {
     match source {
-        Some(source) => server.with_reviews(path(), Arc::new(Sink(source))),
+        Some(source) => server.with_reviews(path(), Arc::new(Sink(source, mirrors))),
         None => server,
     }
 }
@@ -41,11 +47,12 @@ pub(super) fn keeper(
     })
 }
 
-struct Sink(AdmissionSource);
+struct Sink(AdmissionSource, Mirrors);
 
 impl ReviewSink for Sink {
-    fn receive(&self, body: &[u8]) -> Result<String, String> {
-        self.0.receive(body).map_err(|error| error.to_string())
+    fn receive(&self, body: &[u8]) -> Result<(String, Option<String>), String> {
+        let (uid, write) = self.0.receive(body).map_err(|error| error.to_string())?;
+        Ok((uid, write.and_then(|it| warning(&self.1, it))))
     }
 
     fn refused(&self, outcome: &str, is_from_api_server: bool) {

@@ -129,7 +129,7 @@ impl ExtensionApi {
         backend: Backend,
         certificate: Arc<ServingCertificate>,
     ) -> Arc<ApiServer> {
-        let planner = Arc::new(preview::Previewer::new(backend.mirrors));
+        let planner = Arc::new(preview::Previewer::new(backend.mirrors.clone()));
         let (projector, views) = Projector::new(backend.directory, planner, Timestamp::now);
         self.spawn_until_stop(|stop| projector.run(stop));
         let trust = TrustPublisher::new();
@@ -148,7 +148,11 @@ impl ExtensionApi {
             limits: Limits::STANDARD,
         });
         self.spawn_until_stop(|stop| async move { watch_config_map(client, &trust, stop).await });
-        let server = super::admission::serve(server.once_loaded(backend.loaded), backend.admission);
+        let server = super::admission::serve(
+            server.once_loaded(backend.loaded),
+            backend.admission,
+            backend.mirrors,
+        );
         Arc::new(match backend.leadership {
             Some(leadership) => server.with_leader(leadership.api),
             None => server,

@@ -1362,33 +1362,6 @@ fn with_an_applier_only_what_the_folder_supplies_is_planned() {
 }
 
 #[test]
-fn analyze_warns_where_argo_cd_would_not_read_the_subfolders_of_new_objects() {
-    let application = |source: &str| {
-        format!(
-            "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: shop, namespace: argocd}}\nspec: {{source: {source}}}\n"
-        )
-    };
-    for (source, wanted) in [
-        (
-            "{path: ./apps}",
-            Some("shop.yaml: Application shop syncs apps without directory.recurse"),
-        ),
-        (
-            "{path: elsewhere}",
-            Some("new objects go to subfolders of ."),
-        ),
-        ("{path: ., directory: {recurse: true}}", None),
-    ] {
-        let dir = repository(&[("apps/app.yaml", APP), ("shop.yaml", &application(source))]);
-        let output = run(dir.path(), &["analyze", ".", "-o", "json"], "");
-        assert_eq!(code(&output), 0);
-        let notes = json(&output)["diagnostics"].to_string();
-        let sought = wanted.unwrap_or("directory.recurse");
-        assert_eq!(notes.contains(sought), wanted.is_some(), "{notes}");
-    }
-}
-
-#[test]
 fn analyze_names_a_chart_and_suggests_no_target_inside_it() {
     let dir = repository(&[
         ("chart/Chart.yaml", "apiVersion: v2\nname: shop\n"),

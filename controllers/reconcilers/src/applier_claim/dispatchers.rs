@@ -167,21 +167,6 @@ impl Host for Operator {
         Box::pin(async move { Some(Arc::clone(&self.supervisor.mirror_of(target).await?.branch)) })
     }
 
-    fn is_terminating<'a>(
-        &'a self,
-        target: &'a TargetKey,
-        namespace: &'a model::Namespace,
-    ) -> BoxFuture<'a, Result<bool, String>> {
-        Box::pin(async move {
-            let mirror = self
-                .supervisor
-                .mirror_of(target)
-                .await
-                .ok_or("the source cluster is not connected")?;
-            mirror.connection.is_terminating(namespace).await
-        })
-    }
-
     fn emit(&self, claim: &ClaimKey, event: Event) {
         let about = match &event.target {
             Some(target) => NamespacedName::from(target)

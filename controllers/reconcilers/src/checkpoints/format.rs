@@ -113,6 +113,8 @@ mod tests {
         r#"{"version":1,"targets":{"c0ffee":{"cluster":"5e1f","collections":{"#,
         r#""configmaps shop":{"published":14,"accepted":20,"at":1000,"#,
         r#""commit":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","gap":{"from":1,"to":2}},"#,
+        r#""configmaps team":{"published":20,"at":1000,"gap":{"from":1,"to":2,"only_edits":true},"#,
+        r#""edits":{"version":14,"at":900},"settled":[17]},"#,
         r#""deployments.apps * app=web":{"published":9,"at":1000,"objects":7}}}}}"#
     );
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crds::GitTarget;
 use manifests::Placement;
 use model::{FolderPath, Millis, Sensitivity, TargetKey};
-use target_config::{kustomize, placement, prune};
+use target_config::{capture, kustomize, placement, prune, prune_limit};
 use writer::commit_message::{MessageTemplates, Sources};
 use writer::message::{CommitWindow, TargetConfig};
 
@@ -30,6 +30,10 @@ pub(crate) fn read(
         problems.extend(found.iter().map(ToString::to_string));
         Placement::default()
     });
+    let capture = capture(target).unwrap_or_else(|found| {
+        problems.extend(found);
+        model::Capture::default()
+    });
     let folder = FolderPath::new(&target.spec.path).map_err(|error| error.to_string());
     let window = window(target);
     if window.idle > window.longest {
@@ -44,6 +48,8 @@ pub(crate) fn read(
             folder,
             window,
             prune: prune(target),
+            prune_limit: prune_limit(target),
+            capture: capture.into(),
             kustomize: kustomize(target),
             serialize_namespace: target.spec.serialize_namespace,
             source_namespaces: BTreeSet::new(),

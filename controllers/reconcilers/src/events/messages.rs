@@ -165,6 +165,17 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 ),
             }
         }
+        Occurrence::MassRemoval {
+            removed,
+            left,
+            commits,
+            ..
+        } => PendingEvent {
+            about,
+            warning: true,
+            reason: "MassRemoval".to_owned(),
+            message: describe_mass_removal(*removed, *left, commits),
+        },
         Occurrence::Refused { refusal, target } => {
             let hint = crate::git_target::refusal_hint::of(target);
             let object = refusal
@@ -209,6 +220,25 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             ),
         },
     }
+}
+
+fn describe_mass_removal(removed: usize, left: usize, commits: &[model::CommitId]) -> String {
+    /// More would not fit into an Event.
+    const NAMED_COMMITS: usize = 50;
+    let ids: Vec<_> = commits.iter().rev().map(model::CommitId::short).collect();
+    let commits = match ids.as_slice() {
+        [last, .., first] if ids.len() > NAMED_COMMITS => {
+            format!(
+                "the {} commits from {first} to {last} that remove them",
+                ids.len()
+            )
+        }
+        ids => ids.join(" "),
+    };
+    format!(
+        "removed {removed} of {} documents within a minute; if that was not intended, set spec.prune.limit and revert {commits}",
+        removed + left
+    )
 }
 
 fn describe_dropped(Dropped { target, why, count }: &Dropped) -> String {

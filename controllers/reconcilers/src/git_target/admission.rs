@@ -78,6 +78,9 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     if config.serialize_namespace == Some(false) {
         config.source_namespaces = namespaces(&rules);
     }
+    for id in super::own_secrets::excluded(observed, &rules) {
+        Arc::make_mut(&mut config.capture).exclude.add_object(id);
+    }
     let missing_uid = || TargetProblem::InvalidConfig(vec!["metadata.uid is missing".to_owned()]);
     Ok(MirrorOrder {
         grant: access.scope.clone(),

@@ -26,7 +26,7 @@ pub(super) async fn apply(
     let config = memory.order.as_ref().map(|order| &order.config);
     let sharing = config.and_then(|config| Some(&config.coordination.as_ref()?.sharing));
     // The next process must know that the folder is shared, even if the applier is deleted by then.
-    if config.is_some() && (sharing.is_none() || is_recorded) {
+    if config.is_some() && (sharing.is_none_or(|it| it.has_no_applier) || is_recorded) {
         context.observers.confirm(&observed.key, sharing);
     }
     let mut before = object.status.clone().unwrap_or_default();

@@ -11,9 +11,9 @@ use super::sharing;
 use crate::applier_claim::{Claim, WITH_PULL_REQUEST};
 use crate::convert::conditions;
 
-/// Returns the settings of a shared folder.
+/// Returns the settings of a folder that people own.
 pub(super) fn config(observed: &Observed) -> Option<Coordination> {
-    sharing::kind(observed)?;
+    sharing::is_owned_by_people(observed).then_some(())?;
     let claim = observed.claim.as_ref();
     let recorded = claim.map(|claim| claim.apply_status().recorded());
     Some(Coordination {

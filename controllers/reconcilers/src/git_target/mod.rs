@@ -11,6 +11,7 @@ mod in_sync;
 mod layout;
 mod observe;
 pub(crate) mod observers;
+mod own_secrets;
 pub(crate) mod owned;
 pub(crate) mod refusal_hint;
 mod sharing;
@@ -84,6 +85,14 @@ impl Kind for GitTargets {
         self.remind(place, &encryption, memory);
         let observed = observe::observe(&self.0, place, object, encryption, memory);
         let decision = decide::decide(&observed, &self.0.settings);
+        if let (None, decide::Mirror::Start(_)) = (&memory.order, &decision.mirror)
+            && let Some(restore) = unwritten::restore_first(&observed)
+        {
+            self.0
+                .supervisor
+                .restore_first(&observed.key, restore)
+                .await?;
+        }
         apply::apply(&self.0, &observed, decision, memory).await
     }
 }

@@ -25,6 +25,8 @@ use crate::watch_rule::Rule;
 pub(super) struct Observed {
     pub(super) subject: Candidate,
     pub(super) key: TargetKey,
+    /// The GitProvider of its GitBranch.
+    pub(super) git_provider: Option<Arc<crds::GitProvider>>,
     /// Whether the target's own namespace is being deleted.
     pub(super) namespace_terminating: bool,
     /// Every GitTarget on the same GitBranch, this one included.
@@ -124,6 +126,10 @@ pub(super) fn observe(
         generation: memory.generation,
         resynced: memory.resynced.clone(),
         request,
+        git_provider: subject
+            .branch
+            .as_deref()
+            .and_then(|it| crate::context::git_provider_of(it)?.find(&stores.git_providers)),
         subject,
         now: context.wall(),
     };
@@ -137,10 +143,7 @@ pub(super) fn observe(
             (observed.lookup, observed.findings) = (Some(lookup), findings);
         }
         // The GitProvider may be missing for a moment, while the branch writer and the watches keep running.
-        None if observed.remote_branch.is_none()
-            && !sharing::is_ignored(&observed.subject.object)
-            && admission::is_admitted(&observed.subject) =>
-        {
+        None if observed.remote_branch.is_none() && admission::is_admitted(&observed.subject) => {
             if let Some((lookup, findings)) = context.observers.running(&observed.key) {
                 (observed.lookup, observed.findings) = (Some(lookup), findings);
             }
@@ -153,7 +156,8 @@ pub(super) fn observe(
 /// Only a target that both grants admit has anything read for it.
 fn observer_subject(observed: &Observed) -> Option<Subject> {
     let target = &observed.subject;
-    (admission::is_admitted(target) && !sharing::is_ignored(&target.object)).then_some(())?;
+    admission::is_admitted(target).then_some(())?;
+    let ignores_appliers = sharing::is_ignored(&target.object);
     let (repository, branch) = observed.remote_branch.clone()?;
     let spec = &target.branch.as_ref()?.spec;
     let parent = spec.parent_branch.as_deref().unwrap_or("HEAD");
@@ -166,7 +170,12 @@ fn observer_subject(observed: &Observed) -> Option<Subject> {
         folder: FolderPath::new(&target.object.spec.path).ok()?,
         declared: sharing::declared(&target.object)
             .or(claim_of(&target.object).map(|claim| claim.kind)),
-        claimed: observed.claim.as_ref().map(Claim::applier),
+        claimed: observed
+            .claim
+            .as_ref()
+            .map(Claim::applier)
+            .filter(|_| !ignores_appliers),
+        ignores_appliers,
     })
 }
 

@@ -1,4 +1,4 @@
-//! Starts and supervises the observer of each GitTarget that does not ignore appliers.
+//! Starts and supervises the observer of each GitTarget.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use applier::Host;
 use applier::observer::{Clients, Findings, Handle, Observer, Subject};
 use futures::future::BoxFuture;
-use model::{ApplierOwner, ApplierRole, Sharing, TargetKey};
+use model::applier::SubstitutedSecrets;
+use model::{ApplierOwner, ApplierRole, Millis, Sharing, TargetKey};
 use source::{ApplierLookup, Appliers};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -33,6 +34,14 @@ impl Appliers for Lookup {
 
     fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
         self.0.known_role(owner)
+    }
+
+    fn secrets<'a>(
+        &'a self,
+        owner: &'a ApplierOwner,
+        since: Millis,
+    ) -> BoxFuture<'a, Result<SubstitutedSecrets, String>> {
+        Box::pin(self.0.secrets(owner, since))
     }
 }
 

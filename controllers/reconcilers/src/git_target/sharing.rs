@@ -38,6 +38,14 @@ pub(super) fn is_ignored(target: &GitTarget) -> bool {
     target.spec.applied_by == Some(AppliedBy::None)
 }
 
+fn captures_edits(target: &GitTarget) -> bool {
+    target.spec.capture == Some(crd::Capture::Edits)
+}
+
+pub(super) fn is_owned_by_people(observed: &Observed) -> bool {
+    kind(observed).is_some() || captures_edits(&observed.subject.object)
+}
+
 /// Returns the status, unless it is about another branch or the target has stopped sharing.
 fn recorded_status(observed: &Observed) -> Option<&GitTargetStatus> {
     let target = &observed.subject.object;
@@ -55,7 +63,7 @@ fn recorded_status(observed: &Observed) -> Option<&GitTargetStatus> {
         .status
         .as_ref()
         .filter(is_current)
-        .filter(|_| !is_ignored(target))
+        .filter(|_| !is_ignored(target) || captures_edits(target))
 }
 
 /// Returns the tool that the status names.
@@ -74,7 +82,9 @@ pub(super) fn kind(observed: &Observed) -> Option<ApplierKind> {
     let ordered = observed
         .order
         .as_ref()
-        .filter(|order| order.config.coordination.is_some() && order.appliers == observed.lookup);
+        .filter(|order| order.appliers == observed.lookup)
+        .and_then(|order| order.config.coordination.as_ref())
+        .filter(|it| !it.sharing.has_no_applier);
     // The status may not have been written yet.
     let found = || {
         ordered.and(
@@ -101,7 +111,10 @@ pub(super) fn settings(observed: &Observed) -> Sharing {
             .zip(path.as_repo_path())
             .is_some_and(|(folder, path)| folder.contains(path))
     };
+    let appliers = observed.findings.appliers.values();
     Sharing {
+        has_no_applier: kind(observed).is_none(),
+        builds: appliers.filter_map(|found| found.build.clone()).collect(),
         substitutes: observed.findings.substitutes(),
         paths: observed
             .findings
@@ -123,6 +136,7 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
     let listed = recorded_status(observed).and_then(|status| status.sharing.as_ref());
     let conditions = recorded_status(observed).map_or(&[][..], |status| &status.conditions);
     let appliers = listed
+        .filter(|_| !is_ignored(&observed.subject.object))
         .into_iter()
         .flat_map(|sharing| &sharing.appliers)
         .filter_map(|listed| {
@@ -157,6 +171,7 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
                         .iter()
                         .any(|it| it.message == describe_failure(&owner)),
                 ),
+                build: None,
                 problem: None,
             };
             Some((owner, found))
@@ -199,6 +214,7 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
     let applied_by = match kind(observed) {
         Some(ApplierKind::Flux) => DetectedApplier::Flux,
         Some(ApplierKind::ArgoCd) => DetectedApplier::ArgoCd,
+        None if captures_edits(&observed.subject.object) => DetectedApplier::None,
         None => return (DetectedApplier::None, None),
     };
     let before = recorded_status(observed).and_then(|status| status.sharing.clone());
@@ -342,13 +358,11 @@ fn problem(observed: &Observed) -> Option<(Reason, String)> {
     if let Some((_, found)) = appliers().find(|(_, found)| found.state == ApplierState::Unreadable)
     {
         let effect = match kind(observed) {
-            None => {
+            None if !captures_edits(&observed.subject.object) => {
                 "every write is mirrored, including the applier's; set spec.appliedBy to Flux or ArgoCD if it applies \
                  this folder, otherwise to None"
             }
-            Some(_) => {
-                "a removal from its objects is written only if a person is known to have made it"
-            }
+            _ => "a removal from its objects is written only if a person is known to have made it",
         };
         let cause = found.problem.as_deref().unwrap_or_default();
         return Some((

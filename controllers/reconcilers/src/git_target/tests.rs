@@ -158,6 +158,7 @@ fn new() -> Observed {
         rules: vec![rule().into()],
         claim: None,
         remote_branch: None,
+        git_provider: None,
         encryption: Prepared::off(),
         sensitivity: Sensitivity::default(),
         branch_view: None,
@@ -885,4 +886,25 @@ fn a_target_without_a_watch_does_not_say_that_it_mirrors() {
     });
     assert_eq!(shown(&unserved, "Ready"), "True Succeeded");
     assert!(message(&unserved).starts_with("nothing is mirrored"));
+}
+
+#[test]
+fn only_a_wildcard_leaves_out_the_targets_own_credential() {
+    let provider = json!({"url": "https://git.example.org/a.git", "secretRef": {"name": "git"}});
+    for (resources, excluded) in [(json!(["*"]), 1), (json!(["*", "secrets"]), 0)] {
+        let spec = json!({"gitTargetRef": {"name": "apps"}, "rules": [{"resources": resources}]});
+        let rule: WatchRule = object("WatchRule", "team-a/all", spec, json!({}));
+        let observed = Observed {
+            git_provider: Some(Arc::new(object(
+                "GitProvider",
+                "team-a/p",
+                provider.clone(),
+                json!({}),
+            ))),
+            rules: vec![Arc::new(rule).into()],
+            ..new()
+        };
+        let order = super::admission::order(&observed).unwrap();
+        assert_eq!(order.config.capture.exclude.objects().len(), excluded);
+    }
 }

@@ -46,13 +46,33 @@ pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
 /// Returns the request that gives a new branch writer what the status has kept.
 pub(super) fn restore(observed: &Observed) -> Option<RecordRequest> {
     gates::target_view(observed).filter(|it| !it.unwritten.is_restored)?;
-    let stored = stored(observed).cloned().unwrap_or_default();
+    Some(request(&stored(observed).cloned().unwrap_or_default()))
+}
+
+/// Returns the same request for a target that is about to start, if its first snapshot or recovery could otherwise
+/// carry out a removal that the limit withheld.
+pub(super) fn restore_first(observed: &Observed) -> Option<RecordRequest> {
+    let target = &observed.subject.object;
+    let mut stored = target.status.as_ref()?.unwritten.clone()?;
+    let is_withheld = |it: &UnwrittenChange| it.reason == RefusalCode::PruneLimitExceeded.as_str();
+    if observed.request.is_some() {
+        let sweeps = target_config::prune(target) == manifests::PruneMode::Always;
+        stored.remembered.retain(|it| sweeps && is_withheld(it));
+    }
+    stored
+        .remembered
+        .iter()
+        .any(is_withheld)
+        .then(|| request(&stored))
+}
+
+fn request(stored: &crd::Unwritten) -> RecordRequest {
     let entries: Vec<_> = stored.remembered.iter().filter_map(from_status).collect();
     let omitted = usize::try_from(stored.omitted.unwrap_or(0)).unwrap_or(0);
-    Some(RecordRequest::Restore {
+    RecordRequest::Restore {
         unnamed: omitted + stored.remembered.len() - entries.len(),
         entries,
-    })
+    }
 }
 
 /// Returns what the status has, unless a user has acknowledged it since.
@@ -123,10 +143,10 @@ fn from_status(stored: &UnwrittenChange) -> Option<Unwritten> {
         fields: stored.fields.clone(),
         author: Author::Operator,
         since,
-        period: stored.until.as_ref().map(|until| Gap {
-            from: since,
-            to: times::millis(until),
-        }),
+        period: stored
+            .until
+            .as_ref()
+            .map(|until| Gap::new(since, times::millis(until))),
     })
 }
 

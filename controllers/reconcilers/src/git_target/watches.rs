@@ -1,9 +1,9 @@
-//! A GitTarget is woken by itself, its GitBranch, its KubeProvider, the labels of namespaces, its WatchRules, the
+//! A GitTarget is woken by itself, its GitBranch and GitProvider, its KubeProvider, the labels of namespaces, its WatchRules, the
 //! creation and deletion of other targets on its branch, and both of its actors.
 
 use std::collections::BTreeSet;
 
-use crds::{GitBranch, GitTarget, KubeProvider};
+use crds::{GitBranch, GitProvider, GitTarget, KubeProvider};
 
 use crate::context::{Stores, git_branch_of, places};
 use crate::convert::conditions;
@@ -39,6 +39,19 @@ pub(crate) fn on_git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<
         Some(place) if ready || owner_changed(change) => places(stores.targets_on(&place)),
         _ => Vec::new(),
     }
+}
+
+/// A target leaves out the Secrets that its GitProvider names.
+pub(crate) fn on_git_provider(
+    change: &Change<GitProvider>,
+    stores: &Stores,
+) -> Vec<NamespacedName> {
+    let provider = change.object().filter(|_| owner_changed(change));
+    let place = provider.and_then(|it| NamespacedName::of(it.as_ref()));
+    let branches = place.iter().flat_map(|it| stores.branches_through(it));
+    branches
+        .flat_map(|it| places(stores.targets_on(&it)))
+        .collect()
 }
 
 pub(crate) fn on_kube_provider(

@@ -62,6 +62,8 @@ pub struct Supervisor {
     providers: BTreeMap<KubeProviderKey, SourceOrder>,
     sources: BTreeMap<KubeProviderKey, SourceSlot>,
     placements: Placements,
+    /// The requests that follow the first configuration of their targets.
+    restores: BTreeMap<TargetKey, writer::message::RecordRequest>,
     checkpoints: source::Checkpoints,
     actors: JoinSet<()>,
     who: BTreeMap<Id, ActorKey>,
@@ -93,6 +95,7 @@ impl Supervisor {
             directory,
             lookups: Lookups::default(),
             branches: BTreeMap::new(),
+            restores: BTreeMap::new(),
             providers: BTreeMap::new(),
             sources: BTreeMap::new(),
             placements: Placements::default(),
@@ -201,6 +204,7 @@ impl Supervisor {
                         .await;
                 }
             }
+            Command::RestoreFirst(target, request) => drop(self.restores.insert(target, request)),
             Command::DropStrayStores(live) => self.drop_stray_stores(live),
             Command::Barrier(reply) => drop(reply),
             Command::Drain {
@@ -388,6 +392,7 @@ impl Supervisor {
     }
 
     async fn withdraw(&mut self, target: &TargetKey) {
+        self.restores.remove(target);
         if let Some(before) = self.placements.remove(target) {
             self.take_away(&before).await;
             self.sync_source(&before.source);
@@ -447,7 +452,7 @@ impl Supervisor {
         }
     }
 
-    async fn notify(&self, due: &Due) -> bool {
+    async fn notify(&mut self, due: &Due) -> bool {
         let Some(placement) = self.placements.get(&due.target) else {
             return false;
         };
@@ -459,6 +464,10 @@ impl Supervisor {
             let config = BranchMessage::ConfigureTarget(Box::new(order.config.clone()));
             if branch.handle.notify(config).await.is_err() {
                 return false;
+            }
+            if let Some(request) = self.restores.remove(&due.target) {
+                let restore = BranchMessage::Record(due.target.clone(), request);
+                let _gone = branch.handle.notify(restore).await;
             }
         }
         match (due.declare, self.sources.get(&order.source)) {
@@ -474,6 +483,7 @@ impl Supervisor {
                     rules: order.rules.clone(),
                     appliers: source::ApplierSettings {
                         is_shared: order.config.coordination.is_some(),
+                        capture: Arc::clone(&order.config.capture),
                         lookup: order.appliers.clone(),
                     },
                 };

@@ -89,8 +89,8 @@ impl Supervisor {
                 catalog: source.catalog.clone(),
                 connection: source.order.connection.clone(),
                 settings: Arc::clone(&settings),
-                appliers: (placement.order.appliers.clone())
-                    .filter(|_| placement.order.config.coordination.is_some()),
+                appliers: placement.order.appliers.clone(),
+                is_shared: placement.order.config.coordination.is_some(),
             };
             Some((target.clone(), cluster))
         });

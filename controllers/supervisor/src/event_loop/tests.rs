@@ -215,6 +215,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
         },
         author: Author::Operator,
         recovered: None,
+        objection: None,
         owner: None,
     };
     let mut journal = Journal::new(

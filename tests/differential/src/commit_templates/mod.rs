@@ -207,6 +207,7 @@ fn change(rng: &mut Rng, index: usize, author: &Author) -> (Delivery, Resource) 
         change,
         author: author.clone(),
         recovered: None,
+        objection: None,
         owner: None,
     };
     (delivery, data)

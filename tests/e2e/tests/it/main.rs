@@ -27,6 +27,7 @@ mod contention;
 mod defaults;
 mod edit;
 mod encrypted;
+mod exclusions;
 mod front_proxy;
 mod gitea;
 mod github_app;

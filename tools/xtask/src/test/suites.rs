@@ -70,6 +70,10 @@ pub(super) static ALL: &[Suite] = &[
         Program("ip", "iproute2"), Program("unshare", "util-linux"), Tools(&[Tool::ArgoCd, Tool::Kustomize]),
         Tests("e2e", "suite_argocd::", &[]),
     ] },
+    Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
+        Program("ip", "iproute2"), Program("unshare", "util-linux"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),
+        Tests("e2e", "suite_team::beside_flux", &[]), Tests("e2e", "suite_team::beside_argocd", &[]),
+    ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
     ] },

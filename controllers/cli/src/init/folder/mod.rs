@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use manifests::folder::{Document, Folder, Join, Joining, TypeCatalog};
+use manifests::folder::{Document, Folder, Join, Joining, TypeCatalog, Usage};
 use manifests::kustomize::fidelity::divergences;
 use model::{Content, FileEntry, FileTree, FolderPath, Layout, Namespace, RepoPath, TypeId};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use super::script::Script;
 use crate::disk::unread;
 use crate::objects::is_never_mirrored;
 use crate::report::Issue;
-use crate::{Problem, analyze, recursion};
+use crate::{Problem, analyze};
 
 /// The types for a folder without documents. `*` would include Secrets, which need encryption.
 const DEFAULT_TYPES: [(&str, &str); 7] = [
@@ -26,6 +26,8 @@ const DEFAULT_TYPES: [(&str, &str); 7] = [
     ("batch", "cronjobs"),
     ("networking.k8s.io", "ingresses"),
 ];
+
+const PRUNE_LIMIT: u32 = 10;
 
 pub(super) struct Options {
     pub(super) path: FolderPath,
@@ -56,6 +58,14 @@ pub(super) fn target(
         namespace: None,
     };
     let mut folder = Folder::read(tree, options.path, &joining).map_err(unread)?;
+    let has_documents =
+        folder.facts().documents > 0 || folder.renders().any(|(_, it)| !it.objects.is_empty());
+    folder.set_usage(Usage {
+        is_owned: has_documents,
+        skips_other_files: has_documents,
+        applied: Vec::new(),
+    });
+    folder.update(tree, &joining).map_err(unread)?;
     let named: BTreeSet<Namespace> = collections(&folder)?
         .into_iter()
         .filter_map(|it| it.0)
@@ -68,6 +78,11 @@ pub(super) fn target(
         (None, Some(_)) => options.provider_namespace,
     };
     let mut spec = analyze::suggestion(&analyze::classify(&folder))["spec"].take();
+    spec["prune"]["limit"] = PRUNE_LIMIT.into();
+    if has_documents {
+        spec["capture"] = "Edits".into();
+        script.note("Only edits are committed. `kubectl reverser pull --new` imports existing objects that have no document.");
+    }
     if folder.omits_namespace() {
         script.note(&format!(
             "Documents without a namespace are taken to be in {namespace}; -n names another."
@@ -76,7 +91,7 @@ pub(super) fn target(
             script.note("The other documents lose their namespace with their next edit. To avoid that, give every document one first.");
         }
         joining.namespace = Some(namespace.clone());
-        folder = Folder::read(tree, folder.path().clone(), &joining).map_err(unread)?;
+        folder.update(tree, &joining).map_err(unread)?;
     }
     let mut watched = watched(
         &folder,
@@ -115,11 +130,7 @@ pub(super) fn target(
         script.note("The folder has ${…} tokens or references to secrets. If nothing replaces them, remove `substitutions: Keep`.");
     }
     let mut notes = analyze::unrendered_notes(&folder);
-    if folder.layout() == Layout::Plain {
-        notes.extend(
-            recursion::notes(tree, &folder, std::slice::from_ref(folder.path())).map_err(unread)?,
-        );
-    }
+    notes.extend(folder.unreadable_file().map(|it| it.to_string()));
     for note in notes {
         script.note(&format!("Note: {note}"));
     }

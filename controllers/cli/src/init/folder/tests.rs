@@ -74,12 +74,15 @@ fn missing_namespaces_and_tokens_get_their_settings() {
     assert_eq!(summary(&target), "context: context/configmaps");
     assert_eq!(target.spec["serializeNamespace"], false);
     assert_eq!(target.spec["substitutions"], "Keep");
+    assert_eq!(target.spec["capture"], "Edits");
 }
 
 #[test]
 fn an_empty_folder_gets_the_default_types() {
     let (target, _) = derive(&[], Some("shop")).unwrap();
     assert_eq!(target.watched.len(), DEFAULT_TYPES.len());
+    assert_eq!(target.spec.get("capture"), None);
+    assert_eq!(target.spec["prune"], json!({"limit": 10}));
 }
 
 #[test]
@@ -125,4 +128,10 @@ fn a_folder_that_cannot_have_a_target_is_an_error() {
         let problem = format!("{:?}", derive(&files, Some("other")).unwrap_err());
         assert!(problem.contains(words), "{problem}");
     }
+}
+
+#[test]
+fn other_yaml_beside_documents_is_skipped() {
+    let (target, _) = derive(&[CONFIG, ("apps/values.yaml", "replicas: 2\n")], None).unwrap();
+    assert_eq!(target.spec["capture"], "Edits");
 }

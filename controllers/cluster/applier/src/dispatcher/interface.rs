@@ -32,12 +32,6 @@ pub trait Host: Send + Sync {
         &'a self,
         target: &'a TargetKey,
     ) -> BoxFuture<'a, Option<Arc<writer::cycle::Inspection>>>;
-    /// Returns whether a namespace of a target's source cluster is gone or being deleted, or why that cannot be read.
-    fn is_terminating<'a>(
-        &'a self,
-        target: &'a TargetKey,
-        namespace: &'a model::Namespace,
-    ) -> BoxFuture<'a, Result<bool, String>>;
     /// Queues a Kubernetes Event.
     fn emit(&self, claim: &ClaimKey, event: Event);
 }

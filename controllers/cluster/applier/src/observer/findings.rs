@@ -20,6 +20,8 @@ pub struct Found {
     pub applier: Option<Applier>,
     pub state: ApplierState,
     pub path: Option<FolderPath>,
+    /// Its build that reads the folder. The status does not record it.
+    pub build: Option<model::applier::ApplierBuild>,
     pub substitutes: bool,
     /// Whether its last result was a failed build or apply.
     pub is_failing: Option<bool>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{
     Applier, ApplierKind, ApplierOwner, ApplierRole, BranchName, FolderPath, GitBranchKey,
-    RepositoryId, TargetKey,
+    RepositoryId, Sharing, TargetKey,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -32,6 +32,8 @@ pub struct Subject {
     pub declared: Option<ApplierKind>,
     /// The applier of the target's claim. All others are then other appliers.
     pub claimed: Option<Applier>,
+    /// Whether `spec.appliedBy` is `None`. No mark is looked up then.
+    pub ignores_appliers: bool,
 }
 
 /// The clusters to read from. A client is `None` while its KubeProvider is not usable.
@@ -52,8 +54,12 @@ pub(super) struct State {
     /// The same for each that once did.
     pub(super) former: BTreeMap<ApplierOwner, Instant>,
     pub(super) clients: Clients,
-    /// Whether the folder is shared and whether it substitutes, as last sent to the supervisor and the status.
-    pub(super) ordered: Option<(bool, bool)>,
+    /// Whether the target's settings were sent to the supervisor and the status, and how they share the folder.
+    pub(super) is_confirmed: bool,
+    pub(super) sharing: Option<Sharing>,
+    /// Whether the recorded appliers wait for their first read, which shows their builds.
+    pub(super) is_starting: bool,
+    pub(super) ignores_appliers: bool,
 }
 
 /// The other end of an observer, which ends when this is dropped.
@@ -61,11 +67,19 @@ pub struct Handle {
     pub(super) state: watch::Sender<State>,
     /// Unbounded, because each watch waits for its answer.
     pub(super) lookups: mpsc::UnboundedSender<ApplierOwner>,
+    pub(super) claimed: Option<Applier>,
+    pub(super) secrets: super::secrets::SecretCache,
 }
 
 impl State {
+    /// Returns whether the target is mirrored as one with an applier.
+    pub(super) fn has_applier(&self) -> bool {
+        self.sharing.as_ref().is_some_and(|it| !it.has_no_applier)
+    }
+
     fn role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
         match owner {
+            _ if self.ignores_appliers => Some(ApplierRole::Own),
             ApplierOwner::HelmRelease { .. } => Some(ApplierRole::Other),
             ApplierOwner::Manager { .. } => Some(ApplierRole::Own),
             _ if self.others.contains_key(owner) => Some(ApplierRole::Other),
@@ -84,12 +98,20 @@ impl State {
     }
 
     /// Returns whether the last order reflects the findings, and a watch in this mode belongs to it.
-    fn is_ordered(&self, is_shared: bool) -> bool {
-        match self.ordered {
-            Some((true, substitutes)) => is_shared && (substitutes || !self.findings.substitutes()),
-            Some((false, _)) => !is_shared && self.findings.detected().is_none(),
-            None => false,
-        }
+    fn is_ordered(&self, owner: &ApplierOwner, is_shared: bool) -> bool {
+        let build = self
+            .findings
+            .appliers
+            .get(owner)
+            .and_then(|it| it.build.as_ref());
+        let is_current = match &self.sharing {
+            Some(sharing) if !sharing.has_no_applier => {
+                (sharing.substitutes || !self.findings.substitutes())
+                    && build.is_none_or(|it| sharing.builds.contains(it))
+            }
+            _ => self.findings.detected().is_none(),
+        };
+        self.is_confirmed && !self.is_starting && is_shared == self.sharing.is_some() && is_current
     }
 }
 
@@ -111,10 +133,12 @@ impl Handle {
     }
 
     /// Resumes the watches that waited for this state to reach the supervisor and the status.
-    pub fn confirm(&self, sharing: Option<&model::Sharing>) {
-        let ordered = Some((sharing.is_some(), sharing.is_some_and(|it| it.substitutes)));
-        self.state
-            .send_if_modified(|state| std::mem::replace(&mut state.ordered, ordered) != ordered);
+    pub fn confirm(&self, sharing: Option<&Sharing>) {
+        self.state.send_if_modified(|state| {
+            let is_new = !state.is_confirmed || state.sharing.as_ref() != sharing;
+            (state.is_confirmed, state.sharing) = (true, sharing.cloned());
+            is_new
+        });
     }
 
     /// Returns the last known role of an applier.
@@ -131,7 +155,9 @@ impl Handle {
                 let state = changes.borrow_and_update();
                 if state.needs_read(owner, asked_at) {
                     has_asked = has_asked || self.lookups.send(owner.clone()).is_ok();
-                } else if let Some(role) = state.role(owner).filter(|_| state.is_ordered(is_shared))
+                } else if let Some(role) = state
+                    .role(owner)
+                    .filter(|_| state.is_ordered(owner, is_shared))
                 {
                     return role;
                 }

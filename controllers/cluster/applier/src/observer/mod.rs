@@ -7,6 +7,7 @@ mod findings;
 mod handle;
 mod read;
 mod report;
+mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,6 +49,8 @@ pub struct Observer {
     asked: BTreeSet<ApplierOwner>,
     /// The appliers of other folders on the branch. One may be pointed at this folder without changing an object.
     neighbours: BTreeSet<ApplierOwner>,
+    /// The revisions that may be tags, and how often the branches had been listed when each was first met.
+    revisions: BTreeMap<String, u64>,
     link: Option<Link>,
     /// Whether each build reads the folder at a commit.
     builds: (Option<CommitId>, Vec<(AppliedPath, bool)>),
@@ -62,10 +65,13 @@ impl Observer {
     /// Creates an observer that starts from what the target's status has recorded.
     pub fn new(subject: Subject, recorded: Findings, host: Arc<dyn Host>) -> (Self, Handle) {
         let state = watch::Sender::new(State {
+            is_starting: !recorded.appliers.is_empty(),
+            ignores_appliers: subject.ignores_appliers,
             findings: recorded,
             ..State::default()
         });
         let (sender, lookups) = mpsc::unbounded_channel();
+        let claimed = subject.claimed.clone();
         let observer = Self {
             subject,
             host,
@@ -73,6 +79,7 @@ impl Observer {
             lookups,
             asked: BTreeSet::new(),
             neighbours: BTreeSet::new(),
+            revisions: BTreeMap::new(),
             link: None,
             builds: Default::default(),
             running: BTreeMap::new(),
@@ -85,6 +92,8 @@ impl Observer {
             Handle {
                 state,
                 lookups: sender,
+                claimed,
+                secrets: secrets::SecretCache::default(),
             },
         )
     }
@@ -106,6 +115,11 @@ impl Observer {
             self.failing_since = since;
             let shown =
                 failure.filter(|_| since.is_some_and(|since| since.elapsed() >= FAILURE_GRACE));
+            // Edits are accepted while Git is unreachable, so watches wait only briefly for the first read.
+            if since.is_none() || shown.is_some() {
+                self.state
+                    .send_if_modified(|state| std::mem::take(&mut state.is_starting));
+            }
             if self.state.send_if_modified(|state| {
                 std::mem::replace(&mut state.findings.failure, shown.clone()) != shown
             }) {
@@ -127,10 +141,7 @@ impl Observer {
             if self.lookups.is_closed() {
                 return false;
             }
-            let is_shared = state
-                .borrow_and_update()
-                .ordered
-                .is_some_and(|(is_shared, _)| is_shared);
+            let is_shared = state.borrow_and_update().sharing.is_some();
             if is_shared {
                 Box::pin(self.connect()).await;
             }
@@ -177,10 +188,10 @@ impl Observer {
         Some(self.polled_at.map_or_else(Instant::now, |at| at + interval))
     }
 
-    /// Returns the neighbours while the folder is not shared. Afterwards, a deletion has their state read in time.
+    /// Returns the neighbours while the folder has no applier. Afterwards, a deletion has their state read in time.
     fn watched_neighbours(&self) -> Vec<ApplierOwner> {
         let state = self.state.borrow();
-        let is_plain = state.ordered.is_some_and(|(is_shared, _)| !is_shared);
+        let is_plain = state.is_confirmed && !state.has_applier();
         let others = self
             .neighbours
             .iter()
@@ -229,13 +240,13 @@ impl Observer {
 
     /// Reads the applier that a mark names. Returns the reading unless it is another applier's.
     async fn refresh(&mut self, owner: &ApplierOwner) -> Result<Option<Reading>, Unread> {
-        let (before, was_other, is_shared) = {
+        let (before, was_other, has_applier) = {
             let state = self.state.borrow();
             let before = state.findings.appliers.get(owner).cloned();
             (
                 before,
                 state.others.contains_key(owner),
-                state.ordered.is_some_and(|(is_shared, _)| is_shared),
+                state.has_applier(),
             )
         };
         let own = before
@@ -246,7 +257,7 @@ impl Observer {
             .await
         {
             // Edits are accepted while Git is unreachable, so a watch must not wait for it.
-            Err(Unread::NoCommit) if is_shared && before.is_none() => None,
+            Err(Unread::NoCommit) if has_applier && before.is_none() => None,
             read => Some(read?),
         };
         let is_other = |(_, found, _): &read::Read| match found.state {

@@ -1,5 +1,7 @@
 //! Reads one applier, and decides whether it applies the folder.
 
+use std::time::Duration;
+
 use applier_api::client::{Api, ApiError, Reference};
 use applier_api::describe::{self, Build};
 use applier_api::locate::{candidates, source_of_kustomization};
@@ -8,8 +10,14 @@ use manifests::kustomize::AppliedPath;
 use model::observation::{ApplierState, Reading};
 use model::{Applier, ApplierKind, ApplierOwner, FileTree, FolderPath};
 use serde_json::Value;
+use tokio::time::Instant;
+use writer::BranchMessage;
 
 use super::{Found, Observer};
+
+/// How long a read waits for a new list of the branches.
+const BRANCHES_WAIT: Duration = Duration::from_secs(5);
+const BRANCHES_POLL: Duration = Duration::from_millis(50);
 
 /// Why a read has no result.
 pub(super) enum Unread {
@@ -105,6 +113,7 @@ impl Observer {
         let found = Found {
             applier: Some(applier.clone()),
             state,
+            build: build.as_ref().and_then(|build| build.for_planner(&owner)),
             path: build.and_then(|build| build.path.folder()),
             substitutes: describe::substitutes(&object),
             is_failing: describe::is_failing(applier.kind, &object),
@@ -121,7 +130,11 @@ impl Observer {
     ) -> Result<(ApplierState, Option<Build>), Unread> {
         let mut has_same_source = false;
         for build in builds {
-            if self.is_own_branch(build.source.as_ref()).await? {
+            let (repository, branch) = (&self.subject.repository, &self.subject.branch);
+            if let Some(source) = &build.source
+                && Source::new(&source.url, branch.as_str()).is(repository, branch)
+                && (self.is_own_branch(&source.branch).await? || self.is_pinned(source).await?)
+            {
                 has_same_source = true;
                 if self.reads_folder(&build.path).await? {
                     return Ok((ApplierState::Applying, Some(build)));
@@ -139,15 +152,41 @@ impl Observer {
         })
     }
 
-    /// Returns whether a source is the target's branch, or the base of its pull requests.
-    async fn is_own_branch(&self, source: Option<&Source>) -> Result<bool, Unread> {
-        let (repository, branch) = (&self.subject.repository, &self.subject.branch);
-        let source =
-            source.filter(|it| Source::new(&it.url, branch.as_str()).is(repository, branch));
-        let Some(followed) = source.map(|it| it.branch.as_str()) else {
+    /// Returns whether a source is a tag or a commit. Argo CD spells a tag like a branch.
+    async fn is_pinned(&mut self, source: &Source) -> Result<bool, Unread> {
+        // A claim needs a branch.
+        if self.subject.claimed.is_some() {
             return Ok(false);
-        };
-        let mut own = vec![branch.as_str()];
+        }
+        if let Some(is_pinned) = source.is_pinned() {
+            return Ok(is_pinned);
+        }
+        let (target, name) = (&self.subject.target, &source.branch);
+        let inspection = self
+            .host
+            .inspection_of(target)
+            .await
+            .ok_or(Unread::NoCommit)?;
+        let (lists, is_branch) = inspection.find_branch(name);
+        let first_met = *self.revisions.entry(name.clone()).or_insert(lists);
+        if !is_branch && (lists == first_met || lists == 0) {
+            // The branch may be newer than the list.
+            let writer = self.host.writer_of(target).await.ok_or(Unread::NoCommit)?;
+            let _ended = writer.notify(BranchMessage::Refresh).await;
+            let deadline = Instant::now() + BRANCHES_WAIT;
+            while inspection.find_branch(name).0 == lists {
+                if Instant::now() >= deadline {
+                    return Err(Unread::NoCommit);
+                }
+                tokio::time::sleep(BRANCHES_POLL).await;
+            }
+        }
+        Ok(!inspection.find_branch(name).1)
+    }
+
+    /// Returns whether this is the target's branch, or the base of its pull requests.
+    async fn is_own_branch(&self, followed: &str) -> Result<bool, Unread> {
+        let mut own = vec![self.subject.branch.as_str()];
         own.extend(self.subject.base.as_deref());
         if own.contains(&followed) {
             return Ok(true);

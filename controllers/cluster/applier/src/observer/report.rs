@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::observation::{Attempt, Observation, Reading};
-use model::{ApplierOwner, Namespace, TargetKey};
+use model::{ApplierOwner, TargetKey};
 use status_store::{BranchView, ReadRequest, Reader};
 use tokio::time::Instant;
 use writer::{BranchHandle, BranchMessage};
@@ -141,7 +141,6 @@ impl Observer {
             readings.extend(self.refresh(&owner).await?.map(|reading| (owner, reading)));
         }
         self.note_running(&mut readings);
-        let terminating = self.terminating(request.namespaces).await?;
         let Some(link) = &mut self.link else {
             return Ok(());
         };
@@ -163,7 +162,6 @@ impl Observer {
         let observation = Observation {
             request: request.number,
             readings,
-            terminating,
             fences: fences
                 .into_iter()
                 .map(|(_, collection, at)| (collection, at))
@@ -191,19 +189,5 @@ impl Observer {
             reading.is_running = since.elapsed() < APPLY_TIMEOUT;
             self.running.insert(owner.clone(), since);
         }
-    }
-
-    async fn terminating(&self, namespaces: BTreeSet<Namespace>) -> Result<Vec<Namespace>, Unread> {
-        let mut terminating = Vec::new();
-        for namespace in namespaces {
-            let read = self
-                .host
-                .is_terminating(&self.subject.target, &namespace)
-                .await;
-            if read.map_err(Unread::Failed)? {
-                terminating.push(namespace);
-            }
-        }
-        Ok(terminating)
     }
 }

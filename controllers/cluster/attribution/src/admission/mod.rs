@@ -25,7 +25,7 @@ use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::{Instant, sleep};
 
 pub use coverage::{Coverage, Rule, UNCOVERED_NAMESPACES, Watched, WebhookStatus};
-pub use review::MalformedReview;
+pub use review::{MalformedReview, Write};
 pub(crate) use versions::Change;
 pub use versions::{EventType, Versions};
 pub(crate) use watch::AdmissionWatch;
@@ -72,11 +72,11 @@ impl AdmissionSource {
         }))
     }
 
-    /// Records a review from the API server, and returns its uid.
+    /// Records a review from the API server, and returns its uid and what it would write.
     ///
     /// # Errors
     /// Fails for a malformed body, which the caller reports to [`Self::refused`].
-    pub fn receive(&self, body: &[u8]) -> Result<String, MalformedReview> {
+    pub fn receive(&self, body: &[u8]) -> Result<(String, Option<Write>), MalformedReview> {
         let review = review::read(body, &self.0.digester)?;
         let is_probe = |awaited: &mut String| review.dry_run_by.as_ref() == Some(awaited);
         let outcome = match lock(&self.0.awaited_probe).take_if(is_probe) {
@@ -90,7 +90,7 @@ impl AdmissionSource {
                 self.0.metrics.evictions.with([eviction.cap]).inc();
             }
         }
-        Ok(review.uid)
+        Ok((review.uid, review.write))
     }
 
     /// Counts a review that was not recorded. One that the API server sent pauses attribution, once that has begun.

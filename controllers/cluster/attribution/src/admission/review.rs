@@ -42,12 +42,23 @@ pub(super) enum Operation {
 #[error("the body is not an AdmissionReview of admission.k8s.io/v1: check {0}")]
 pub struct MalformedReview(&'static str);
 
+/// A request that would change a whole object. Not `Debug`, because the object may be secret.
+pub struct Write {
+    pub type_id: TypeId,
+    pub user: Identity,
+    /// The field manager, if the request names one.
+    pub manager: String,
+    /// The new object, or the deleted one.
+    pub object: serde_json::Map<String, Value>,
+}
+
 pub(super) struct Review {
     /// Identifies the review in its response.
     pub(super) uid: String,
     /// The field manager, if the request is a dry run.
     pub(super) dry_run_by: Option<String>,
     pub(super) attempts: Vec<Attempt>,
+    pub(super) write: Option<Write>,
 }
 
 #[derive(Deserialize)]
@@ -85,11 +96,22 @@ pub(super) fn read(body: &[u8], digester: &Digester) -> Result<Review, Malformed
         .map_err(|_| MalformedReview("its JSON and the fields of request"))?;
     let manager = request.options["fieldManager"].as_str().unwrap_or_default();
     let dry_run_by = (request.dry_run == Some(true)).then(|| manager.to_owned());
+    let attempts = match dry_run_by {
+        Some(_) => Vec::new(),
+        None => request.attempts(digester)?,
+    };
+    let object = request
+        .object
+        .or(request.old_object)
+        .filter(|_| request.sub_resource.is_empty());
     Ok(Review {
-        attempts: match dry_run_by {
-            Some(_) => Vec::new(),
-            None => request.attempts(digester)?,
-        },
+        write: attempts.first().zip(object).map(|(attempt, object)| Write {
+            type_id: attempt.type_id.clone(),
+            user: attempt.user.clone(),
+            manager: manager.to_owned(),
+            object,
+        }),
+        attempts,
         dry_run_by,
         uid: bounded(request.uid).ok_or(MalformedReview("request.uid"))?,
     })

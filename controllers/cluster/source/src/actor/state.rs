@@ -117,7 +117,7 @@ impl State {
             .as_ref()
             .is_none_or(|before| before.declaration.generation != declaration.generation);
         let catalog = self.catalog.as_ref();
-        let plan = catalog.map(|catalog| plan::resolve(&declaration.rules, catalog));
+        let plan = catalog.map(|catalog| resolve(&declaration, catalog));
         let incomplete = plan.as_ref().is_some_and(has_unresolved);
         let (branch_gone, broken) = match before {
             Some(before) if same_branch => (before.branch_gone, before.broken),
@@ -172,7 +172,7 @@ impl State {
         self.record_unserved(&catalog);
         self.generation += 1;
         for target in self.targets.values_mut() {
-            target.plan = Some(plan::resolve(&target.declaration.rules, &catalog));
+            target.plan = Some(resolve(&target.declaration, &catalog));
         }
         self.changed.extend(self.targets.keys().cloned());
         self.catalog = Some(catalog);
@@ -339,6 +339,14 @@ impl State {
             (_, None) => idle(StreamState::Pending),
         }
     }
+}
+
+fn resolve(declaration: &TargetDeclaration, catalog: &Catalog) -> WatchPlan {
+    plan::resolve_excluding(
+        &declaration.rules,
+        catalog,
+        &declaration.appliers.capture.exclude,
+    )
 }
 
 /// Returns what should run for a target.

@@ -1,6 +1,6 @@
 //! The checkpoints of all watches of the process.
 //!
-//! A watch that starts reads the deletions since its collection's checkpoint, whether an earlier watch of this process
+//! A watch that starts reads the history since its collection's checkpoint, whether an earlier watch of this process
 //! left that or another process did. The caller stores them: it calls [`Checkpoints::restore`] before the first target
 //! is declared, and [`Checkpoints::advance`] every few seconds. [`record`] has the rules for one checkpoint.
 
@@ -18,6 +18,8 @@ use tokio::sync::{Notify, watch};
 use crate::sink::Sink;
 use crate::watch::cursor::Cursor;
 pub(crate) use record::Checkpoint;
+#[cfg(test)]
+pub(crate) use record::Position;
 pub use record::TargetCheckpoints;
 use record::{collection_of, key_of, type_of};
 
@@ -281,10 +283,7 @@ impl TrackedWatch {
                 .iter()
                 .any(|other| overlaps(other, collection))
         {
-            let now = Gap {
-                from: cursor.at,
-                to: cursor.at,
-            };
+            let now = Gap::new(cursor.at, cursor.at);
             published.gap = published.gap.or(before.and_then(|it| it.gap)).or(Some(now));
         }
         let next = Checkpoint::advanced(before, &cursor, has_ended, published);

@@ -1,9 +1,10 @@
 //! One collection's checkpoint, and how it advances. Pure. The serialized names are a stored format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Collection, CommitId, Gap, Millis, Scope};
 use serde::{Deserialize, Serialize};
+use status_store::UnpublishedEdits;
 
 use crate::sink::Published;
 use crate::watch::cursor::Cursor;
@@ -17,13 +18,13 @@ pub struct TargetCheckpoints {
     pub(super) collections: BTreeMap<String, Checkpoint>,
 }
 
-/// The point from which a later watch reads the deletions of a collection.
+/// The point from which a later watch reads the history of a collection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
     /// Every deletion up to this resourceVersion is in Git. Absent once the checkpoint is discarded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) published: Option<u64>,
-    /// Every deletion up to this one is in the journal. Absent while it equals `published`.
+    /// Every deletion and edit up to this one is in the journal. Absent while it equals `published`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) accepted: Option<u64>,
     /// When the watch was at `published`, in wall time.
@@ -41,6 +42,21 @@ pub(crate) struct Checkpoint {
     /// needs no history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) objects: Option<u64>,
+    /// Behind the oldest edit that is not in Git. Without one, edits are read from `published`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) edits: Option<Position>,
+    /// The resourceVersions of later edits that have their outcome, and must not be replayed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) settled: BTreeSet<u64>,
+}
+
+/// A resourceVersion, with the wall time and the branch's commit when a watch was there.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub(crate) version: u64,
+    pub(crate) at: Millis,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) commit: Option<CommitId>,
 }
 
 /// Returns the stored name of a collection: type, namespace and selector, separated by spaces.
@@ -90,6 +106,45 @@ impl Checkpoint {
         }
     }
 
+    /// Returns the position from which a later watch reads edits.
+    pub(crate) fn edit_position(&self) -> Option<Position> {
+        let published = Position {
+            version: self.published?,
+            at: self.at,
+            commit: self.commit.clone(),
+        };
+        Some(self.edits.clone().unwrap_or(published))
+    }
+
+    /// Holds the position for edits behind the oldest one that is not in Git.
+    fn behind_edits(
+        mut self,
+        before: Option<&Self>,
+        version: u64,
+        edits: UnpublishedEdits,
+    ) -> Self {
+        let earlier = before.unwrap_or(&self);
+        self.edits = edits.oldest.map(|oldest| {
+            let version = oldest.saturating_sub(1).min(version);
+            let unmoved = earlier.edits.clone().filter(|it| it.version == version);
+            unmoved.unwrap_or_else(|| Position {
+                version,
+                at: earlier.at,
+                commit: earlier.commit.clone().or_else(|| self.commit.clone()),
+            })
+        });
+        let mut settled = edits.settled;
+        settled.extend(before.into_iter().flat_map(|it| &it.settled));
+        let after = self.edit_position().map_or(version, |it| it.version);
+        self.settled = settled
+            .into_iter()
+            .filter(|it| *it > after)
+            .rev()
+            .take(UnpublishedEdits::MAX_SETTLED)
+            .collect();
+        self
+    }
+
     /// Returns the checkpoint that follows `before`, or `None` if there can be none yet. `published` must have been
     /// read after `cursor`, and is absent while the branch writer does not have the target.
     pub(super) fn advanced(
@@ -120,7 +175,7 @@ impl Checkpoint {
         let commit = before.and_then(|before| before.commit.clone());
         // A branch writer forgets the gaps of a target that left, which resolves none of them.
         let earlier_gap = before.and_then(|before| before.gap).filter(|_| has_ended);
-        Some(Self {
+        let next = Self {
             published: held_at.or(Some(version)),
             accepted: held_at
                 .filter(|held_at| *held_at != version)
@@ -133,12 +188,16 @@ impl Checkpoint {
             matched: published.matched,
             gap: Gap::covering(earlier_gap.into_iter().chain(published.gap)),
             objects: cursor.objects.filter(|_| held_at.is_none()),
-        })
+            ..Self::default()
+        };
+        Some(next.behind_edits(before, version, published.edits))
     }
 
     /// Drops the resourceVersions, and keeps the time from which deletions are unknown.
     pub(super) fn discard(&mut self) {
         (self.published, self.accepted, self.objects) = (None, None, None);
+        self.at = self.edits.take().map_or(self.at, |it| it.at.min(self.at));
+        self.settled.clear();
     }
 }
 
@@ -209,8 +268,38 @@ mod tests {
     }
 
     #[test]
+    fn an_unpublished_edit_holds_only_its_own_position() {
+        let mut checkpoint =
+            Checkpoint::advanced(None, &cursor(10), false, published("a", None)).unwrap();
+        for (version, settled) in [(20, [12, 17]), (30, [12, 25])] {
+            let mut published = published("b", None).unwrap();
+            (published.edits.oldest, published.edits.settled) = (Some(15), settled.into());
+            checkpoint =
+                Checkpoint::advanced(Some(&checkpoint), &cursor(version), false, Some(published))
+                    .unwrap();
+        }
+        assert_eq!(
+            checkpoint.edit_position(),
+            Some(Position {
+                version: 14,
+                at: 10_000,
+                commit: commit("a")
+            })
+        );
+        assert_eq!(
+            (checkpoint.published, &checkpoint.settled),
+            (Some(30), &[17, 25].into())
+        );
+
+        let pushed =
+            Checkpoint::advanced(Some(&checkpoint), &cursor(30), false, published("c", None))
+                .unwrap();
+        assert_eq!((pushed.edits, pushed.settled.len()), (None, 0));
+    }
+
+    #[test]
     fn only_a_running_watch_resolves_a_gap() {
-        let gap = Some(Gap { from: 1, to: 2 });
+        let gap = Some(Gap::new(1, 2));
         let before = Checkpoint {
             gap,
             ..Checkpoint::default()

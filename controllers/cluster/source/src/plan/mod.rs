@@ -10,6 +10,7 @@ mod suggest;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::capture::Exclusions;
 use model::sanitize::has_generated_objects;
 use model::{Collection, RuleKey, ServedType};
 use policy::overlap::{RuleCollections, collection_conflicts};
@@ -35,10 +36,20 @@ pub struct WatchPlan {
 
 /// Decides what is watched for the rules of one target. The result does not depend on their order.
 pub fn resolve(rules: &[RuleDeclaration], catalog: &Catalog) -> WatchPlan {
+    resolve_excluding(rules, catalog, &Exclusions::default())
+}
+
+/// Like [`resolve`], without the types that the target excludes.
+pub fn resolve_excluding(
+    rules: &[RuleDeclaration],
+    catalog: &Catalog,
+    exclude: &Exclusions,
+) -> WatchPlan {
     let mut plan = WatchPlan::default();
     let mut selections: Vec<(&RuleDeclaration, Selection)> = Vec::new();
     for rule in rules {
-        let selection = select::rule(rule, catalog);
+        let mut selection = select::rule(rule, catalog);
+        selection.exclude(exclude);
         match grant_refusal(rule, &selection.collections()) {
             Some(message) => {
                 plan.rules

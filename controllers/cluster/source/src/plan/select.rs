@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::capture::Exclusions;
 use model::{Collection, Scope, ServedType, TypeId};
 
 use super::suggest::did_you_mean;
@@ -30,6 +31,17 @@ pub(super) struct Selection {
 }
 
 impl Selection {
+    /// Drops the excluded types, and says so if that leaves nothing.
+    pub(super) fn exclude(&mut self, exclude: &Exclusions) {
+        let had_any = !self.selected.is_empty();
+        self.selected
+            .retain(|(_, it, _)| !exclude.excludes_type(&it.type_id));
+        if had_any && self.selected.is_empty() {
+            let reason = "spec.exclude of the GitTarget excludes every type of this rule";
+            self.unresolved.insert(reason.to_owned());
+        }
+    }
+
     /// Returns the collections with the places of their items.
     pub(super) fn collections(&self) -> Vec<(usize, Collection)> {
         let selected = self.selected.iter();

@@ -324,6 +324,19 @@ fn catalog_after(scans: &[&[(&str, &[&str])]]) -> Catalog {
 }
 
 #[test]
+fn only_an_exclusion_of_the_whole_type_saves_its_watch() {
+    let catalog = catalog_after(&[&[("v1", &["configmaps", "services"])]]);
+    for (names, watches) in [(vec![], 1), (vec!["web".to_owned()], 2)] {
+        let mut exclude = model::capture::Exclusions::default();
+        exclude
+            .add(&[], &["services".to_owned()], &names, &[])
+            .unwrap();
+        let plan = super::resolve_excluding(&[rule("r", 0, &["*|-|*|a"])], &catalog, &exclude);
+        assert_eq!(plan.collections.len(), watches);
+    }
+}
+
+#[test]
 fn a_wildcard_skips_types_that_must_be_selected_by_name() {
     let catalog = catalog_after(&[&[
         ("v1", &["serviceaccounts"]),

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use model::fields::Ownership;
-use model::sanitize::{identity, left_out_by_wildcard, sanitize};
-use model::{ApplierOwner, DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid};
+use model::sanitize::{identity, left_out_by_wildcard};
+use model::{
+    ApplierOwner, Capture, DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid,
+};
 use serde_json::{Map, Value};
 
 use super::memory::KnownObjects;
@@ -39,6 +41,7 @@ pub(super) fn classify(
     served: &Arc<ServedType>,
     wildcard: Option<&KnownObjects>,
     is_shared: bool,
+    capture: &Capture,
     omitted: &mut OmittedAnnotations,
     mut value: Map<String, Value>,
 ) -> Classified {
@@ -51,7 +54,7 @@ pub(super) fn classify(
         served: Arc::clone(served),
         value,
     };
-    let sanitized = sanitize(&live).and_then(|mut object| {
+    let sanitized = capture.sanitize(&live, is_shared).and_then(|mut object| {
         omitted.carry_over(&live, &mut object);
         let applies = wildcard.is_some_and(|memory| memory.get(object.id()).is_none());
         let left_out = applies.then(|| left_out_by_wildcard(&live)).flatten();

@@ -1,17 +1,20 @@
 //! LIST and watch requests for one collection, with their responses as events.
 
+use std::sync::OnceLock;
+
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use kube::Client;
-use kube::api::{ListParams, WatchParams};
+use kube::api::{GetParams, ListParams, VersionMatch, WatchParams};
 use kube::core::Request;
 use model::{Collection, Scope, Selector, ServedType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use super::cascade::{Parent, ParentState};
 use super::session::{StartFrom, WatchEvent};
 use super::{decode, pace};
-use crate::api_error::ApiError;
+use crate::api_error::{ApiError, ApiErrorKind};
 use crate::settings::Settings;
 
 /// How many objects one page of a list holds.
@@ -36,6 +39,13 @@ pub(crate) trait CollectionApi: Send + Sync + 'static {
 
     /// Reads one page of the collection. Only used after a streaming list has failed.
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>>;
+
+    /// Reads one page of the collection as it was at a resourceVersion.
+    fn list_at(&self, version: u64, after: Option<String>)
+    -> BoxFuture<'_, Result<Page, ApiError>>;
+
+    /// Reads a namespace or the type's CRD. A type whose CRD is absent at the first call has none.
+    fn parent<'a>(&'a self, parent: Parent<'a>) -> BoxFuture<'a, Result<ParentState, ApiError>>;
 }
 
 /// One page of a collection.
@@ -54,6 +64,7 @@ pub(crate) struct KubeCollection {
     path: String,
     selector: Option<String>,
     session_seconds: u32,
+    has_definition: OnceLock<bool>,
 }
 
 impl KubeCollection {
@@ -72,6 +83,7 @@ impl KubeCollection {
             path: path(collection, served),
             selector: label_selector(&collection.selector),
             session_seconds: u32::try_from(session_limit.as_secs()).unwrap_or(u32::MAX),
+            has_definition: OnceLock::new(),
         }
     }
 
@@ -97,8 +109,48 @@ impl KubeCollection {
         Ok(decode::events(self.client.request_stream(request).await?))
     }
 
-    async fn page(&self, after: Option<String>) -> Result<Page, ApiError> {
+    async fn definition(&self) -> Result<ParentState, ApiError> {
+        let type_id = &self.served.type_id;
+        if !type_id.group.contains('.') || self.has_definition.get() == Some(&false) {
+            return Ok(ParentState::Unknown);
+        }
+        let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+        let state = self.state_of(path, &type_id.to_string()).await?;
+        Ok(match self.has_definition.get_or_init(|| state.is_some()) {
+            true => state.unwrap_or(ParentState::Deleted),
+            false => ParentState::Unknown,
+        })
+    }
+
+    /// Returns `None` if the object does not exist.
+    async fn state_of(&self, path: &str, name: &str) -> Result<Option<ParentState>, ApiError> {
+        let request = Request::new(path).get_metadata(name, &GetParams::default());
+        let request = request.map_err(kube::Error::BuildRequest)?;
+        let object = match self
+            .client
+            .request::<Value>(request)
+            .await
+            .map_err(ApiError::from)
+        {
+            Err(error) if error.kind == ApiErrorKind::NotServed => return Ok(None),
+            Err(error) if error.kind == ApiErrorKind::Forbidden => {
+                return Ok(Some(ParentState::Unknown));
+            }
+            object => object?,
+        };
+        let time = |key: &str| object["metadata"][key].as_str();
+        Ok(Some(match time("deletionTimestamp") {
+            Some(_) => ParentState::Deleted,
+            None => ParentState::Created(time("creationTimestamp").unwrap_or_default().to_owned()),
+        }))
+    }
+
+    async fn page(&self, version: Option<u64>, after: Option<String>) -> Result<Page, ApiError> {
+        // A continue token contains the resourceVersion.
+        let version = version.filter(|_| after.is_none());
         let parameters = ListParams {
+            resource_version: version.map(|it| it.to_string()),
+            version_match: version.map(|_| VersionMatch::Exact),
             label_selector: self.selector.clone(),
             limit: Some(PAGE_SIZE),
             continue_token: after,
@@ -155,7 +207,25 @@ impl CollectionApi for KubeCollection {
     }
 
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
-        Box::pin(self.page(after))
+        Box::pin(self.page(None, after))
+    }
+
+    fn list_at(
+        &self,
+        version: u64,
+        after: Option<String>,
+    ) -> BoxFuture<'_, Result<Page, ApiError>> {
+        Box::pin(self.page(Some(version), after))
+    }
+
+    fn parent<'a>(&'a self, parent: Parent<'a>) -> BoxFuture<'a, Result<ParentState, ApiError>> {
+        match parent {
+            Parent::Definition => Box::pin(self.definition()),
+            Parent::Namespace(name) => Box::pin(async move {
+                let state = self.state_of("/api/v1/namespaces", name.as_str()).await?;
+                Ok(state.unwrap_or(ParentState::Deleted))
+            }),
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 /// The published position of a watch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Cursor {
-    /// Every deletion up to this resourceVersion is accepted. Absent before the first snapshot is.
+    /// Every deletion and every edit of single fields up to this resourceVersion is accepted. Absent before the first snapshot is.
     pub(crate) version: Option<u64>,
     /// When the watch got there, in wall time.
     pub(crate) at: Millis,
@@ -28,34 +28,32 @@ pub(super) struct Ticket(u64);
 #[derive(Debug, Default)]
 pub(super) struct Unaccepted {
     next: u64,
-    /// When each was read, and its resourceVersion if it is a deletion.
+    /// When each was read, and its resourceVersion if a snapshot cannot replace it.
     changes: BTreeMap<Ticket, (Instant, Option<u64>)>,
-    deletions: BTreeSet<(u64, Ticket)>,
+    versions: BTreeSet<(u64, Ticket)>,
 }
 
 impl Unaccepted {
     pub(super) fn insert(&mut self, change: &Change, read_at: Instant) -> Ticket {
         self.next += 1;
         let ticket = Ticket(self.next);
-        let deletion = match change {
-            Change::Remove {
-                resource_version, ..
-            } => resource_version.parse().ok(),
-            Change::Upsert { .. } => None,
+        let version = match change {
+            Change::Upsert { object, .. } if object.changed_fields().is_none() => None,
+            Change::Upsert { .. } | Change::Remove { .. } => change.resource_version().parse().ok(),
         };
-        self.changes.insert(ticket, (read_at, deletion));
-        self.deletions
-            .extend(deletion.map(|version| (version, ticket)));
+        self.changes.insert(ticket, (read_at, version));
+        self.versions
+            .extend(version.map(|version| (version, ticket)));
         ticket
     }
 
     pub(super) fn remove(&mut self, ticket: Ticket) {
         if let Some((_, Some(version))) = self.changes.remove(&ticket) {
-            self.deletions.remove(&(version, ticket));
+            self.versions.remove(&(version, ticket));
         }
         if self.changes.is_empty() {
             // An emptied B-tree keeps its root node, and most watches are idle.
-            (self.changes, self.deletions) = Default::default();
+            (self.changes, self.versions) = Default::default();
         }
     }
 
@@ -65,7 +63,7 @@ impl Unaccepted {
             .map(|(_, (read_at, _))| *read_at)
     }
 
-    pub(super) fn oldest_deletion(&self) -> Option<u64> {
-        self.deletions.first().map(|(version, _)| *version)
+    pub(super) fn oldest_version(&self) -> Option<u64> {
+        self.versions.first().map(|(version, _)| *version)
     }
 }

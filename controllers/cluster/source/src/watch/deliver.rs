@@ -20,7 +20,7 @@ use super::run::{CollectionWatch, Ended, Flow, WatchEnd};
 use super::session::{Receipt, Session};
 use crate::checkpoint::ResumePoint;
 use crate::metrics::EventOutcome;
-use crate::sink::Handover;
+use crate::sink::{Acceptance, Handover};
 
 /// How often a blocked watch checks whether the branch has paused intake.
 const INTAKE_POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -35,7 +35,7 @@ pub(super) struct Pipeline {
     pub(super) held: Held,
     pub(super) versions: Versions,
     unaccepted: Unaccepted,
-    /// Where to look for deletions before the first snapshot; empty afterwards.
+    /// Where to read the history before the first snapshot; empty afterwards.
     pub(super) resume: Vec<ResumePoint>,
     /// Whether the running replay only checks that the cluster still has what was delivered.
     pub(super) is_verifying: bool,
@@ -65,8 +65,17 @@ impl<A: CollectionApi> CollectionWatch<A> {
         change: Change,
         query: Option<Query>,
         receipt: Receipt,
+        created: Option<String>,
     ) -> Flow {
-        let delivery = self.delivery(change, receipt.writer(), receipt.owner(), None);
+        let mut delivery = self.delivery(
+            change,
+            receipt.writer_at((self.clock)().wall),
+            receipt.owner(),
+            None,
+        );
+        if let Change::Remove { id, .. } = &delivery.change {
+            delivery.objection = Box::pin(self.cascade(id, created.as_deref())).await?;
+        }
         pipeline.session.mark_delivered(receipt);
         self.deliver(pipeline, delivery, query).await
     }
@@ -86,6 +95,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             writer,
             owner,
             recovered,
+            objection: None,
         }
     }
 
@@ -115,16 +125,21 @@ impl<A: CollectionApi> CollectionWatch<A> {
     pub(super) async fn send(
         &self,
         pipeline: &mut Pipeline,
-        (delivery, ticket): (Delivery, Ticket),
+        (mut delivery, ticket): (Delivery, Ticket),
     ) -> Flow {
         let id = delivery.object_id().clone();
+        let is_admitted = self.admit(&mut delivery);
         let outcome = match &delivery.change {
+            _ if !is_admitted => EventOutcome::ControllerWrite,
             Change::Upsert { object, .. } if object.other_applier().is_some() => {
                 EventOutcome::OtherApplier
             }
             Change::Upsert { .. } | Change::Remove { .. } => EventOutcome::Routed,
         };
-        let acceptance = self.await_sink(self.sink.enqueue(delivery)).await?;
+        let acceptance = match is_admitted {
+            true => self.await_sink(self.sink.enqueue(delivery)).await?,
+            false => Acceptance::of(std::future::ready(Handover::Accepted)),
+        };
         pipeline.held.released(&id);
         pipeline.in_flight.push_back(
             acceptance
@@ -136,6 +151,12 @@ impl<A: CollectionApi> CollectionWatch<A> {
             self.oldest_accepted(pipeline).await?;
         }
         Ok(())
+    }
+
+    fn admit(&self, delivery: &mut Delivery) -> bool {
+        self.appliers
+            .capture
+            .admit(delivery, self.appliers.is_shared)
     }
 
     /// Waits until everything that was held or delivered is accepted.
@@ -163,9 +184,11 @@ impl<A: CollectionApi> CollectionWatch<A> {
     /// of the next watch, which recovers the rest.
     fn flush(&self, held: &mut Held) {
         let all = async {
-            while let Some((delivery, _)) = held.next().await {
+            while let Some((mut delivery, _)) = held.next().await {
                 let id = delivery.object_id().clone();
-                drop(self.sink.enqueue(delivery).await);
+                if self.admit(&mut delivery) {
+                    drop(self.sink.enqueue(delivery).await);
+                }
                 held.released(&id);
             }
         };
@@ -197,8 +220,8 @@ impl<A: CollectionApi> CollectionWatch<A> {
     pub(super) fn publish_cursor(&self, pipeline: &Pipeline) {
         let behind = pipeline
             .unaccepted
-            .oldest_deletion()
-            .map(|deletion| deletion.saturating_sub(1));
+            .oldest_version()
+            .map(|version| version.saturating_sub(1));
         let version = pipeline
             .session
             .reached()
@@ -216,7 +239,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
 
     /// Adds the digest of the objects, if they are those at the cursor.
     pub(super) fn publish_last_cursor(&self, pipeline: &Pipeline) {
-        if pipeline.session.reached().is_some() && pipeline.unaccepted.oldest_deletion().is_none() {
+        if pipeline.session.reached().is_some() && pipeline.unaccepted.oldest_version().is_none() {
             let objects = Some(pipeline.session.memory().digest());
             self.cursor.send_modify(|cursor| cursor.objects = objects);
         }

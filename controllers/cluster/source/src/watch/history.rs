@@ -2,25 +2,28 @@
 //!
 //! A snapshot cannot show that an object was deleted, or who changed it. A watch that was running knows what it has
 //! delivered, so it processes those events like live ones. A new watch does not, so it takes only the deletions of
-//! objects that are still absent, and leaves everything else to the snapshot.
+//! objects that are still absent, and the [edits](super::edits) of a folder that people own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use attribution::Query;
-use model::fields::classify_removal;
-use model::{Change, Collection, Delivery, Gap, Millis, Recovered, ResourceId, Uid, Writer};
+use model::fields::{classify_removal, classify_write};
+use model::{
+    Change, Collection, Delivery, DesiredObject, Gap, Millis, Recovered, ResourceId, Uid, Writer,
+};
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
+use super::cascade::{Parent, created_at};
 use super::classify::Classified;
 use super::connection::{CollectionApi, EventStream, HISTORY_SECONDS};
 use super::deliver::Pipeline;
 use super::memory::KnownObjects;
 use super::run::{CollectionWatch, Ended, Flow, IDLE_MARGIN};
 use super::session::{Receipt, WatchEvent};
-use crate::api_error::{ApiError, ApiErrorKind};
+use crate::api_error::ApiErrorKind;
 use crate::checkpoint::{Checkpoint, ResumePoint};
 use crate::metrics::Recovery;
 
@@ -40,7 +43,7 @@ pub(super) struct HistoryOutcome {
 }
 
 /// One read of a range of events.
-struct History {
+pub(super) struct History {
     /// The resourceVersion up to which the range is read.
     read: u64,
     until: u64,
@@ -56,7 +59,7 @@ struct History {
 
 impl History {
     /// A range that is not numeric, or that runs backwards as after a restore of etcd, is unavailable.
-    fn between(after: Option<u64>, until: Option<u64>) -> Self {
+    pub(super) fn between(after: Option<u64>, until: Option<u64>) -> Self {
         let range = after.zip(until).filter(|(after, until)| after <= until);
         let (read, until) = range.unwrap_or_default();
         Self {
@@ -69,10 +72,36 @@ impl History {
             is_expired: false,
         }
     }
+
+    pub(super) fn is_complete(&self) -> bool {
+        !self.is_unavailable && self.read >= self.until
+    }
 }
 
-/// The first event of each absent object's last deletion.
-type Deletions = BTreeMap<ResourceId, (Option<Uid>, Delivery, Option<Query>)>;
+/// The first event of an object's last deletion.
+struct Deletion {
+    uid: Option<Uid>,
+    created: Option<String>,
+    delivery: Delivery,
+    query: Option<Query>,
+}
+
+impl Deletion {
+    /// Takes a later state of the object, and returns whether the applier has undone the deletion. Writing it now
+    /// would prune a running object.
+    fn note_undone(&mut self, object: &DesiredObject) -> bool {
+        if self.delivery.writer == Writer::Unknown
+            && self.uid.as_ref() != object.uid()
+            && classify_write(None, object).0 == Writer::Applier
+        {
+            self.delivery.objection =
+                Some("its applier created it again while no watch ran".to_owned());
+        }
+        self.delivery.objection.is_some()
+    }
+}
+
+type Deletions = BTreeMap<ResourceId, Deletion>;
 
 impl<A: CollectionApi> CollectionWatch<A> {
     /// Delivers what happened before the snapshot of this receipt, and waits until it is accepted.
@@ -95,10 +124,36 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 )
                 .await?
             }
-            None => self.recover_deletions(pipeline, listed, until).await?,
+            None => self.recover(pipeline, listed, until).await?,
         };
         self.all_accepted(pipeline).await?;
         Ok(outcome)
+    }
+
+    /// Delivers what a snapshot cannot show of the time since the checkpoints of earlier watches.
+    async fn recover(
+        &self,
+        pipeline: &mut Pipeline,
+        listed: &KnownObjects,
+        until: Option<u64>,
+    ) -> Flow<HistoryOutcome> {
+        let published = self.sink.published(&self.target, &self.collection);
+        let waiting = published.and_then(|it| it.edits.oldest_waiting);
+        // Later, a CRD that is gone could not be told from a type that has none.
+        self.read_parent(Parent::Definition).await?;
+        let mut gaps = self.recover_deletions(pipeline, listed, until).await?;
+        if self.appliers.is_shared {
+            for point in pipeline.resume.clone() {
+                gaps.extend(
+                    self.recover_edits(pipeline, &point, listed, waiting)
+                        .await?,
+                );
+            }
+        }
+        Ok(HistoryOutcome {
+            is_delivered: false,
+            gap: Gap::covering(gaps),
+        })
     }
 
     /// Processes events until the session has what the snapshot has.
@@ -125,6 +180,8 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
         }
         let is_delivered = different.is_empty();
+        let lacks_edits = self.appliers.is_shared && different.iter().any(|id| listed.contains(id));
+        let lacks_edits = lacks_edits && history.is_unavailable;
         let mut vanished = different;
         vanished.retain(|id| !listed.contains(id));
         if history.is_expired && !vanished.is_empty() {
@@ -133,7 +190,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
         Ok(HistoryOutcome {
             is_delivered,
-            gap: (!vanished.is_empty()).then(|| self.gap_since(interrupted_at)),
+            gap: (!vanished.is_empty())
+                .then(|| self.gap_since(interrupted_at))
+                .or_else(|| lacks_edits.then(|| self.gap_in_edits(interrupted_at))),
         })
     }
 
@@ -178,17 +237,17 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.find_deletions(pipeline, &point, listed, range(available), &mut deletions)
             .await?;
         let memory = pipeline.session.memory();
-        deletions.retain(|id, (uid, ..)| memory.has_uid(id, uid.as_ref()) && vanished.remove(id));
+        deletions.retain(|id, it| memory.has_uid(id, it.uid.as_ref()) && vanished.remove(id));
         self.deliver_deletions(pipeline, deletions).await
     }
 
-    /// Delivers the deletions since the checkpoints of earlier watches.
+    /// Delivers the deletions since the checkpoints, and returns the gaps.
     async fn recover_deletions(
         &self,
         pipeline: &mut Pipeline,
         listed: &KnownObjects,
         until: Option<u64>,
-    ) -> Flow<HistoryOutcome> {
+    ) -> Flow<Vec<Gap>> {
         let mut gaps = Vec::new();
         let mut deletions = Deletions::new();
         for point in pipeline.resume.clone() {
@@ -210,29 +269,36 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
         }
         self.deliver_deletions(pipeline, deletions).await?;
-        Ok(HistoryOutcome {
-            is_delivered: false,
-            gap: Gap::covering(gaps),
-        })
+        Ok(gaps)
     }
 
     async fn deliver_deletions(&self, pipeline: &mut Pipeline, deletions: Deletions) -> Flow {
         let mut deletions = Vec::from_iter(deletions.into_values());
-        deletions
-            .sort_by_key(|(_, delivery, _)| delivery.change.resource_version().parse::<u64>().ok());
+        deletions.sort_by_key(|it| it.delivery.change.resource_version().parse::<u64>().ok());
         if !deletions.is_empty() {
             tracing::info!(
                 git_target = %self.target, collection = %self.collection, count = deletions.len(),
                 "recovered deletions from the watch history"
             );
         }
-        for (_, delivery, query) in deletions {
+        for Deletion {
+            created,
+            mut delivery,
+            query,
+            ..
+        } in deletions
+        {
+            let cascade = self
+                .cascade(delivery.object_id(), created.as_deref())
+                .await?;
+            delivery.objection = cascade.or(delivery.objection);
             self.deliver(pipeline, delivery, query).await?;
         }
         Ok(())
     }
 
-    /// Adds the deletions of objects that the snapshot lacks. Returns whether the whole range was available.
+    /// Adds the deletions of objects that the snapshot lacks, and those that the applier has undone. Returns whether
+    /// the whole range was available.
     async fn find_deletions(
         &self,
         pipeline: &mut Pipeline,
@@ -247,7 +313,10 @@ impl<A: CollectionApi> CollectionWatch<A> {
             .await?
         {
             let query = self.author.recovered(&event, (self.clock)().wall);
-            let id = self.identity(&event).filter(|id| !listed.contains(id));
+            let created = created_at(&event);
+            let id = self
+                .identity(&event)
+                .filter(|id| self.appliers.is_shared || !listed.contains(id));
             let (Some(id), Some((mut value, is_deleted))) = (id, object_of(event)) else {
                 continue;
             };
@@ -260,7 +329,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             match pipeline.session.classify(value) {
                 Classified::Wanted(object) if is_deletion => {
                     let uid = object.uid().cloned();
-                    if deletions.get(&id).is_some_and(|(known, ..)| *known == uid) {
+                    if deletions.get(&id).is_some_and(|known| known.uid == uid) {
                         continue;
                     }
                     let change = Change::Remove {
@@ -269,36 +338,57 @@ impl<A: CollectionApi> CollectionWatch<A> {
                         resource_version: object.resource_version().to_owned(),
                     };
                     let writer = match self.appliers.is_shared {
+                        true if object.is_expired((self.clock)().wall) => Writer::Applier,
                         true => classify_removal(&object),
                         false => Writer::User,
                     };
                     let recovered = Recovered {
                         since: point.checkpoint.commit.clone(),
                     };
+                    let delivery =
+                        self.delivery(change, writer, object.applier().cloned(), Some(recovered));
                     deletions.insert(
                         id,
-                        (
+                        Deletion {
                             uid,
-                            self.delivery(
-                                change,
-                                writer,
-                                object.applier().cloned(),
-                                Some(recovered),
-                            ),
+                            created,
+                            delivery,
                             query,
-                        ),
+                        },
                     );
                 }
+                Classified::Wanted(object)
+                    if deletions
+                        .get_mut(&id)
+                        .is_some_and(|it| it.note_undone(&object)) => {}
                 // The object exists again, if only as one that is left out.
                 _ if !is_deleted && !is_terminating => drop(deletions.remove(&id)),
                 _ => {}
             }
         }
+        deletions.retain(|id, it| !listed.contains(id) || it.delivery.objection.is_some());
+        Ok(!history.is_unavailable)
+    }
+
+    /// Waits after a failed request. Returns whether to try again.
+    pub(super) async fn back_off(
+        &self,
+        history: &mut History,
+        retry_after: Option<Duration>,
+    ) -> Flow<bool> {
+        if let Some(delay) = retry_after.filter(|_| history.delayed < MAX_DELAY) {
+            history.delayed += delay;
+            self.wait(delay.min(MAX_DELAY)).await?;
+        } else {
+            history.failures += 1;
+            history.is_unavailable = history.failures >= MAX_FAILURES;
+            self.wait(self.settings.reconnect_delay).await?;
+        }
         Ok(!history.is_unavailable)
     }
 
     /// Returns the next object event under the selector of `of`, or `None` once the range is read or unavailable.
-    async fn next_in(
+    pub(super) async fn next_in(
         &self,
         history: &mut History,
         of: &Collection,
@@ -327,20 +417,11 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 (Ended::ApiError(error), _) if error.kind == ApiErrorKind::Expired => {
                     (history.is_unavailable, history.is_expired) = (true, true);
                 }
-                (
-                    Ended::ApiError(ApiError {
-                        retry_after: Some(delay),
-                        ..
-                    }),
-                    _,
-                ) if history.delayed < MAX_DELAY => {
-                    history.delayed += delay;
-                    self.wait(delay.min(MAX_DELAY)).await?;
+                (Ended::ApiError(error), _) => {
+                    self.back_off(history, error.retry_after).await?;
                 }
-                (Ended::Closed | Ended::ApiError(_), _) => {
-                    history.failures += 1;
-                    history.is_unavailable = history.failures >= MAX_FAILURES;
-                    self.wait(self.settings.reconnect_delay).await?;
+                (Ended::Closed, _) => {
+                    self.back_off(history, None).await?;
                 }
                 (ended @ (Ended::Terminal(_) | Ended::ResyncRequested), _) => return Err(ended),
             }
@@ -367,7 +448,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.next(stream, pipeline, IDLE_MARGIN).await
     }
 
-    fn identity(&self, event: &WatchEvent) -> Option<ResourceId> {
+    pub(super) fn identity(&self, event: &WatchEvent) -> Option<ResourceId> {
         let (WatchEvent::Added(object)
         | WatchEvent::Modified(object)
         | WatchEvent::Deleted(object)) = event
@@ -385,9 +466,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
 
     fn gap_since(&self, from: Millis) -> Gap {
         let to = (self.clock)().wall;
+        Gap::new(from.min(to), to)
+    }
+
+    pub(super) fn gap_in_edits(&self, from: Millis) -> Gap {
         Gap {
-            from: from.min(to),
-            to,
+            only_edits: true,
+            ..self.gap_since(from)
         }
     }
 }
@@ -401,7 +486,11 @@ fn object_of(event: WatchEvent) -> Option<(Map<String, Value>, bool)> {
     }
 }
 
-fn selects(collection: &Collection, id: &ResourceId, object: &Map<String, Value>) -> bool {
+pub(super) fn selects(
+    collection: &Collection,
+    id: &ResourceId,
+    object: &Map<String, Value>,
+) -> bool {
     let label = |key: &str| object.get("metadata")?.get("labels")?.get(key)?.as_str();
     collection.holds(id) && collection.selector.matches(label)
 }

@@ -1,6 +1,6 @@
 //! The last delivered state of each object in a collection.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
@@ -30,7 +30,8 @@ impl Known {
         Self::Present {
             uid: object.uid().cloned(),
             digest: object.digest(),
-            object: object.has_ownership().then(|| Arc::clone(object)),
+            object: (object.has_ownership() || object.has_controller_fields())
+                .then(|| Arc::clone(object)),
         }
     }
 }
@@ -115,6 +116,15 @@ impl KnownObjects {
         all.filter(|id| !self.agrees_with(other, id))
             .cloned()
             .collect()
+    }
+
+    /// Returns the objects whose kept states are newer than a resourceVersion, each with its own.
+    pub(super) fn newer_than(&self, after: u64) -> BTreeMap<ResourceId, u64> {
+        let newer = self.0.keys().filter_map(|id| {
+            let version: u64 = self.state(id)?.resource_version().parse().ok()?;
+            (version > after).then(|| (id.clone(), version))
+        });
+        newer.collect()
     }
 
     /// Returns a digest of which objects exist. Another build may compute another one, which only costs a request.

@@ -4,17 +4,21 @@
 //! events into a snapshot, and [`classify`] classifies one object. [`run`] is the I/O loop, [`deliver`] its
 //! side towards the sink, and [`history`] reads what happened before a snapshot. [`connection`] is the only HTTP code,
 //! [`decode`] the reader of its responses, [`pace`] the reconnect backoff, [`progress`] the published status,
-//! [`cursor`] the position for the checkpoint, and [`author`] the attribution.
+//! [`cursor`] the position for the checkpoint, and [`author`] the attribution. In a folder that people own, [`edits`]
+//! recovers edits and [`cascade`] finds the deletions that are none.
 
 mod appliers;
 pub(crate) mod author;
+mod cascade;
 mod classify;
 pub(crate) mod connection;
 pub(crate) mod cursor;
 mod decode;
 mod deliver;
+mod edits;
 mod history;
 mod initial_events;
+mod last_edits;
 mod memory;
 mod omitted;
 mod owned;

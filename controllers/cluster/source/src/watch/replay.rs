@@ -189,6 +189,7 @@ fn reason_name(reason: &LeftOut) -> &'static str {
     match reason {
         LeftOut::ClusterGenerated { .. } => "cluster_generated",
         LeftOut::ControllerOwned { .. } => "controller_owned",
+        LeftOut::Excluded => "excluded",
         LeftOut::Terminating => "terminating",
         LeftOut::Malformed { .. } => "malformed",
     }

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::author::AuthorResolver;
+use super::cascade::created_at;
 use super::connection::{CollectionApi, EventStream};
 use super::cursor::Cursor;
 use super::deliver::Pipeline;
@@ -115,15 +116,20 @@ impl<A: CollectionApi> CollectionWatch<A> {
         resume: Vec<ResumePoint>,
         detecting: Option<Detecting>,
     ) -> WatchEnd {
-        let session = Session::new(Arc::clone(&self.served))
-            .wildcard_only(self.wildcard_only)
-            .shared(self.appliers.is_shared);
-        let mut pipeline = Pipeline::new(session, resume);
+        let mut pipeline = Pipeline::new(self.session(), resume);
         pipeline.detecting = detecting;
         Box::pin(self.stop.run_until_cancelled(self.author.registered())).await;
         let end = self.reconnect(&mut pipeline).await;
         self.publish_last_cursor(&pipeline);
         end
+    }
+
+    /// Creates an empty session of this collection.
+    pub(super) fn session(&self) -> Session {
+        Session::new(Arc::clone(&self.served))
+            .wildcard_only(self.wildcard_only)
+            .shared(self.appliers.is_shared)
+            .capturing(Arc::clone(&self.appliers.capture))
     }
 
     async fn reconnect(&self, pipeline: &mut Pipeline) -> WatchEnd {
@@ -396,7 +402,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             .await?;
         self.metrics.replayed(started.elapsed());
         while let Some((change, receipt)) = pipeline.session.next_deferred() {
-            self.deliver_received(pipeline, change, None, receipt)
+            self.deliver_received(pipeline, change, None, receipt, None)
                 .await?;
         }
         self.publish_cursor(pipeline);
@@ -413,6 +419,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let query = self
             .author
             .observe(&mut pipeline.versions, &event, is_initial, now);
+        let created = created_at(&event);
         match pipeline.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
             Step::Skipped(skip) => {
@@ -422,7 +429,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 self.publish_cursor(pipeline);
             }
             Step::Deliver(change, receipt) => {
-                self.deliver_received(pipeline, change, query, receipt)
+                self.deliver_received(pipeline, change, query, receipt, created)
                     .await?;
             }
             snapshot @ Step::Snapshot { .. } => return Ok(Some(snapshot)),
@@ -437,6 +444,7 @@ fn outcome(skip: Skip) -> EventOutcome {
         Skip::Unchanged => EventOutcome::Unchanged,
         Skip::ClusterGenerated => EventOutcome::ClusterGenerated,
         Skip::ControllerOwned => EventOutcome::ControllerOwned,
+        Skip::Excluded => EventOutcome::Excluded,
         Skip::Malformed => EventOutcome::NotObject,
         Skip::Bookmark => EventOutcome::Bookmark,
     }

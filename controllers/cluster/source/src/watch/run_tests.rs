@@ -1,3 +1,4 @@
+mod edits;
 mod history;
 
 use std::collections::VecDeque;
@@ -20,6 +21,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::author::AuthorResolver;
+use super::cascade::{Parent, ParentState};
 use super::connection::{CollectionApi, EventStream, Page};
 use super::cursor::Cursor;
 use super::progress::Progress;
@@ -54,6 +56,7 @@ struct ScriptedApi {
     requests: Arc<Mutex<Vec<String>>>,
     /// Answers the history requests that have no `Answer::History`.
     cache: Arc<Mutex<Option<Cache>>>,
+    parents: Arc<Mutex<Option<ParentState>>>,
 }
 
 /// The oldest resourceVersion that a watch cache answers for, and its events.
@@ -128,6 +131,21 @@ impl CollectionApi for ScriptedApi {
         future::ready(answer).boxed()
     }
 
+    fn list_at(&self, version: u64, _: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
+        self.list(Some(format!("at {version}")))
+    }
+
+    fn parent<'a>(&'a self, _: Parent<'a>) -> BoxFuture<'a, Result<ParentState, ApiError>> {
+        future::ok(
+            self.parents
+                .lock()
+                .unwrap()
+                .clone()
+                .unwrap_or(ParentState::Unknown),
+        )
+        .boxed()
+    }
+
     fn list(&self, after: Option<String>) -> BoxFuture<'_, Result<Page, ApiError>> {
         let answer = match self.next(format!("list {}", after.unwrap_or_default())) {
             Some(Answer::Page(page)) => Ok(page),
@@ -166,6 +184,13 @@ impl Sink for RecordingSink {
     fn offer(&self, delivery: Delivery) -> BoxFuture<'_, Handover> {
         let id = delivery.object_id().name.to_string();
         let what = match &delivery.change {
+            Change::Upsert { object, .. } if delivery.recovered.is_some() => {
+                let value = Value::Object(object.value());
+                let fields = object.changed_fields().unwrap().iter();
+                fields.fold("recovered".to_owned(), |text, it| {
+                    format!("{text} {it}={}", it.get(&value).unwrap())
+                })
+            }
             Change::Upsert { operation, .. } => format!("{} {id}", operation.as_str()),
             Change::Remove { .. } if delivery.recovered.is_some() => {
                 format!("recovered DELETE {id}")
@@ -176,7 +201,7 @@ impl Sink for RecordingSink {
             model::Author::Operator => what,
             author => format!("{what} by {}", author.kind()),
         };
-        self.take(what).boxed()
+        self.take(delivery.objection.unwrap_or(what)).boxed()
     }
 
     fn enqueue(&self, delivery: Delivery) -> BoxFuture<'_, Acceptance> {
@@ -248,6 +273,15 @@ impl WatchFixture {
         resolver: Option<&attribution::AuditSource>,
         resume: Vec<ResumePoint>,
     ) -> Self {
+        Self::of_folder(answers, resolver, resume, false)
+    }
+
+    fn of_folder(
+        answers: impl IntoIterator<Item = Answer>,
+        resolver: Option<&attribution::AuditSource>,
+        resume: Vec<ResumePoint>,
+        is_shared: bool,
+    ) -> Self {
         let api = ScriptedApi::default();
         api.answers.lock().unwrap().extend(answers);
         let (received, receiver) = mpsc::unbounded_channel();
@@ -293,7 +327,10 @@ impl WatchFixture {
             collection,
             served: Arc::new(served),
             wildcard_only: false,
-            appliers: crate::ApplierSettings::default(),
+            appliers: crate::ApplierSettings {
+                is_shared,
+                ..Default::default()
+            },
             api: api.clone(),
             sink: Arc::clone(&branch) as Arc<dyn Sink>,
             settings: Arc::new(Settings::documented(Sensitivity::default(), Vec::new())),

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use model::fields::{classify_change, classify_removal};
 use model::{
-    Adoption, ApplierOwner, Change, DesiredObject, LeftOut, Operation, ResourceId, ServedType,
-    Writer,
+    Adoption, ApplierOwner, Capture, Change, DesiredObject, LeftOut, Millis, Operation, ResourceId,
+    ServedType, Writer,
 };
 use serde_json::{Map, Value};
 
@@ -83,6 +83,8 @@ pub(crate) enum Skip {
     ClusterGenerated,
     /// A controller derives the object from another one.
     ControllerOwned,
+    /// The target excludes the object.
+    Excluded,
     /// The object cannot be named.
     Malformed,
     /// Only the resourceVersion moved.
@@ -94,9 +96,14 @@ pub(crate) enum Skip {
 pub(crate) struct Receipt(Accepted);
 
 impl Receipt {
-    /// Returns who made the change.
-    pub(crate) fn writer(&self) -> Writer {
+    /// Returns who made a change that is seen at this wall time. Like an applier's, the deletion of an expired object
+    /// is not written.
+    pub(crate) fn writer_at(&self, now: Millis) -> Writer {
         match self.0 {
+            Accepted::Change {
+                expires_at: Some(at),
+                ..
+            } if at <= now => Writer::Applier,
             Accepted::Change { writer, .. } => writer,
             Accepted::Snapshot { .. } => Writer::User,
         }
@@ -126,6 +133,8 @@ enum Accepted {
         known: Option<Known>,
         writer: Writer,
         owner: Option<ApplierOwner>,
+        /// When Kubernetes would have deleted a removed object.
+        expires_at: Option<Millis>,
         /// Absent for a removal that lies behind the cursor already.
         resource_version: Option<String>,
     },
@@ -144,6 +153,7 @@ pub(crate) struct Session {
     served: Arc<ServedType>,
     wildcard_only: bool,
     is_shared: bool,
+    capture: Arc<Capture>,
     /// The applier of the unchanged object of the last event.
     skipped_owner: Option<ApplierOwner>,
     phase: Phase,
@@ -177,6 +187,7 @@ impl Session {
             served,
             wildcard_only: false,
             is_shared: false,
+            capture: Arc::default(),
             skipped_owner: None,
             phase: Phase::Replaying(Replay::default()),
             interrupted_at: None,
@@ -200,6 +211,11 @@ impl Session {
     /// Sets whether the folder is shared with an applier. Changes then name their writer and their fields.
     pub(crate) fn shared(self, is_shared: bool) -> Self {
         Self { is_shared, ..self }
+    }
+
+    /// Sets the target's editors and exclusions.
+    pub(crate) fn capturing(self, capture: Arc<Capture>) -> Self {
+        Self { capture, ..self }
     }
 
     /// Returns the applier of the object that the last event left unchanged.
@@ -278,6 +294,7 @@ impl Session {
             &self.served,
             wildcard,
             self.is_shared,
+            &self.capture,
             &mut self.omitted,
             value,
         )
@@ -296,6 +313,7 @@ impl Session {
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
                         self.is_shared,
+                        &self.capture,
                         &mut self.omitted,
                         value,
                     ));
@@ -308,6 +326,7 @@ impl Session {
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
                         self.is_shared,
+                        &self.capture,
                         &mut self.omitted,
                         value,
                     ));
@@ -349,6 +368,10 @@ impl Session {
         let receipt = Receipt(Accepted::Change {
             writer: self.remover(&removal.id),
             owner: self.owner(&removal.id),
+            expires_at: self
+                .memory
+                .state(&removal.id)
+                .and_then(DesiredObject::expires_at),
             id: removal.id,
             known: removal.known,
             resource_version: None,
@@ -474,7 +497,9 @@ impl Session {
             true => {
                 classify_change(before, &object).map(|(writer, object)| (writer, Arc::new(object)))
             }
-            false => (!self.memory.has(&object)).then(|| (Writer::User, Arc::clone(&object))),
+            false => object
+                .mirrored_change(before, self.memory.has(&object))
+                .map(|it| (Writer::User, it)),
         };
         let Some((writer, object)) = change else {
             self.skipped_owner = object.applier().cloned();
@@ -492,6 +517,7 @@ impl Session {
             known,
             writer,
             owner: None,
+            expires_at: None,
             resource_version: Some(resource_version),
         });
         Step::Deliver(Change::Upsert { object, operation }, receipt)
@@ -559,6 +585,7 @@ impl Session {
         let receipt = Receipt(Accepted::Change {
             writer: self.remover(&id),
             owner: self.owner(&id).or(owner),
+            expires_at: self.memory.state(&id).and_then(DesiredObject::expires_at),
             id,
             known,
             resource_version: Some(resource_version),
@@ -613,6 +640,7 @@ fn reason_to_skip(reason: &LeftOut) -> Skip {
     match reason {
         LeftOut::ClusterGenerated { .. } => Skip::ClusterGenerated,
         LeftOut::ControllerOwned { .. } => Skip::ControllerOwned,
+        LeftOut::Excluded => Skip::Excluded,
         LeftOut::Terminating => Skip::Unchanged,
         LeftOut::Malformed { .. } => Skip::Malformed,
     }

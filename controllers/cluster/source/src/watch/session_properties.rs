@@ -293,7 +293,7 @@ impl Simulation {
             }
             Step::Skipped(Skip::ControllerOwned) => is_owned,
             Step::Skipped(Skip::ClusterGenerated) => name == GENERATED,
-            Step::Skipped(Skip::Malformed | Skip::Bookmark)
+            Step::Skipped(Skip::Excluded | Skip::Malformed | Skip::Bookmark)
             | Step::Collected { .. }
             | Step::Snapshot { .. } => false,
         };

@@ -54,6 +54,7 @@ impl<'a> AcceptedFolder<'a> {
             .get(id.name.as_str())
             .into_iter()
             .flatten();
+        let places = places.filter(|place| !self.0.is_undeployed(&place.0));
         let mut documents = places.map(|place| self.0.at(place));
         if let Some(document) = documents.find(|it| is_type(it.group(), it.kind())) {
             return Some((

@@ -24,6 +24,10 @@ pub(crate) struct Builds {
     closed: Vec<FolderPath>,
     parts: BTreeMap<RepoPath, Part>,
     made: HashMap<ResourceId, Vec<Made>>,
+    /// The builds that count if several give one object: those of the appliers, or else the folder's own.
+    preferred: [Vec<FolderPath>; 2],
+    /// The builds that give an object and do not count.
+    pub(super) other_environments: HashMap<ResourceId, Vec<FolderPath>>,
     /// Objects whose namespace is missing or a placeholder, by name.
     unresolved: HashMap<String, Vec<Made>>,
     /// The objects with a content hash, by their identity without it.
@@ -50,13 +54,15 @@ pub(crate) struct Made {
 
 impl Builds {
     /// Updates the builds to a tree; `starts` are the directories with a kustomization. Only builds whose inputs
-    /// changed are rendered again. Returns whether any was.
+    /// changed are rendered again. Returns whether any was. The `skipped` files are no manifests unless a build lists them.
     pub(crate) fn update(
         &mut self,
         tree: FileTree<'_>,
         folder: &FolderPath,
         starts: &BTreeSet<FolderPath>,
         joining: &Joining,
+        applied: &[FolderPath],
+        skipped: Vec<RepoPath>,
     ) -> Result<bool, ReadError> {
         self.inputs.update(tree, &mut self.cache)?;
         let starts = starts.iter().cloned();
@@ -104,7 +110,12 @@ impl Builds {
         for path in self.inputs.below(folder).filter(is_governed) {
             parts.entry(path.clone()).or_insert(Part::Input);
         }
-        changed |= parts != self.parts || issues != self.issues;
+        for path in skipped {
+            parts.entry(path).or_insert(Part::Input);
+        }
+        let preferred = [applied.to_vec(), vec![folder.clone()]];
+        changed |= parts != self.parts || issues != self.issues || preferred != self.preferred;
+        self.preferred = preferred;
         self.parts = parts;
         self.issues = issues;
         if changed {
@@ -144,6 +155,20 @@ impl Builds {
                     let name = object.stable_id().name.clone();
                     self.unresolved.entry(name).or_default().push(made);
                 }
+            }
+        }
+        self.choose_environments();
+    }
+
+    fn choose_environments(&mut self) {
+        self.other_environments.clear();
+        for (id, made) in self.made.iter_mut().filter(|(_, made)| made.len() > 1) {
+            let mut choices = self.preferred.iter();
+            let chosen = choices.find(|roots| made.iter().any(|it| roots.contains(&it.root)));
+            if let Some(roots) = chosen {
+                let others = made.extract_if(.., |it| !roots.contains(&it.root));
+                self.other_environments
+                    .insert(id.clone(), others.map(|it| it.root).collect());
             }
         }
     }

@@ -19,19 +19,11 @@ impl Folder {
         let mut issues = self.way_issues();
         self.unusable(&mut issues);
         issues.extend_from_slice(&self.rule_issues);
-        for path in &self.faulty {
-            let file = &self.scanned[path];
-            // A values file is read by Helm and no document of the mirror, and neither is what a patch or a
-            // generator reads.
-            let is_values = file.may_be_values && self.values_files.contains_key(path);
-            // What a kustomization lists it needs, so what kustomize says of it counts: nobody can hide such a file.
-            let is_reported = file.part == Part::Built && self.builds.blames(path);
-            let is_input = file.part == Part::Input
-                || (file.documents.is_empty()
-                    && self.builds.inputs.reader(path, &self.path).is_some());
-            if !is_values && !is_input && !is_reported && !self.is_stray(path) {
-                issues.extend_from_slice(&file.issues);
-            }
+        for path in self
+            .faulty_manifests()
+            .filter(|path| !self.is_skipped(path))
+        {
+            issues.extend_from_slice(&self.scanned[path].issues);
         }
         self.unbuildable(&mut issues);
         self.duplicates(&mut issues);
@@ -45,6 +37,22 @@ impl Folder {
         Err(issues)
     }
 
+    /// Returns the files with issues that an applier would take for manifests.
+    pub(super) fn faulty_manifests(&self) -> impl Iterator<Item = &RepoPath> {
+        self.faulty.iter().filter(|&path| {
+            let file = &self.scanned[path];
+            // A values file is read by Helm and no document of the mirror, and neither is what a patch or a
+            // generator reads.
+            let is_values = file.may_be_values && self.values_files.contains_key(path);
+            // What a kustomization lists it needs, so what kustomize says of it counts: nobody can hide such a file.
+            let is_reported = file.part == Part::Built && self.builds.blames(path);
+            let is_input = file.part == Part::Input
+                || (file.documents.is_empty()
+                    && self.builds.inputs.reader(path, &self.path).is_some());
+            !is_values && !is_input && !is_reported && !self.is_stray(path)
+        })
+    }
+
     /// Returns the YAML files under a kustomization that are no manifests and that no build reads. They are never
     /// applied, so they are left alone.
     pub fn stray_files(&self) -> impl Iterator<Item = &RepoPath> {
@@ -52,6 +60,11 @@ impl Folder {
     }
 
     fn is_stray(&self, path: &RepoPath) -> bool {
+        self.has_no_manifests(path) && self.is_governed(path)
+    }
+
+    /// Whether a faulty file is other YAML or does not parse, and no build reads it.
+    pub(super) fn has_no_manifests(&self, path: &RepoPath) -> bool {
         let file = &self.scanned[path];
         let is_unreadable = |issue: &Refusal| {
             matches!(
@@ -62,7 +75,6 @@ impl Folder {
         file.part == Part::Alone
             && file.documents.is_empty()
             && file.issues.iter().all(is_unreadable)
-            && self.is_governed(path)
     }
 
     /// Whether a kustomization of the folder is beside a file or above it.

@@ -52,11 +52,12 @@ impl Folder {
         self.lacks_namespace() && namespaces.len() <= 1
     }
 
-    /// Whether a document or a rendered object of a namespaced kind has no namespace.
+    /// Whether a deployed document or a rendered object of a namespaced kind has no namespace.
     pub fn lacks_namespace(&self) -> bool {
         let mut built = self.renders().flat_map(|(_, render)| &render.objects);
         let is_bare = |object| super::builds::join(object, &self.joining) == Join::NoNamespace;
-        self.facts.without_namespace > 0 || built.any(is_bare)
+        let mut written = self.documents().filter(|it| it.join == Join::NoNamespace);
+        written.any(|it| !self.is_undeployed(&it.path)) || built.any(is_bare)
     }
 
     /// Returns the kind and name of what has a name or a namespace that no object can have, such as a token. With

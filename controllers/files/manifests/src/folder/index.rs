@@ -17,6 +17,7 @@ use super::recipients::RecipientIndex;
 use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
+use super::usage::Usage;
 use crate::plan::FolderFacts;
 use kustomize::{Cache, Layout, Render, layout};
 use model::ignore::IgnoreRules;
@@ -33,6 +34,7 @@ pub(super) const LARGEST_FOLDER: usize = 256 << 20;
 pub struct Folder {
     pub(super) path: FolderPath,
     pub(super) joining: Joining,
+    pub(super) usage: Usage,
     pub(super) rules: IgnoreRules,
     pub(super) rule_issues: Vec<Refusal>,
     pub(super) files: Files,
@@ -104,6 +106,7 @@ impl Folder {
         Self {
             path,
             joining: Joining::default(),
+            usage: Usage::default(),
             rules: IgnoreRules::default(),
             rule_issues: Vec::new(),
             files: Files::default(),
@@ -228,7 +231,15 @@ impl Folder {
             self.kustomizations.iter().map(RepoPath::parent).collect();
         let mut builds = std::mem::take(&mut self.builds);
         let before: BTreeSet<RepoPath> = builds.parts().keys().cloned().collect();
-        let changed = builds.update(tree, &self.path, &starts, &self.joining)?;
+        let skipped = self.skipped_chart_files();
+        let changed = builds.update(
+            tree,
+            &self.path,
+            &starts,
+            &self.joining,
+            &self.usage.applied,
+            skipped,
+        )?;
         if changed {
             let concerned: BTreeSet<&RepoPath> =
                 before.iter().chain(builds.parts().keys()).collect();
@@ -311,6 +322,7 @@ impl Folder {
     fn clear(&mut self) {
         *self = Self {
             joining: std::mem::take(&mut self.joining),
+            usage: std::mem::take(&mut self.usage),
             ..Self::new(self.path.clone())
         };
     }

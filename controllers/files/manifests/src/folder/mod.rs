@@ -8,7 +8,7 @@
 //! Reading order: `role` (file roles), [`document`](Document) (document identity), `helm` (values files), `scan` (one
 //! file), `prepared` (parallel scans), `builds` (rendered kustomizations), `inputs` (files that other builds read),
 //! `packages` (Helm charts and Jsonnet), `index` (the whole folder), `classify`
-//! (validation), `accepted` (planner queries). Helpers: `issue` (refusals), `digest` (content hashes), `texts` (string
+//! (validation), `usage` (folders that people own), `accepted` (planner queries). Helpers: `issue` (refusals), `digest` (content hashes), `texts` (string
 //! interning).
 
 mod accepted;
@@ -31,6 +31,7 @@ mod scan;
 #[cfg(test)]
 mod tests;
 mod texts;
+mod usage;
 
 pub(crate) use accepted::NameTemplate;
 pub(crate) use builds::{Made, renamed};
@@ -44,4 +45,5 @@ pub use recipients::RecipientSource;
 pub(crate) use recipients::same_recipients;
 pub(crate) use role::{is_kustomization, is_yaml};
 pub(crate) use scan::most;
+pub use usage::Usage;
 pub(crate) use yaml::position::{ITEMS, Position, list_items};

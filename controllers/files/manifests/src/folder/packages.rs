@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::iter::successors;
 
 use model::{
-    Actor, Content, FileChange, FileEntry, FileTree, FolderPath, IssueKind, ReadError, Refusal,
-    RepoPath,
+    Actor, Content, FileChange, FileEntry, FileTree, Files, FolderPath, IssueKind, ReadError,
+    Refusal, RepoPath,
 };
 
 use super::index::{AcceptedFolder, Folder};
@@ -110,6 +110,14 @@ fn is_jsonnet(name: &str) -> bool {
 }
 
 impl Folder {
+    /// Returns the files of the charts in subfolders, if those are skipped.
+    pub(super) fn skipped_chart_files(&self) -> Vec<RepoPath> {
+        let charts = self.packages.charts.iter().map(RepoPath::parent);
+        let charts = charts.filter(|it| self.usage.skips_other_files && *it != self.path);
+        let files = charts.flat_map(|it| self.files.changes_since_below(&Files::default(), &it));
+        files.map(|it| it.path).collect()
+    }
+
     /// Replaces the issues of a chart's files with one that names the chart, and refuses a folder that has a chart or
     /// Jsonnet and no manifests.
     pub(super) fn name_packages(&self, issues: &mut Vec<Refusal>) {

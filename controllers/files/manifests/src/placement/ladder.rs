@@ -72,6 +72,14 @@ impl Placement {
     }
 }
 
+/// Chooses a path directly in a directory that has no kustomization.
+pub(crate) fn place_flat(
+    directory: RenderRoot<'_>,
+    subject: Subject<'_>,
+) -> Result<Placed, Unplaced> {
+    beside(directory, subject).map(|path| placed(path, PlacementSource::Builtin, None))
+}
+
 fn placed(path: RepoPath, source: PlacementSource, template: Option<&Template>) -> Placed {
     Placed {
         path,

@@ -25,6 +25,7 @@ mod variable;
 
 pub use declared::{Placement, Problem};
 pub use guards::{Admission, NewDocuments, Occupant, admit, admit_all};
+pub(crate) use ladder::place_flat;
 pub use ladder::{Placed, RenderRoot, Site};
 pub use parse::TemplateError;
 pub use template::{Subject, Template};

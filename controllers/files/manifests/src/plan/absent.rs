@@ -52,7 +52,11 @@ impl Planner<'_, '_> {
         };
         let before = self.changed.clone();
         let mut restored = None;
-        for root in folder.builds().keys() {
+        for root in folder
+            .builds()
+            .keys()
+            .filter(|it| !folder.is_unapplied_build(it))
+        {
             let mut changed = self.changed.clone();
             let overlay = Overlay::new(self.tree, &changed);
             let found = restore(overlay.tree(), folder.graph(), root, &wanted, self.cache)?;
@@ -163,7 +167,10 @@ impl Planner<'_, '_> {
             };
             let mut by_entry: Vec<(&ResourceId, &Rendered)> = Vec::new();
             let mut by_patch: Vec<(&ResourceId, &Rendered)> = Vec::new();
-            for id in ids {
+            for id in ids
+                .iter()
+                .filter(|id| !folder.is_other_environment(root, id))
+            {
                 let Some(object) = find(folder, &render, id) else {
                     continue;
                 };
@@ -220,6 +227,7 @@ impl Planner<'_, '_> {
             let writable = &self.policy.folder;
             let going: Vec<RemovedObject<'_>> = gone
                 .iter()
+                .filter(|id| !folder.is_other_environment(root, id))
                 .filter_map(|id| find(folder, &render, id))
                 .map(|object| {
                     let is_own = render

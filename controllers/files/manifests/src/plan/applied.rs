@@ -43,7 +43,12 @@ impl Planner<'_, '_> {
             return Arc::clone(object);
         }
         let object = DesiredObject::clone(object);
-        Arc::new(object.with_applier(None).with_replaced(Vec::new()))
+        Arc::new(
+            object
+                .with_applier(None)
+                .without_creator()
+                .with_replaced(Vec::new()),
+        )
     }
 }
 

@@ -42,6 +42,7 @@ pub(super) fn choose_build<'a>(
     });
     let labels = &live["metadata"]["labels"];
     let mut fitting: Vec<Candidate<'a>> = candidates
+        .filter(|it| !folder.is_unapplied_build(it.root))
         .filter(|it| it.has_namespace_of(folder, id) && it.affixes.strip(name).is_some())
         .collect();
     // The strongest evidence comes first. Evidence that no build has decides nothing.

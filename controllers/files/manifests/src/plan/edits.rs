@@ -101,7 +101,7 @@ pub(crate) struct Addition {
     pub(crate) object: Arc<DesiredObject>,
     /// Whether it names no namespace.
     pub(crate) is_bare: bool,
-    /// Its content without what a build adds to names and metadata, if a build adds anything.
+    /// Its content, if that omits defaults or what a build adds to names and metadata.
     pub(crate) unrenamed: Option<Map<String, Value>>,
     /// Whether the object lacks labels or annotations that its build adds.
     pub(crate) lacks_added_metadata: bool,

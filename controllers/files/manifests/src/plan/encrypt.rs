@@ -186,6 +186,13 @@ impl EncryptionContext<'_> {
                 }
                 (before, after)
             }
+            None if sensitive::keeps_ciphertext(held.value, object) => {
+                return Err(NotEncrypted {
+                    message: "an excluded or controller-written value is encrypted, and cannot be kept without a private key".to_owned(),
+                    remedy: "add the private key to spec.encryption.secretRef, or remove the value with sops",
+                    config: None,
+                });
+            }
             None => (held.value.clone(), Value::Object(closed)),
         };
         let lost_token = sensitive::lost_tokens(&before, &after).next();

@@ -73,6 +73,9 @@ impl Planner<'_, '_> {
                 )))
             }
             Ok(Encrypted::New(bytes, reason)) => {
+                if let Some(refused) = self.refuse_environments(id) {
+                    return Ok(refused);
+                }
                 self.reasons.push(EncryptedObject {
                     id: id.clone(),
                     reason,
@@ -271,6 +274,7 @@ impl Planner<'_, '_> {
         if let Some(plain) = self.folder.find(id) {
             let open = self.texts.open(&plain.path)?;
             let held = &*open.value(plain);
+            sensitive::keep_content(&mut value, held, object);
             sensitive::inherit_metadata(&mut value, held, object, &self.policy.defaults);
         }
         annotations::list_omitted(&mut value, object);

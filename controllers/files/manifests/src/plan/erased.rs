@@ -79,7 +79,9 @@ impl Planner<'_, '_> {
 
 /// Returns a field that the build of an object's new document lacks.
 pub(super) fn erased_from_new(object: &DesiredObject, built: &Rendered) -> Option<FieldPath> {
-    let fields = compared(object.value().into());
+    let mut written = Value::Object(object.value());
+    object.keep(&Value::Null, &mut written);
+    let fields = compared(written);
     first_missing(&fields, &compared(built.node.to_value())).map(|keys| FieldPath::of_keys(&keys))
 }
 

@@ -62,6 +62,18 @@ impl<'a> RenderedFolder<'a> {
             })
     }
 
+    /// Returns the settings that the folder was read with.
+    pub fn policy(&self) -> &'a Policy {
+        self.policy
+    }
+
+    /// Gives `value` the labels and annotations that the build adds, if the object has never been applied.
+    pub fn keep_unapplied(&self, live: &DesiredObject, value: &mut Value) {
+        if let Some(built) = self.built(live.id()) {
+            super::added_metadata::keep_unapplied(built, live, || true, value);
+        }
+    }
+
     /// Returns the identities of the objects.
     pub fn objects(&self) -> Vec<ResourceId> {
         self.folder.objects().cloned().collect()
@@ -83,6 +95,11 @@ impl<'a> RenderedFolder<'a> {
             [only] => only,
             _ => id,
         }
+    }
+
+    /// Returns whether several builds give the object, and none is known to be the cluster's.
+    pub(super) fn has_environments(&self, id: &ResourceId) -> bool {
+        self.folder.made(id).len() > 1
     }
 
     fn built(&self, id: &ResourceId) -> Option<&'a Rendered> {

@@ -14,6 +14,8 @@
 //! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
 //! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
 //! takes from elsewhere, and `placeholder` keeps its directories in place. `unwritten` records what differs.
+//! `environments` handles objects of several builds, `undocumented` new objects in a folder that people own, and `lines`
+//! merges multi-line texts.
 
 mod absent;
 mod added_metadata;
@@ -30,12 +32,14 @@ mod desired_changes;
 mod edits;
 mod encrypt;
 mod encrypted;
+mod environments;
 mod equivalent;
 mod erased;
 mod explain;
 mod fields;
 mod generations;
 mod intent;
+mod lines;
 mod omission;
 mod outcome;
 mod place;
@@ -54,6 +58,7 @@ mod supplied;
 #[cfg(test)]
 pub(crate) mod tests;
 mod texts;
+mod undocumented;
 mod unwritten;
 mod versions;
 mod wanted;
@@ -118,6 +123,7 @@ pub fn plan(
             .filter(|_| bare && !is_mixed)
             .or_else(|| policy.default_namespace.clone()),
     };
+    folder.set_usage(policy.usage());
     folder.update(tree, &joining)?;
     let mut cache = folder.take_cache();
     let encryption = encryption_context.as_ref().map(|it| it.encryption);
@@ -146,7 +152,7 @@ pub fn plan(
                 supplied = supplied::take_out(&mut desired_changes, rendered)?;
             }
             Planner::new(tree, folder, policy, encryption_context, &mut cache)
-                .plan(&desired_changes)?
+                .plan(&desired_changes, intents)?
         }
     };
     outcome.layout = folder.layout();
@@ -170,7 +176,8 @@ pub fn plan(
     supplied.complete(&mut outcome, mode);
     annotations::report(&mut outcome, &desired_changes);
     if let Some(folder) = accepted {
-        let rendered = RenderedFolder::of(folder, tree, policy);
+        let mut rendered = RenderedFolder::of(folder, tree, policy);
+        lines::note_conflicts(&mut outcome, &desired_changes, &mut rendered)?;
         unwritten::complete(&mut outcome, (intents, &desired_changes), tree, rendered)?;
     }
     folder.give_cache(cache);

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use model::capture::Bar;
 use model::{ApplierOwner, DesiredObject, RefusalCode, RepoPath};
 use serde::Serialize;
 
@@ -39,6 +40,8 @@ pub enum Omission {
     },
     /// It is a Secret that this kustomization generates, and is absent or not selected. No sweep removes its entry.
     NotApplied(RepoPath),
+    /// It has no document, and gets none in a folder that people own.
+    NoDocument(Bar),
 }
 
 impl Omission {
@@ -52,6 +55,7 @@ impl Omission {
             Self::EncryptedInput(_) => "EncryptedInput",
             Self::EncryptedBase { .. } => "EncryptedBase",
             Self::NotApplied(_) => "NotApplied",
+            Self::NoDocument(_) => "NoDocument",
         }
     }
 
@@ -72,6 +76,13 @@ impl Omission {
             Self::EncryptedBase { path, .. } => {
                 format!("change {path} with sops, or undo the change in the cluster")
             }
+            Self::NoDocument(Bar::Older) => {
+                "import it with `kubectl reverser pull --new`".to_owned()
+            }
+            Self::NoDocument(Bar::Unlisted(entry)) => format!("add {entry:?} to spec.editors"),
+            Self::NoDocument(Bar::Controller | Bar::Helm) => {
+                "change what creates it, or add its document in Git".to_owned()
+            }
             Self::NotApplied(path) => {
                 format!("apply the folder, or remove its generator from {path}")
             }
@@ -85,7 +96,10 @@ impl Omission {
             Self::TokenInName(path) => Some((RefusalCode::TokenInName, path)),
             Self::EncryptedInput(path) => Some((RefusalCode::EncryptedInput, path)),
             Self::EncryptedBase { path, .. } => Some((RefusalCode::EncryptedBase, path)),
-            Self::OtherApplier(_) | Self::OtherGeneration { .. } | Self::NotApplied(_) => None,
+            Self::OtherApplier(_)
+            | Self::OtherGeneration { .. }
+            | Self::NotApplied(_)
+            | Self::NoDocument(_) => None,
         }
     }
 }
@@ -114,6 +128,7 @@ impl fmt::Display for Omission {
                     None => write!(f, " without its private key"),
                 }
             }
+            Self::NoDocument(bar) => write!(f, "it has no document, and {bar}"),
             Self::NotApplied(path) => write!(
                 f,
                 "{path} generates it, but it is not in the cluster or not selected"

@@ -36,6 +36,8 @@ pub struct Outcome {
     pub supplied: Vec<(ResourceId, model::FieldPath)>,
     /// The refusals of objects whose other fields are written.
     pub partly_refused: BTreeMap<ResourceId, Refusal>,
+    /// The objects whose live text replaces lines that its editor has not seen, each with its file.
+    pub text_conflicts: BTreeMap<ResourceId, RepoPath>,
     /// The fields that differ, and what is left unwritten without a refusal.
     pub differences: super::Differences,
     /// The builds outside the folder that share a changed file, where the target allows that.
@@ -430,6 +432,7 @@ impl Outcome {
             scaled: Vec::new(),
             supplied: Vec::new(),
             partly_refused: BTreeMap::new(),
+            text_conflicts: BTreeMap::new(),
             differences: super::Differences::default(),
             shared_builds: BTreeSet::new(),
             renames: Vec::new(),

@@ -10,11 +10,12 @@ use serde_json::Value;
 
 use super::choose_build::choose_build;
 use super::edits::Addition;
-use super::outcome::Decision;
+use super::outcome::{Decision, PlacementSource};
 use super::planner::Planner;
 use super::refuse;
+use super::wanted::without_defaults;
 use crate::folder::{is_kustomization, renamed};
-use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all};
+use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all, place_flat};
 use kustomize::Affixes;
 use kustomize::register::governing;
 
@@ -27,6 +28,9 @@ impl Planner<'_, '_> {
     ) -> Option<Decision> {
         if let Some(left_out) = self.leave_out_unknown(object) {
             return Some(left_out);
+        }
+        if let Some(refused) = self.refuse_unreadable(id) {
+            return Some(refused);
         }
         if let Some(root) = self.folder.closed_builds().first() {
             let path = self
@@ -47,7 +51,12 @@ impl Planner<'_, '_> {
         let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
         let ambiguous = || Some(Decision::refused(refuse::ambiguous(id, &roots)));
         let value = object.new_document();
-        let whole = Value::Object(value.clone());
+        let omits_defaults = self.policy.capture.edits_only && !object.is_sensitive();
+        let whole = if omits_defaults {
+            without_defaults(object, &self.policy.defaults)
+        } else {
+            Value::Object(value.clone())
+        };
         let build = match roots.as_slice() {
             [] => None,
             [only] => Some(*only),
@@ -74,7 +83,26 @@ impl Planner<'_, '_> {
                 id: as_id,
                 ..Subject::of(object, &value)
             };
-            let placed = self.policy.placement.place(subject, site);
+            let mut placed = self.policy.placement.place(subject, site);
+            let directories = match &placed {
+                Ok(it) if it.source == PlacementSource::Builtin => {
+                    self.better_directories(&it.path)
+                }
+                _ => Vec::new(),
+            };
+            match directories[..] {
+                [] => {}
+                [folder] => {
+                    placed = place_flat(
+                        RenderRoot {
+                            folder,
+                            taken: &is_taken,
+                        },
+                        subject,
+                    )
+                }
+                _ => return Err(Decision::refused(refuse::ambiguous(id, &directories))),
+            }
             placed.map_err(|why| Decision::refused(why.refusal(id)))
         };
         let mut placed = match place(id) {
@@ -128,7 +156,7 @@ impl Planner<'_, '_> {
             .or_default()
             .insert(id.clone(), object.is_sensitive());
         self.placed.insert(id.clone(), (Arc::clone(object), placed));
-        if let Some(Value::Object(unrenamed)) = unrenamed {
+        if let Some(Value::Object(unrenamed)) = unrenamed.or(omits_defaults.then_some(whole)) {
             self.unrenamed.insert(id.clone(), unrenamed);
         }
         None

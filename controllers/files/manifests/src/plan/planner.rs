@@ -4,15 +4,18 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{DesiredObject, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
+use model::{
+    Collection, DesiredObject, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId,
+};
 use serde_json::{Map, Value};
 use sops::EncryptedBytes;
 
+use super::applied::is_edit;
 use super::built::{BuildChanges, Changes};
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::{Edit, FileWork, NewText, apply, apply_in_sections, document_at};
 use super::encrypt::EncryptionContext;
-use super::intent::{DecidedActions, DecidedRemoval, RemovalCause};
+use super::intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
 use super::omission::Omission;
 use super::outcome::{
     Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
@@ -56,10 +59,14 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) cache: &'a mut Cache,
     pub(super) newcomers: NewDocuments,
     pub(super) placed: BTreeMap<ResourceId, (Arc<DesiredObject>, Placed)>,
-    /// The content of new documents whose names a build changes.
+    /// The content of new documents whose names a build changes, or that omit defaults.
     pub(super) unrenamed: BTreeMap<ResourceId, Map<String, Value>>,
     /// The documents with a token in their identity, computed on demand.
     pub(super) templates: OnceCell<Vec<NameTemplate<'a>>>,
+    /// Whether no document is in a subfolder, computed on demand.
+    pub(super) is_flat: OnceCell<bool>,
+    /// The collections of which the batch has a snapshot.
+    pub(super) swept: Vec<Collection>,
     pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
     /// The encrypted objects, with reasons.
     pub(super) reasons: Vec<EncryptedObject>,
@@ -97,6 +104,8 @@ impl<'a, 's> Planner<'a, 's> {
             placed: BTreeMap::new(),
             unrenamed: BTreeMap::new(),
             templates: OnceCell::new(),
+            is_flat: OnceCell::new(),
+            swept: Vec::new(),
             encrypted: BTreeMap::new(),
             reasons: Vec::new(),
             uncovered: Vec::new(),
@@ -107,9 +116,19 @@ impl<'a, 's> Planner<'a, 's> {
         }
     }
 
-    pub(crate) fn plan(mut self, desired_changes: &DesiredChanges) -> Result<Outcome, ReadError> {
+    pub(crate) fn plan(
+        mut self,
+        desired_changes: &DesiredChanges,
+        intents: &[Intent],
+    ) -> Result<Outcome, ReadError> {
+        for intent in intents {
+            if let Intent::Sweep { collection, .. } = intent {
+                self.swept.push(collection.clone());
+            }
+        }
         for (id, wish) in desired_changes {
             let decision = match wish {
+                _ if self.policy.capture.exclude.excludes_object(id) => Some(Decision::NoChange),
                 DesiredChange::Upsert(object) => self.upsert(id, object)?,
                 DesiredChange::Remove(cause) => Some(self.remove(id, *cause)),
             };
@@ -143,8 +162,17 @@ impl<'a, 's> Planner<'a, 's> {
         id: &ResourceId,
         object: &Arc<DesiredObject>,
     ) -> Result<Option<Decision>, ReadError> {
+        if is_edit(object)
+            && object.other_applier().is_none()
+            && let Some(refused) = self.refuse_unreadable(id)
+        {
+            return Ok(Some(refused));
+        }
         if let Some(excluded) = self.exclude_applied(id, object) {
             return Ok(Some(excluded));
+        }
+        if let Some(left_out) = self.leave_out_barred(id, object) {
+            return Ok(Some(left_out));
         }
         let folder = self.folder;
         if let Some((document, other)) = folder.duplicate(id) {
@@ -193,6 +221,9 @@ impl<'a, 's> Planner<'a, 's> {
                 }
                 None => Ok(self.place(id, object)),
             };
+        }
+        if let Some(decision) = self.match_environments(id, object) {
+            return Ok(Some(decision));
         }
         if !folder.made(id).is_empty() {
             return self.match_made(id, object).map(Some);
@@ -281,11 +312,15 @@ impl<'a, 's> Planner<'a, 's> {
         let folder = self.folder;
         let document = folder.find(id);
         let path = match (document, folder.made(id)) {
+            (Some(document), []) if folder.is_undeployed(&document.path) => {
+                return Decision::NoChange;
+            }
             (Some(document), _) => document.path.clone(),
             (None, [made, ..]) => self.source_of(made),
             (None, []) => match folder.in_closed_build(id) {
                 Some(document) => document.path.clone(),
-                None => return Decision::NoChange,
+                None if self.policy.prune == PruneMode::Never => return Decision::NoChange,
+                None => return self.refuse_unreadable(id).unwrap_or(Decision::NoChange),
             },
         };
         let mut built = folder
@@ -307,6 +342,9 @@ impl<'a, 's> Planner<'a, 's> {
         }
         if let Some((document, other)) = folder.duplicate(id) {
             return Decision::refused(refuse::duplicate(id, document, other));
+        }
+        if let Some(refused) = self.refuse_environments(id) {
+            return refused;
         }
         if is_generated_secret {
             return Decision::refused(refuse::of_object(id, refuse::generated_secret(&path)));
@@ -457,6 +495,7 @@ impl<'a, 's> Planner<'a, 's> {
             scaled: self.scaled,
             supplied: Vec::new(),
             partly_refused: BTreeMap::new(),
+            text_conflicts: BTreeMap::new(),
             shared_builds: self.shared_builds,
             renames: Vec::new(),
             explanations: Explanations::default(),

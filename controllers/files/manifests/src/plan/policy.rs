@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use model::applier::ApplierBuild;
 use model::{FolderPath, Namespace, Sharing};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::folder::TypeCatalog;
+use crate::folder::{TypeCatalog, Usage};
 use crate::placement::Placement;
 use crate::plan::{Defaults, LiveGenerations};
 
@@ -28,8 +29,12 @@ pub struct Policy {
     pub source_namespaces: BTreeSet<Option<Namespace>>,
     /// Where documents of new objects go.
     pub placement: Placement,
-    /// Set if the folder is shared with an applier.
+    /// Set if people own the folder: it is shared with an applier, or only edits are captured.
     pub sharing: Option<Sharing>,
+    /// Set by `diff` and `pull`: people own the folder, and upserts are listed objects, not events.
+    pub is_working_copy: bool,
+    /// Which changes are captured.
+    pub capture: Arc<model::Capture>,
     /// The kinds that documents can be joined with.
     pub catalog: Arc<TypeCatalog>,
     /// The values that the API server fills in by itself.
@@ -54,12 +59,34 @@ impl Policy {
             source_namespaces: BTreeSet::new(),
             placement: Placement::default(),
             sharing: None,
+            is_working_copy: false,
+            capture: Arc::default(),
             catalog: catalog.into(),
             defaults: Defaults::builtin(),
             bootstrap: false,
             kustomize: kustomize::WriteOptions::default(),
             live: LiveGenerations::default(),
         }
+    }
+
+    /// Returns how the folder is read.
+    pub fn usage(&self) -> Usage {
+        Usage {
+            is_owned: self.sharing.is_some() || self.is_working_copy,
+            skips_other_files: self.capture.edits_only,
+            applied: self
+                .applier_builds()
+                .iter()
+                .map(|it| it.path.clone())
+                .collect(),
+        }
+    }
+
+    pub(crate) fn applier_builds(&self) -> &[ApplierBuild] {
+        self.sharing
+            .as_ref()
+            .map(|it| it.builds.as_slice())
+            .unwrap_or_default()
     }
 
     /// Whether the `${…}` tokens of an object are patterns.

@@ -6,7 +6,7 @@ use model::{DesiredObject, LAST_APPLIED_ANNOTATIONS};
 use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
-use super::wanted::{wanted, wanted_whole};
+use super::wanted::{keep, wanted, wanted_whole};
 use crate::yaml::{self, FieldPath, Step};
 use kustomize::fidelity::divergences;
 
@@ -33,6 +33,7 @@ pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Def
         clear["metadata"] = wanted(&readable, object, defaults)["metadata"].take();
     }
     let mut value = object.value();
+    keep_content(&mut value, &readable, object);
     value.retain(|key, _| held.get(key).is_some() || clear.get(key).is_some());
     for key in ["apiVersion", "metadata"] {
         value.insert(key.to_owned(), clear[key].take());
@@ -45,6 +46,31 @@ pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Def
     let mut value = Value::Object(value);
     keep_string_data(&form, &mut value);
     value
+}
+
+/// Gives `value` the document's kept fields, apart from metadata, which is not encrypted.
+pub(super) fn keep_content(
+    value: &mut Map<String, Value>,
+    document: &Value,
+    object: &DesiredObject,
+) {
+    let mut whole = Value::Object(std::mem::take(value));
+    let metadata = whole["metadata"].clone();
+    keep(document, &mut whole, object);
+    whole["metadata"] = metadata;
+    if let Value::Object(kept) = whole {
+        *value = kept;
+    }
+}
+
+/// Whether a field that the document must keep is encrypted.
+pub(super) fn keeps_ciphertext(held: &Value, object: &DesiredObject) -> bool {
+    let kept = |document: &Value| {
+        let mut value = Value::Object(object.value());
+        keep(document, &mut value, object);
+        value
+    };
+    object.has_kept_fields() && kept(held) != kept(&clear_part(held).unwrap_or_default())
 }
 
 /// Copies the metadata of a plaintext document to its encrypted replacement, except the namespace, which depends on the

@@ -326,6 +326,10 @@ impl Planner<'_, '_> {
             {
                 continue;
             }
+            let mut touched = expected.gone.iter().chain(&expected.unchecked);
+            if touched.any(|id| folder.is_other_environment(&root, id)) {
+                return Ok(Some(refuse::fan_in(&kustomization)));
+            }
             let new = self.new_of(&root, expected, created);
             if let Some(before) = &before
                 && new.is_empty()

@@ -76,6 +76,18 @@ impl RenderedFolder<'_> {
         supplied.map(|one| one.field.clone()).collect()
     }
 
+    /// Returns the fields to write that the applier's own `images` or `replicas` would set back.
+    fn overridden_fields(&self, rendered: &Value, object: &DesiredObject) -> Vec<FieldPath> {
+        let (Some(sharing), Some(changed)) = (&self.policy.sharing, object.changed_fields()) else {
+            return Vec::new();
+        };
+        let named = changed.iter().filter(|it| sharing.overrides(object, it));
+        named
+            .filter(|it| it.get(rendered) != it.get(&self.matching(rendered, object)))
+            .cloned()
+            .collect()
+    }
+
     /// Returns the changed fields that cannot be written without copying a value that only the applier has, or
     /// overwriting a token.
     fn dependent_fields(&self, rendered: &Value, object: &DesiredObject) -> Vec<FieldPath> {
@@ -166,7 +178,7 @@ pub(super) fn take_out(
             continue;
         };
         let is_whole = object.changed_fields().is_none() && object.replaced().is_empty();
-        if is_whole || object.other_applier().is_some() {
+        if is_whole || object.other_applier().is_some() || folder.has_environments(id) {
             continue;
         }
         let Some(rendered) = folder.in_served_version(object)? else {
@@ -178,6 +190,7 @@ pub(super) fn take_out(
         let mut supplied = folder.unexplained(&rendered, object);
         supplied.retain(|field| written.iter().any(|written| written.overlaps(field)));
         supplied.extend(folder.dependent_fields(&rendered, object));
+        supplied.extend(folder.overridden_fields(&rendered, object));
         if supplied.is_empty() {
             continue;
         }

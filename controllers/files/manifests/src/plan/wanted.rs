@@ -2,7 +2,8 @@
 //!
 //! The live object wins, with four exceptions. Fields that sanitizing strips are neither added nor removed, though one
 //! that users may also set is compared if the document has it. Defaults that the document omits are not added. The
-//! document's notation for a value is kept (see `settle`). Replica counts set by an autoscaler are ignored.
+//! document's notation for a value is kept (see `settle`). What autoscalers and controllers wrote, and excluded fields,
+//! stay as the document has them.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -32,6 +33,25 @@ pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defau
     };
     let mut value = as_stored(document, desired.served());
     copy_fields(&mut value, &whole, fields);
+    super::lines::merge(document, &mut value, desired);
+    value
+}
+
+/// Gives `value` what the document has at the fields that a controller wrote or that are excluded.
+pub(super) fn keep(document: &Value, value: &mut Value, desired: &DesiredObject) {
+    if desired.has_kept_fields() {
+        desired.keep(&as_stored(document, desired.served()), value);
+    }
+}
+
+/// Returns a new document without what the cluster fills in.
+pub(super) fn without_defaults(desired: &DesiredObject, defaults: &Defaults) -> Value {
+    let mut value = wanted_whole(&Value::Object(Map::new()), desired, defaults);
+    copy(
+        &Value::Object(desired.new_document()),
+        &mut value,
+        &["metadata", "finalizers"],
+    );
     value
 }
 
@@ -87,6 +107,7 @@ pub(super) fn wanted_whole(
         leave_filled(document, &mut value, field);
     }
     leave_mirrored_labels(document, &mut value, desired);
+    keep(document, &mut value, desired);
     settle(document, &mut value, root);
     value
 }
@@ -308,6 +329,7 @@ pub(super) fn without_filled(desired: &DesiredObject) -> Value {
     for field in desired.filled() {
         leave_filled(&Value::Null, &mut value, field);
     }
+    keep(&Value::Null, &mut value, desired);
     value
 }
 

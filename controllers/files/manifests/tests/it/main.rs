@@ -15,6 +15,7 @@ mod ignore_git;
 mod kustomize;
 mod kustomize_folders;
 mod ordinary_files;
+mod owned_folders;
 mod packages;
 mod plan_properties;
 mod recipients;

@@ -30,10 +30,7 @@ fn repo(document: &str) -> TestRepo {
 }
 
 fn share(repo: &mut TestRepo) {
-    repo.policy.sharing = Some(Sharing {
-        substitutes: false,
-        paths: Vec::new(),
-    });
+    repo.policy.sharing = Some(Sharing::default());
 }
 
 fn differences(repo: &mut TestRepo, live: &str) -> Differences {

@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use model::observation::Inventory;
-use model::{
-    Actor, ApplierOwner, CommitId, FieldPath, Leftover, Refusal, RefusalCode, RefusalScope,
-    ResourceId,
-};
+use model::{ApplierOwner, CommitId, FieldPath, Leftover, Refusal, RefusalCode, ResourceId};
 use serde::{Deserialize, Serialize};
 
 /// How a snapshot of a shared folder is compared with Git.
@@ -17,7 +14,7 @@ pub struct SnapshotBase {
     pub commit: Option<CommitId>,
     /// Fields that users changed since then. They are written even if they have their old values again.
     pub edited: Vec<(ResourceId, FieldPath)>,
-    /// Edited fields that an apply may have reverted. They are not removed from Git.
+    /// Edited fields that an apply may have reverted. Their absence is not reported.
     pub overwritten: Vec<(ResourceId, FieldPath)>,
     /// Known leftovers, which are not written.
     pub leftovers: Vec<Leftover>,
@@ -25,9 +22,9 @@ pub struct SnapshotBase {
     pub finds_leftovers: bool,
     /// The last of those commits. What it still has was removed later, and is no leftover.
     pub next: Option<CommitId>,
-    /// Commits that an applier may have applied on its own. What one of them lacks is not removed from Git.
+    /// Commits that an applier may have applied on its own. An object that one of them lacks is not swept.
     pub applied: Vec<CommitId>,
-    /// The appliers that apply every field of known commits. No field is removed from the document of another one's object.
+    /// The appliers that apply every field of known commits. Another one's object may lack fields without a report.
     pub verified: Vec<ApplierOwner>,
     /// The objects of the appliers. No other document is swept, and none of them is a leftover.
     pub inventories: Vec<Arc<Inventory>>,
@@ -56,22 +53,21 @@ pub struct Findings {
     /// The objects of which something is held back, because it may be an unlisted leftover or refused field.
     #[serde(default)]
     pub held_back: Vec<ResourceId>,
+    /// The objects that Git has changed since the base commit, and that do not show that change.
+    #[serde(default)]
+    pub unapplied: Vec<ResourceId>,
 }
 
 impl Findings {
     /// Returns a refusal for each object that is held back.
     pub fn refusals(&self) -> impl Iterator<Item = (ResourceId, Refusal)> {
         self.held_back.iter().map(|id| {
-            let refusal = Refusal {
-                code: RefusalCode::RecordTruncated,
-                issue: None,
-                scope: RefusalScope::Object,
-                object: Some(id.clone()),
-                at: None,
-                actor: Actor::Author,
-                message: "the object differs from Git, and that may be a leftover or a refused edit that the status had no room for before the restart".to_owned(),
-                remedy: "commit the difference yourself, or undo it in the cluster".to_owned(),
-            };
+            let refusal = crate::doubts::refusal(
+                RefusalCode::RecordTruncated,
+                id,
+                "the object differs from Git, and that may be a leftover or a refused edit that the status had no room for before the restart",
+                "commit the difference yourself, or undo it in the cluster",
+            );
             (id.clone(), refusal)
         })
     }

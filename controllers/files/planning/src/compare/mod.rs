@@ -1,16 +1,21 @@
 //! Comparisons of a folder across commits, which the caller reads.
 //!
-//! [`Reduction`] reduces a snapshot to what users changed. The functions say what applying a commit removes, and which
+//! [`Reduction`] reduces a snapshot to what editors changed. The functions say what applying a commit removes, and which
 //! objects a pull request changes.
 
 mod base;
+mod evidence;
 mod history;
 mod objects;
 mod snapshot;
+#[cfg(test)]
+mod tests;
 mod tip;
+mod unapplied;
 
 pub use base::{Findings, SnapshotBase};
 pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
 pub use snapshot::{Reduction, distrust_lists};
-pub(crate) use tip::keep_users_changes;
+pub(crate) use tip::keep_edits;
+pub use tip::{History, VisitCommit};

@@ -1,38 +1,38 @@
-//! Reduces a snapshot of a shared folder to what users changed.
+//! Reduces a snapshot of a folder that people own to what editors changed.
 //!
-//! Values that the applier set are left out. While the branch is not at the commit that the cluster last matched, the
+//! No field is removed. While the branch is not at the commit that the cluster last matched, the
 //! live objects are compared with that commit, so that commits which are not applied yet stay as they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::Intent;
-use manifests::plan::RenderedFolder;
+use manifests::plan::{RenderedFolder, as_stored};
 use model::applier::Unlisted;
+use model::capture::Origin;
 use model::fields::{Ownership, Replaced, diff};
 use model::{
-    ApplierOwner, Collection, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot,
+    ApplierOwner, Author, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot,
 };
 use serde_json::{Map, Value};
 
+use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires};
+use super::unapplied::unapplied_objects;
 use super::{Findings, SnapshotBase};
-
-/// The content of a snapshot.
-pub(super) struct Listing<'s> {
-    pub(super) collection: &'s Collection,
-    pub(super) objects: &'s [Arc<DesiredObject>],
-    pub(super) protected: &'s [ResourceId],
-}
+use crate::Doubt;
 
 /// What to write of a snapshot.
 pub struct Reduction<'s> {
-    snapshot: Listing<'s>,
+    snapshot: &'s Snapshot,
     /// One for each of its objects.
     writes: BTreeMap<ResourceId, Write>,
+    /// The edited objects as the base commit has them, if the branch is elsewhere.
+    at_base: BTreeMap<ResourceId, Value>,
     /// Objects that are not live and whose documents stay.
     unapplied: Vec<ResourceId>,
-    /// Objects and fields of the base commit that are not live, although no user was seen to remove them.
-    doubtful: Vec<(ResourceId, FieldPath)>,
+    /// Objects of the base commit that are not live, although no user was seen to delete them.
+    absent: Vec<ResourceId>,
+    doubts: Vec<Doubt>,
     /// Objects and fields that would be written, although no user was seen to set them.
     unseen: Vec<(&'s DesiredObject, FieldPath)>,
     finds_leftovers: bool,
@@ -51,20 +51,6 @@ impl<'s> Reduction<'s> {
         tip: RenderedFolder<'a>,
         earlier: Option<RenderedFolder<'a>>,
     ) -> Result<Self, ReadError> {
-        let listing = Listing {
-            collection: &snapshot.collection,
-            objects: &snapshot.objects,
-            protected: &snapshot.protected,
-        };
-        Self::of_listing(listing, base, tip, earlier)
-    }
-
-    pub(super) fn of_listing<'a>(
-        snapshot: Listing<'s>,
-        base: &'a SnapshotBase,
-        tip: RenderedFolder<'a>,
-        earlier: Option<RenderedFolder<'a>>,
-    ) -> Result<Self, ReadError> {
         let mut comparison = Comparison {
             tip,
             earlier,
@@ -72,41 +58,59 @@ impl<'s> Reduction<'s> {
             leftovers: Vec::new(),
             left_out: Vec::new(),
             new_leftovers: Vec::new(),
-            doubtful: Vec::new(),
+            doubts: Vec::new(),
             unseen: Vec::new(),
         };
         let (mut writes, mut unseen) = (BTreeMap::new(), Vec::new());
         let mut findings = Findings::default();
-        for object in snapshot.objects {
+        let mut at_base = BTreeMap::new();
+        if let Some(earlier) = &mut comparison.earlier {
+            findings.unapplied = unapplied_objects(snapshot, earlier, &mut comparison.tip)?;
+        }
+        for object in &snapshot.objects {
             let mut write = comparison.write_of(object)?;
             if base.unlisted != Unlisted::default() {
                 comparison.hold_back(object, &mut write, &mut findings)?;
+            }
+            if let (Write::Fields(fields), Some(earlier)) = (&write, &mut comparison.earlier)
+                && !fields.is_empty()
+                && let Some(document) = earlier.value(object.id())?
+            {
+                at_base.insert(object.id().clone(), document);
             }
             writes.insert(object.id().clone(), write);
             unseen.extend(comparison.unseen.drain(..).map(|field| (&**object, field)));
         }
         let edited = base.edited.iter().map(|(id, _)| id);
-        let kept: BTreeSet<_> = edited.chain(snapshot.protected).collect();
+        let kept: BTreeSet<_> = edited.chain(&snapshot.protected).collect();
         let mut absent = comparison.tip.objects();
         absent.retain(|id| {
             snapshot.collection.holds(id) && !writes.contains_key(id) && !kept.contains(id)
         });
         let mut unapplied = Vec::new();
-        for id in absent {
-            match comparison
+        for id in std::mem::take(&mut absent) {
+            if comparison.tip.policy().capture.exclude.excludes_object(&id)
+                || expires(&mut comparison.tip, &id)?
+            {
+                findings.unapplied.retain(|it| *it != id);
+                unapplied.push(id);
+            } else if comparison
                 .earlier
                 .as_ref()
-                .is_none_or(|earlier| earlier.contains(&id))
+                .is_none_or(|it| it.contains(&id))
             {
-                true => comparison.doubtful.push((id, FieldPath::default())),
-                false => unapplied.push(id),
+                absent.push(id);
+            } else {
+                unapplied.push(id);
             }
         }
         Ok(Self {
             snapshot,
             writes,
+            at_base,
             unapplied,
-            doubtful: comparison.doubtful,
+            absent,
+            doubts: comparison.doubts,
             unseen,
             finds_leftovers: base.finds_leftovers,
             new_leftovers: comparison.new_leftovers,
@@ -119,43 +123,32 @@ impl<'s> Reduction<'s> {
         })
     }
 
-    /// Returns whether something would be removed from Git that the applier may have removed from the cluster.
+    /// Takes the differences to report, for the planner.
+    pub fn take_doubts(&mut self) -> Vec<Doubt> {
+        std::mem::take(&mut self.doubts)
+    }
+
+    /// Returns whether a document would be swept whose object the applier may have pruned.
     pub fn has_doubtful_removals(&self) -> bool {
-        !self.doubtful.is_empty()
+        !self.absent.is_empty()
     }
 
-    /// Keeps in Git what a commit that may have been applied lacks.
-    ///
-    /// # Errors
-    /// Fails if file content cannot be read.
-    pub fn excuse_removals(&mut self, applied: &mut RenderedFolder<'_>) -> Result<(), ReadError> {
-        for (id, field) in std::mem::take(&mut self.doubtful) {
-            if applied
-                .value(&id)?
-                .is_some_and(|value| field.get(&value).is_some())
-            {
-                self.doubtful.push((id, field));
-            } else {
-                self.skip(id, &field);
-            }
-        }
-        Ok(())
+    /// Keeps the documents that a commit which may have been applied lacks.
+    pub fn excuse_removals(&mut self, applied: &RenderedFolder<'_>) {
+        self.unapplied
+            .extend(self.absent.extract_if(.., |id| !applied.contains(id)));
     }
 
-    /// Keeps all of it in Git, for lack of a commit to compare with.
+    /// Keeps all of them, for lack of a commit to compare with.
     pub fn excuse_all_removals(&mut self) {
-        for (id, field) in std::mem::take(&mut self.doubtful) {
-            self.skip(id, &field);
-        }
+        self.unapplied.append(&mut self.absent);
     }
 
     /// Keeps the documents of the absent objects that may not be swept.
     pub fn limit_sweep(&mut self, mut may_sweep: impl FnMut(&ResourceId) -> bool) {
-        let is_kept =
-            |(id, _): &mut (ResourceId, FieldPath)| !self.writes.contains_key(id) && !may_sweep(id);
         self.findings
             .unswept
-            .extend(self.doubtful.extract_if(.., is_kept).map(|(id, _)| id));
+            .extend(self.absent.extract_if(.., |id| !may_sweep(id)));
     }
 
     /// Returns whether something would be written that a commit since the base commit may have reverted.
@@ -192,7 +185,8 @@ impl<'s> Reduction<'s> {
                 self.unseen.push((object, field));
                 continue;
             }
-            self.skip(object.id().clone(), &field);
+            self.skip(object.id(), &field);
+            self.findings.unapplied.push(object.id().clone());
             let owners = object.ownership();
             if self.finds_leftovers {
                 self.findings
@@ -203,13 +197,13 @@ impl<'s> Reduction<'s> {
         }
     }
 
-    fn skip(&mut self, id: ResourceId, field: &FieldPath) {
-        match self.writes.get_mut(&id) {
+    fn skip(&mut self, id: &ResourceId, field: &FieldPath) {
+        match self.writes.get_mut(id) {
             Some(Write::Fields(fields) | Write::Restore(fields)) => {
                 fields.retain(|written| written != field);
             }
             Some(write) => *write = Write::Nothing,
-            None => self.unapplied.push(id),
+            None => {}
         }
     }
 
@@ -242,15 +236,20 @@ impl<'s> Reduction<'s> {
                 .chain(&self.findings.unswept)
                 .cloned(),
         );
-        for object in self.snapshot.objects {
+        for object in &self.snapshot.objects {
             match self.writes.remove(object.id()) {
                 Some(Write::Fields(fields)) if !fields.is_empty() => {
-                    objects.push(Arc::new(object.restricted_to(Some(fields))));
+                    let at_base = self.at_base.remove(object.id()).unwrap_or_default();
+                    objects.push(Arc::new(
+                        object.restricted_to(Some(fields)).with_texts_of(&at_base),
+                    ));
                 }
                 Some(Write::Whole) => objects.push(Arc::new(object.restricted_to(None))),
                 Some(Write::Restore(fields)) if !fields.is_empty() => {
                     objects.push(Arc::new(
-                        object.restricted_to(Some(vec![FieldPath::default()])),
+                        object
+                            .restricted_to(Some(vec![FieldPath::default()]))
+                            .without_creator(),
                     ));
                 }
                 Some(Write::Nothing | Write::Fields(_) | Write::Restore(_)) | None => {
@@ -275,7 +274,7 @@ struct Comparison<'a> {
     leftovers: Vec<Leftover>,
     left_out: Vec<(ResourceId, ApplierOwner)>,
     new_leftovers: Vec<(ResourceId, FieldPath)>,
-    doubtful: Vec<(ResourceId, FieldPath)>,
+    doubts: Vec<Doubt>,
     /// Those of the last object.
     unseen: Vec<FieldPath>,
 }
@@ -285,7 +284,7 @@ enum Write {
     Nothing,
     Fields(Vec<FieldPath>),
     Whole,
-    /// Git has removed its document. The whole object is written if a user changed any of these fields.
+    /// Git has removed its document. The whole object is written if an editor changed any of these fields.
     Restore(Vec<FieldPath>),
 }
 
@@ -301,10 +300,6 @@ impl Comparison<'_> {
         let was_leftover = |field: &FieldPath| {
             let mut known = self.base.leftovers.iter();
             known.any(|known| known.object == name && field.overlaps_text(&known.field))
-        };
-        let is_overwritten = |field: &FieldPath| {
-            let mut known = self.base.overwritten.iter();
-            known.any(|(of, known)| of == id && known.overlaps(field))
         };
         let edited = self.base.edited.iter().filter(|(of, _)| of == id);
         let is_unseen =
@@ -343,48 +338,44 @@ impl Comparison<'_> {
             .chain(&at_tip)
             .any(|value| value.get("sops").is_some());
         let is_opaque = object.is_sensitive() || is_encrypted;
-        let mut fields = match &at_base {
-            Some(at_base) if !is_opaque => self.users_changes(at_base, object, &owners),
-            // The planner compares encrypted documents. Git has not changed this one, so the live object wins.
-            Some(_)
-                if at_base == at_tip
-                    && !is_overwritten(&FieldPath::default())
-                    && !was_leftover(&FieldPath::default())
-                    && object.applier().is_none() =>
+        let mut fields = Vec::new();
+        if let Some(differences) = self.differences(object, at_base.as_ref(), at_tip.as_ref()) {
+            // A whole object also gets its new recipients.
+            let is_overwritten = self.base.overwritten.iter().any(|(of, _)| of == id);
+            if is_opaque
+                && at_base == at_tip
+                && object.applier().is_none()
+                && !is_overwritten
+                && differences.are_all_edits()
+                && !was_leftover(&FieldPath::default())
             {
                 return Ok(Write::Whole);
             }
-            Some(at_base) => opaque_changes(at_base, object, &owners),
-            None if object.applier().is_none() && !was_leftover(&FieldPath::default()) => {
-                if at_tip.is_none() && self.earlier.is_some() && is_unseen(&FieldPath::default()) {
-                    self.unseen.push(FieldPath::default());
-                }
-                return Ok(Write::Whole);
+            let (edits, doubt) = differences.split(object);
+            self.doubts.extend(doubt.filter(|_| at_tip.is_some()));
+            fields = edits;
+        } else if object.applier().is_none() && !was_leftover(&FieldPath::default()) {
+            if self.earlier.is_some() && is_unseen(&FieldPath::default()) {
+                self.unseen.push(FieldPath::default());
             }
-            None => users_fields(object, &owners),
-        };
-        let live = object.value_with_withheld();
-        let is_verified = object.applier().is_none_or(|owner| match owner.kind() {
-            Some(_) => self.base.verified.contains(owner),
-            None => !self.base.verified.is_empty(),
-        });
-        let is_verified = is_verified && !(object.applier().is_some() && is_skipped_by_flux(&live));
-        fields.retain(|field| is_verified || field.get(&live).is_some());
-        for field in fields.iter().filter(|field| is_unseen(field)) {
-            if field.get(&live).is_none() {
-                self.doubtful.push((id.clone(), field.clone()));
-            } else if self.earlier.is_some() && !is_opaque {
-                self.unseen.push(field.clone());
-            }
+            return Ok(Write::Whole);
         }
-        fields.extend(
-            edited
-                .clone()
-                .map(|(_, field)| field)
-                .filter(|field| is_users(field, &live, &owners))
-                .cloned(),
-        );
-        fields.retain(|field| field.get(&live).is_some() || !is_overwritten(field));
+        if self.earlier.is_some() && !is_opaque {
+            self.unseen
+                .extend(fields.iter().filter(|it| is_unseen(it)).cloned());
+        }
+        // An edit that was seen may have restored a value of the base commit.
+        if let Some(at_tip) = at_tip
+            .as_ref()
+            .filter(|_| !is_unseen(&FieldPath::default()))
+        {
+            let (edits, _) = Differences::of(&self.tip, at_tip, object).split(object);
+            fields.extend(
+                edits
+                    .into_iter()
+                    .filter(|it| edited.clone().any(|(_, seen)| seen == it)),
+            );
+        }
 
         // Live, and not in Git: a leftover if it was one before, or if the apply that was just made removed it from Git.
         let is_removed = |field: &FieldPath| {
@@ -412,9 +403,13 @@ impl Comparison<'_> {
                 surplus
             }
             Some(at_tip) => {
-                let mut surplus = self.users_changes(at_tip, object, &owners);
-                surplus.retain(|field| field.get(at_tip).is_none());
-                surplus
+                let differing = Differences::of(&self.tip, at_tip, object)
+                    .fields
+                    .into_iter();
+                let surplus = differing.filter(|(field, it)| {
+                    *it != Evidence::Automatic && field.get(at_tip).is_none()
+                });
+                surplus.map(|(field, _)| field).collect()
             }
         };
         left.retain(|field| was_leftover(field) || is_removed(field));
@@ -427,7 +422,16 @@ impl Comparison<'_> {
             .extend(new.map(|field| (id.clone(), field.clone())));
         Ok(match at_tip {
             None => Write::Restore(fields),
-            Some(_) => Write::Fields(fields),
+            Some(at_tip) => {
+                // The planner reports these.
+                let capture = &self.tip.policy().capture;
+                let mut hidden = self.tip.hidden_edits(&at_tip, object, &owners);
+                hidden.retain(|it| {
+                    !is_opaque
+                        && capture.origin(&Author::Operator, object, &owners, it) == Origin::Editor
+                });
+                Write::Fields([fields, hidden].concat())
+            }
         })
     }
 
@@ -482,25 +486,51 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// Returns the fields in which the live object differs from a rendered one, except those that the applier set.
-    fn users_changes(
+    /// Compares an object with the base commit or, if its document is newer, with the tip.
+    fn differences(
         &self,
-        rendered: &Value,
         object: &DesiredObject,
-        owners: &Ownership,
-    ) -> Vec<FieldPath> {
-        let live = self.tip.matching(rendered, object);
-        let mut fields = diff(rendered, &live, &[owners]).all();
-        fields.retain(|field| is_users(field, &live, owners));
-        fields.extend(self.tip.hidden_edits(rendered, object, owners));
-        fields
-    }
-}
+        at_base: Option<&Value>,
+        at_tip: Option<&Value>,
+    ) -> Option<Differences> {
+        let (id, base) = (object.id(), self.base);
+        let mut found = Differences::of(&self.tip, at_base.or(at_tip)?, object);
+        let [old, new] =
+            [at_base, at_tip].map(|it| as_stored(it.unwrap_or(&Value::Null), object.served()));
+        // What the tip has too needs no report.
+        found.fields.retain(|(field, it)| {
+            *it == Evidence::Edit || field.get(&new) != field.get(&found.live)
+        });
 
-/// Returns whether a user may have given the field its live value, or removed it. A value without an owner was filled
-/// in during a write, which was the applier's if it has written the object.
-fn is_users(field: &FieldPath, live: &Value, owners: &Ownership) -> bool {
-    field.get(live).is_none() || !owners.has_applier() || owners.other_owner(field).is_some()
+        // Without an applier, the first base commit is only assumed.
+        let has_applier = self
+            .tip
+            .policy()
+            .sharing
+            .as_ref()
+            .is_none_or(|it| !it.has_no_applier);
+        let is_matched = has_applier && base.commit.is_some() && at_base.is_some();
+        found.revise(&MAY_BE_OLD, &Evidence::Edit, |_| is_matched);
+        if found.is_opaque {
+            // The planner compares encrypted values only with the tip.
+            found.revise(&Evidence::Edit, &MAY_BE_OLD, |it| {
+                at_tip.is_none() || it.get(&old) != it.get(&new)
+            });
+        }
+        let is_applied = at_base.is_some()
+            && object.applier().is_none_or(|owner| match owner.kind() {
+                Some(_) => base.verified.contains(owner),
+                None => !base.verified.is_empty(),
+            });
+        found.revise(&MISSING, &Evidence::Automatic, |field| {
+            !is_applied
+                || base
+                    .overwritten
+                    .iter()
+                    .any(|(of, it)| of == id && it.overlaps(field))
+        });
+        Some(found)
+    }
 }
 
 /// Returns the fields that only others own.
@@ -513,40 +543,6 @@ fn users_fields(object: &DesiredObject, owners: &Ownership) -> Vec<FieldPath> {
     .fields;
     fields.retain(|field| owners.other_owner(field).is_some());
     fields
-}
-
-/// Returns the fields that users may have changed in an object whose document may be encrypted. The planner compares
-/// their values; the keys are readable here.
-fn opaque_changes(rendered: &Value, object: &DesiredObject, owners: &Ownership) -> Vec<FieldPath> {
-    let mut rendered = manifests::plan::as_stored(rendered, object.served());
-    rendered
-        .as_object_mut()
-        .map(|document| document.remove("sops"));
-    let live = object.value_with_withheld();
-    let mut removed = diff(&rendered, &live, &[]).fields;
-    removed.retain(|field| field.get(&live).is_none());
-    let omitted = object.revealing_annotations().iter();
-    let omitted = omitted.map(|key| FieldPath::of_keys(&["metadata", "annotations", key]));
-    let omitted = omitted.filter(|field| owners.other_owner(field).is_some());
-    [users_fields(object, owners), omitted.collect(), removed].concat()
-}
-
-/// Returns whether Flux leaves the object as it is, so that it may lack what an applied commit has.
-fn is_skipped_by_flux(live: &Value) -> bool {
-    let settings = [
-        ("ssa", "IfNotPresent"),
-        ("ssa", "Ignore"),
-        ("reconcile", "disabled"),
-    ];
-    settings.iter().any(|(key, value)| {
-        let found = ["labels", "annotations"].map(|map| {
-            live["metadata"][map][format!("kustomize.toolkit.fluxcd.io/{key}")].as_str()
-        });
-        found
-            .iter()
-            .flatten()
-            .any(|found| found.eq_ignore_ascii_case(value))
-    })
 }
 
 fn leftover(id: &ResourceId, field: &FieldPath, owners: &Ownership) -> Leftover {

@@ -1,76 +1,181 @@
-//! Reduces live objects for a preview or a command, which know the tip but no history.
+//! Reduces live objects for a preview or a command, which know no commit that the cluster matched.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
 use manifests::{Folder, Intent, Policy};
-use model::{ApplierOwner, Collection, DesiredObject, FileTree, ReadError, Scope, Selector};
+use model::{DesiredObject, FieldPath, FileTree, ReadError};
 
-use super::snapshot::Listing;
-use super::{Reduction, SnapshotBase};
+use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires};
+use crate::{Doubt, Input, Planner};
 
-/// Restricts each object that an applier has written to the fields that a snapshot would write. Unlike in a snapshot,
-/// an object without such fields stays in its intent, so that the plan has a decision for it.
-///
-/// A missing field counts as a user's removal only if the object's applier is verified to have applied every field of
-/// this tree.
-pub(crate) fn keep_users_changes(
+/// Looks at the files of one commit, and says whether to go on.
+pub type VisitCommit<'a> = dyn FnMut(FileTree<'_>) -> Result<ControlFlow<()>, ReadError> + 'a;
+
+/// The commits of a working copy.
+pub trait History {
+    /// Visits the recent commits of the folder. May block.
+    ///
+    /// # Errors
+    /// Fails if `visit` does.
+    fn search(&self, visit: &mut VisitCommit<'_>) -> Result<(), ReadError>;
+}
+
+struct Compared<'a> {
+    object: &'a mut Arc<DesiredObject>,
+    differences: Differences,
+    /// The edits that equal kubectl's last-applied manifest.
+    last_applied: Vec<FieldPath>,
+}
+
+/// Restricts each object that has its field managers to the fields that editors changed. An object without such fields
+/// stays in its intent, so that the plan has a decision for it.
+pub(crate) fn keep_edits(
+    planner: &mut Planner<'_>,
     intents: &mut [Intent],
-    folder: &mut Folder,
-    tree: FileTree<'_>,
     policy: &Policy,
-    is_verified: impl Fn(&ApplierOwner) -> bool,
-) -> Result<(), ReadError> {
-    let mut applied: Vec<&mut Arc<DesiredObject>> =
-        intents.iter_mut().flat_map(Intent::objects_mut).collect();
+) -> Result<Vec<Doubt>, ReadError> {
     let mut policy = policy.clone();
-    let namespaces = applied
-        .iter()
-        .filter_map(|object| object.id().namespace.clone());
+    let namespaces = intents
+        .iter_mut()
+        .flat_map(Intent::objects_mut)
+        .filter_map(|it| it.id().namespace.clone());
     policy.source_namespaces.extend(namespaces.map(Some));
-    applied.retain(|object| object.ownership().has_applier() && object.other_applier().is_none());
-    let Some(first) = applied.first() else {
-        return Ok(());
+    let Some(mut tip) = RenderedFolder::read(planner.folder, planner.tree, &policy)? else {
+        return Ok(Vec::new());
     };
-    // Only the objects matter: the intents themselves say what is swept.
-    let objects: Vec<_> = applied.iter().map(|object| Arc::clone(object)).collect();
-    let snapshot = Listing {
-        collection: &Collection {
-            type_id: first.id().type_id.clone(),
-            scope: Scope::Cluster,
-            selector: Selector::everything(),
-        },
-        objects: &objects,
-        protected: &[],
-    };
-    let owners: BTreeSet<_> = snapshot
-        .objects
-        .iter()
-        .filter_map(|object| object.applier())
-        .collect();
-    let base = SnapshotBase {
-        verified: owners
-            .into_iter()
-            .filter(|owner| is_verified(owner))
-            .cloned()
-            .collect(),
-        ..SnapshotBase::default()
-    };
-    let Some(tip) = RenderedFolder::read(folder, tree, &policy)? else {
-        return Ok(());
-    };
-    let (mut reduced, _) = Reduction::of_listing(snapshot, &base, tip, None)?.finish();
-    let reduced: BTreeMap<_, _> = reduced
-        .objects_mut()
-        .iter()
-        .map(|object| (object.id(), object))
-        .collect();
-    for object in applied {
-        *object = match reduced.get(object.id()) {
-            Some(reduced) => Arc::clone(reduced),
-            None => Arc::new(object.restricted_to(Some(Vec::new()))),
-        };
+    let has_no_applier = policy.sharing.as_ref().is_none_or(|it| it.has_no_applier);
+    let mut all = Vec::new();
+    for intent in intents {
+        let is_snapshot =
+            planner.input == Input::Snapshot || matches!(intent, Intent::Sweep { .. });
+        protect_expired(intent, &mut tip)?;
+        for object in intent.objects_mut() {
+            let is_applied = object.ownership().has_applier();
+            // A folder that the object's applier does not share is a copy of it.
+            if !object.has_ownership()
+                || object.other_applier().is_some()
+                || (is_applied && policy.sharing.is_none())
+            {
+                continue;
+            }
+            let Some(document) = tip.value(object.id())? else {
+                *object = Arc::new(object.restricted_to(is_applied.then(Vec::new)));
+                continue;
+            };
+            let mut differences = Differences::of(&tip, &document, object);
+            let last_applied = last_applied(&differences, object);
+            differences.revise(&MAY_BE_OLD, &Evidence::Edit, |_| {
+                !(is_snapshot && has_no_applier)
+            });
+            let applier = object.applier().filter(|_| is_applied);
+            let may_drop = planner
+                .guard
+                .zip(applier)
+                .is_some_and(|(guard, it)| !guard.is_verified(it));
+            differences.revise(&MISSING, &Evidence::Automatic, |_| may_drop);
+            differences.revise(&MISSING, &Evidence::Edit, |_| !is_snapshot);
+            if differences.fields.is_empty() {
+                *object = Arc::new(object.restricted_to(is_applied.then(Vec::new)));
+            } else {
+                all.push(Compared {
+                    object,
+                    differences,
+                    last_applied,
+                });
+            }
+        }
+    }
+    if let Some(history) = planner.history {
+        hold_back_old_values(&mut all, history, &policy)?;
+    }
+    let mut doubts = Vec::new();
+    for Compared {
+        object,
+        differences,
+        ..
+    } in all
+    {
+        if !differences.are_all_edits() || object.ownership().has_applier() {
+            let (edits, doubt) = differences.split(object);
+            *object = Arc::new(object.restricted_to(Some(edits)));
+            doubts.extend(doubt);
+        }
+    }
+    Ok(doubts)
+}
+
+fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<(), ReadError> {
+    if let Intent::Sweep {
+        collection,
+        objects,
+        protected,
+    } = intent
+    {
+        for id in tip.objects() {
+            if collection.holds(&id)
+                && expires(tip, &id)?
+                && objects.iter().all(|it| *it.id() != id)
+            {
+                protected.push(id);
+            }
+        }
     }
     Ok(())
+}
+
+/// Returns the readable values that kubectl last applied and, if there are any, the fields that its manifest lacked.
+fn last_applied(differences: &Differences, object: &DesiredObject) -> Vec<FieldPath> {
+    if differences.is_opaque || differences.fields.iter().all(|(_, it)| *it != MAY_BE_OLD) {
+        return Vec::new();
+    }
+    let manifest = object.ownership().last_applied();
+    let fields = differences.fields.iter();
+    let fields = fields.filter(|(field, it)| {
+        *it == MAY_BE_OLD || (*it == MISSING && field.get(&manifest).is_none())
+    });
+    fields.map(|(field, _)| field.clone()).collect()
+}
+
+/// Holds back the last-applied values that a commit had, together with what that commit lacked too.
+fn hold_back_old_values(
+    all: &mut [Compared<'_>],
+    history: &dyn History,
+    policy: &Policy,
+) -> Result<(), ReadError> {
+    let mut open = Vec::from_iter(all.iter_mut().filter(|it| !it.last_applied.is_empty()));
+    if open.is_empty() {
+        return Ok(());
+    }
+    let mut folder = Folder::new(policy.folder.clone());
+    history.search(&mut |tree| {
+        let Some(mut earlier) = RenderedFolder::read(&mut folder, tree, policy)? else {
+            return Ok(ControlFlow::Continue(()));
+        };
+        for one in &mut open {
+            let Some(document) = earlier.value(one.object.id())? else {
+                continue;
+            };
+            let live = earlier.matching(&document, one.object);
+            let had = Vec::from_iter(
+                one.last_applied
+                    .iter()
+                    .filter(|it| it.get(&document) == it.get(&live)),
+            );
+            if had.iter().any(|it| it.get(&one.differences.live).is_some()) {
+                one.differences
+                    .revise(&Evidence::Edit, &MAY_BE_OLD, |it| had.contains(&it));
+                if had.len() == one.last_applied.len() {
+                    one.last_applied.clear();
+                }
+            }
+        }
+        open.retain(|it| !it.last_applied.is_empty());
+        Ok(if open.is_empty() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        })
+    })
 }

@@ -39,6 +39,7 @@ fn delivery(change: Change) -> Delivery {
         change,
         author: alice(),
         recovered: None,
+        objection: None,
         owner: None,
     }
 }

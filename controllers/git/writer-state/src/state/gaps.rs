@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::PruneMode;
 use model::{Collection, Gap, Now, RefusalCode, ResourceId, Snapshot, TargetKey};
-use status_store::{Unobserved, UnwrittenKind};
+use status_store::{Unobserved, Unwritten, UnwrittenKind};
 
 use super::unwritten::entries;
 use super::{BranchState, TargetState};
@@ -16,9 +16,13 @@ use crate::message::{BranchMessage, Event};
 /// How many documents a report names.
 const NAMED_DOCUMENTS: usize = 20;
 
-/// The gaps of the snapshots that were not planned yet, or whose folder was refused.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Gaps(BTreeMap<TargetKey, BTreeMap<Collection, Gap>>);
+pub(super) struct Gaps {
+    /// The gaps of the snapshots that were not planned yet, or whose folder was refused.
+    unplanned: BTreeMap<TargetKey, BTreeMap<Collection, Gap>>,
+    /// The first objects that an applier changed in each target's reported period.
+    applied: BTreeMap<TargetKey, BTreeSet<ResourceId>>,
+}
 
 fn widen(gaps: &mut BTreeMap<Collection, Gap>, collection: &Collection, gap: Gap) {
     let known = gaps.entry(collection.clone()).or_insert(gap);
@@ -35,7 +39,7 @@ impl Gaps {
             && let Some(gap) = snapshot.gap
         {
             widen(
-                self.0.entry(snapshot.target.clone()).or_default(),
+                self.unplanned.entry(snapshot.target.clone()).or_default(),
                 &snapshot.collection,
                 gap,
             );
@@ -48,27 +52,28 @@ impl Gaps {
     }
 
     pub(super) fn forget(&mut self, target: &TargetKey, collection: &Collection) {
-        if let Some(gaps) = self.0.get_mut(target) {
+        if let Some(gaps) = self.unplanned.get_mut(target) {
             gaps.remove(collection);
         }
     }
 
     /// Forgets the gaps of a target that leaves. Its checkpoints bring them back when it returns.
     pub(super) fn forget_target(&mut self, target: &TargetKey) {
-        self.0.remove(target);
+        self.unplanned.remove(target);
+        self.applied.remove(target);
     }
 
     /// Returns the gaps that the next process has to evaluate again.
     pub(super) fn open(&self, key: &TargetKey, target: &TargetState) -> BTreeMap<Collection, Gap> {
         let mut open = target.reported_gaps.clone();
-        for (collection, gap) in self.0.get(key).into_iter().flatten() {
+        for (collection, gap) in self.unplanned.get(key).into_iter().flatten() {
             widen(&mut open, collection, *gap);
         }
         open
     }
 
     fn of(&self, snapshot: &Snapshot) -> Option<Gap> {
-        self.0
+        self.unplanned
             .get(&snapshot.target)?
             .get(&snapshot.collection)
             .copied()
@@ -105,6 +110,35 @@ fn report(documents: &[(&ResourceId, Gap)]) -> Option<Unobserved> {
     })
 }
 
+/// Returns the objects that their applier has changed since the gap began.
+fn applied_in(snapshot: &Snapshot, gap: Gap) -> impl Iterator<Item = &ResourceId> {
+    let applied = snapshot.objects.iter().filter(move |object| {
+        let at = object.applied_at().and_then(model::time::parse_timestamp);
+        // Managed fields have whole seconds.
+        object.other_applier().is_none() && at.is_some_and(|at| at / 1000 >= gap.from / 1000)
+    });
+    applied.map(|object| object.id())
+}
+
+fn period(now: Now, gap: Gap, applied: &BTreeSet<ResourceId>) -> Unwritten {
+    let mut entry = entries::unobserved_period(now, gap);
+    if !applied.is_empty() {
+        let names = Vec::from_iter(
+            applied
+                .iter()
+                .take(NAMED_DOCUMENTS)
+                .map(ToString::to_string),
+        );
+        let more = if applied.len() > names.len() {
+            " and more"
+        } else {
+            ""
+        };
+        entry.refusal.message += &format!("; it changed {}{more}", names.join(", "));
+    }
+    entry
+}
+
 impl BranchState {
     /// Records what the gap of a planned snapshot may hide. Called before the target takes the retained documents.
     pub(super) fn evaluate_gap(
@@ -119,12 +153,28 @@ impl BranchState {
             return;
         };
         if target.config.coordination.is_some() {
-            target.record.insert(entries::unobserved_period(now, gap));
+            let applied = self
+                .gaps
+                .applied
+                .entry(snapshot.target.clone())
+                .or_default();
+            if target
+                .record
+                .of_reason(UnwrittenKind::Period, RefusalCode::HistoryUnavailable)
+                .next()
+                .is_none()
+            {
+                applied.clear();
+            }
+            let room = NAMED_DOCUMENTS + 1 - applied.len();
+            applied.extend(applied_in(snapshot, gap).take(room).cloned());
+            target.record.insert(period(now, gap, applied));
         }
         let before = target.retained.get(&snapshot.collection);
         let is_new = |id: &&ResourceId| {
             // In the other modes, an observed deletion would have made no difference.
             target.config.prune == PruneMode::OnEvent
+                && !gap.only_edits
                 && before.is_none_or(|before| !before.contains(id))
                 && !target.record.has(id, |entry| entry.is_deletion)
         };

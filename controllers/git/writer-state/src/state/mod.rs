@@ -16,6 +16,7 @@ mod gaps;
 mod outcome;
 mod owned;
 mod permit;
+mod prune_limit;
 mod recovery;
 mod removals;
 mod retry;
@@ -25,7 +26,7 @@ mod shutdown;
 mod targets;
 #[cfg(test)]
 mod tests;
-mod unpublished_deletions;
+mod unpublished;
 mod unwritten;
 mod window;
 mod writes;
@@ -48,6 +49,7 @@ use crate::journal::Settled;
 use crate::message::{BranchMessage, Event, RecordRequest};
 use crate::save::SaveStatuses;
 use permit::CycleState;
+pub use prune_limit::{Occasion, PruneLimit};
 use recovery::Recovery;
 use removals::Removals;
 pub use retry::RetryClock;
@@ -138,7 +140,7 @@ pub struct BranchState {
     deferred: deferred::DeferredEdits,
     changes: changes::Changes,
     evictions: eviction::Evictions,
-    unpublished_deletions: unpublished_deletions::UnpublishedDeletions,
+    pub(crate) unpublished: unpublished::Unpublished,
     gaps: gaps::Gaps,
     applies: applies::Applies,
     /// Writes settled in this step.
@@ -186,7 +188,7 @@ impl BranchState {
             deferred: deferred::DeferredEdits::default(),
             changes: changes::Changes::default(),
             evictions: eviction::Evictions::default(),
-            unpublished_deletions: unpublished_deletions::UnpublishedDeletions::default(),
+            unpublished: unpublished::Unpublished::default(),
             gaps: gaps::Gaps::default(),
             applies: applies::Applies::default(),
             settled: Vec::new(),
@@ -201,7 +203,7 @@ impl BranchState {
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         self.step_time = now;
-        self.unpublished_deletions.note(&event);
+        self.unpublished.note(&event);
         self.gaps.note(&event);
         self.changes.note(&event);
         match event {
@@ -491,6 +493,7 @@ impl BranchState {
             history: self.applies.history_queries(&self.targets),
             shared: self.applies.shared_folders(&self.writes),
             unobserved: self.document_queries(),
+            prune_limits: self.prune_limits(),
             watched: self.targets.watched(),
         };
         self.ls_remote_wanted = false;
@@ -570,10 +573,6 @@ impl BranchState {
     /// Returns the recovered writes and the messages that are held behind them.
     pub(crate) fn recovered(&self) -> impl Iterator<Item = status_store::PendingView> + '_ {
         self.recovery.pending()
-    }
-
-    pub(crate) fn unpublished_deletions(&self, target: &TargetKey) -> BTreeMap<Collection, u64> {
-        self.unpublished_deletions.oldest(target)
     }
 
     pub(crate) fn open_gaps(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{CommitId, FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
+use model::{FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
 use status_store::{
     CollectionProgress, FolderState, ProvedBy, PublicationErrorKind, PushView, Unwritten,
     UnwrittenKind,
@@ -59,9 +59,10 @@ impl BranchState {
             self.targets.reconsider_refusals();
             self.foreign = outcome.foreign;
         }
-        for (key, objects) in &outcome.changed_by_others {
-            if let Some(target) = self.targets.get_mut(key) {
-                target.note_changed_by_others(objects, outcome.agreeing.get(key));
+        for (key, mut objects) in outcome.changed_by_others {
+            if let Some(target) = self.targets.get_mut(&key) {
+                objects.retain(|id| !target.config.capture.exclude.excludes_object(id));
+                target.note_changed_by_others(&objects, outcome.agreeing.get(&key));
             }
         }
         for scan in &outcome.folders {
@@ -70,6 +71,8 @@ impl BranchState {
                 target.note_layout(now, scan.layout.clone(), scan.commit.clone());
                 target.stale_recipients.clone_from(&scan.stale_recipients);
                 target.forget_retained(now, &scan.removed);
+                let unreadable = target.note_unreadable_file(now, scan.unreadable_file.as_ref());
+                effects.extend(unreadable.map(|it| report_refused(&scan.target, it)));
                 if !is_news {
                     continue;
                 }
@@ -282,6 +285,8 @@ impl BranchState {
         if let Some(target) = self.targets.get_mut(&key) {
             target.folder = FolderState::Accepted;
             target.refused_by_write = false;
+            target.prune_limit.note_verdict(draft, &verdict);
+            target.mass_removal.note_verdict(&verdict);
             for collection in draft.collections() {
                 let to = match verdict.write {
                     Some(_) => CollectionProgress::Decided,
@@ -421,7 +426,7 @@ impl BranchState {
                 self.settle_saves(settled);
                 self.applies.note_write_settled(write.id, true);
                 self.advance_published(&write);
-                self.note_commit(&write.target.key, &write.commit);
+                self.note_commit(&write);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));
                 effects.extend(write.overwritten.iter().map(|overwritten| {
                     Effect::Announce(Box::new(Occurrence::Overwritten {
@@ -432,11 +437,16 @@ impl BranchState {
                 }));
             }
         }
+        for (key, target) in self.targets.all_mut() {
+            let warning = target.mass_removal.take_warning(key);
+            effects.extend(warning.map(|it| Effect::Announce(Box::new(it))));
+        }
     }
 
-    fn note_commit(&mut self, target: &TargetKey, commit: &CommitId) {
-        if let Some(target) = self.targets.get_mut(target) {
-            target.last_commit = Some(commit.clone());
+    fn note_commit(&mut self, write: &PendingWrite) {
+        if let Some(target) = self.targets.get_mut(&write.target.key) {
+            target.last_commit = Some(write.commit.clone());
+            target.mass_removal.note_pushed(write);
         }
     }
 

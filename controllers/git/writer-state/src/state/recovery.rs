@@ -186,14 +186,20 @@ impl Recovery {
     }
 
     /// Returns whether exactly this state of the object was recovered. A watch may redeliver a change that was accepted
-    /// just before the process ended.
+    /// just before the process ended. An edit from the watch history is also outdated by a later state.
     pub(super) fn has_seen(&self, delivery: &Delivery) -> bool {
         if self.seen.is_empty() {
             return false;
         }
         let place = (delivery.target.clone(), delivery.object_id().clone());
         let seen = self.seen.get(&place);
-        seen.is_some_and(|seen| seen.contains(&Version::of(&delivery.change)))
+        let version = Version::of(&delivery.change);
+        let is_edit =
+            delivery.recovered.is_some() && matches!(delivery.change, Change::Upsert { .. });
+        let number = |it: &Version| it.resource_version.parse::<u64>().ok();
+        seen.into_iter()
+            .flatten()
+            .any(|it| *it == version || (is_edit && number(it) > number(&version)))
     }
 
     /// Forgets the recovered states of a collection, which its snapshot supersedes. Returns their objects.

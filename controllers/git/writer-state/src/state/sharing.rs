@@ -41,7 +41,7 @@ impl BranchState {
         }
         if let Some(coordination) = coordination {
             self.applies
-                .configure_target(self.step_time.monotonic, &config.key, coordination);
+                .configure_target(self.step_time.monotonic, config, coordination);
         }
     }
 
@@ -83,19 +83,15 @@ impl BranchState {
         let decision = self.applies.decide(self.step_time.monotonic, &change);
         if let Some(target) = self.targets.get_mut(key) {
             target.supersede_unwritten(delivery);
+            if change.is_overtaken {
+                target.request_snapshot_of(id);
+            }
             if target.has_leftovers(id) {
                 target.set_leftovers(now, id, &self.applies.leftovers_of(key, id));
             }
         }
         match decision {
-            Decision::Write(edit) => {
-                if self.write_change(now, change.accepted) {
-                    // The window that took the change gets this number or a later one, and a flush closes it first.
-                    let write = WriteId(self.writes.next_id().0 - u64::from(self.window.is_none()));
-                    self.applies.record_edit(edit, write);
-                }
-                return;
-            }
+            Decision::Write => return self.take_edit(now, change),
             Decision::Withhold { is_overwrite } => {
                 if let (Change::Upsert { .. }, Some(target)) =
                     (&delivery.change, self.targets.get_mut(key))
@@ -122,10 +118,31 @@ impl BranchState {
                 Some(entry)
                     if entry.is_deletion && target.config.prune == manifests::PruneMode::Never => {}
                 Some(entry) => self.ls_remote_wanted |= target.record.insert_partial(entry),
+                None if target.has_no_applier() => target.compare_again(delivery),
                 None => {
                     target.uncompared.remove(id);
                 }
             }
+        }
+    }
+
+    /// Writes a change that is not the applier's, or reports that its writer is not known to be an editor.
+    fn take_edit(&mut self, now: Now, change: Classified) {
+        let Accepted { number, delivery } = change.accepted.clone();
+        if let Some(target) = self.targets.get_mut(&delivery.target)
+            && let Some(editor) = target.config.capture.unlisted(&delivery)
+        {
+            let refusal = model::capture::unknown_editor(delivery.object_id(), &editor);
+            let outcome = Outcome::refused(&refusal);
+            self.ls_remote_wanted |= target.note_unlisted(now, &delivery, refusal);
+            self.close_window_of(now, &delivery);
+            return self.settle_one(number, &outcome);
+        }
+        if self.write_change(now, change.accepted) {
+            // The window that took the change gets this number or a later one, and a flush closes it first.
+            let write = WriteId(self.writes.next_id().0 - u64::from(self.window.is_none()));
+            self.applies
+                .record_edit(&delivery, change.is_recovered, write);
         }
     }
 
@@ -136,6 +153,11 @@ impl BranchState {
             debug_assert_eq!(self.writes.next_id().0, expected, "a flush predicts this");
         }
         self.ls_remote_wanted |= requests.ls_remote;
+        for (target, entry) in requests.reports {
+            if let Some(target) = self.targets.get_mut(&target) {
+                target.record.insert(entry);
+            }
+        }
         for (target, collection) in requests.resyncs {
             self.targets.note_lost(&target, collection);
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{Collection, CommitId, FolderPath, Layout, Millis, Now, ResourceId, TargetKey};
 use status_store::{CollectionProgress, FolderState, LayoutView, Retention, UnwrittenKind};
 
+use super::prune_limit::{MassRemoval, PruneLimit};
 use super::unwritten::{Baselines, Record, is_planned};
 use crate::cycle::{FolderScan, Watched};
 use crate::message::TargetConfig;
@@ -26,6 +27,8 @@ pub struct TargetState {
     pub(crate) unobserved: Option<status_store::Unobserved>,
     pub(super) reported_gaps: BTreeMap<Collection, model::Gap>,
     pub(super) baselines: Baselines,
+    pub(super) prune_limit: PruneLimit,
+    pub(super) mass_removal: MassRemoval,
     /// The objects whose documents others have changed, until they are compared or applied.
     pub(super) uncompared: BTreeSet<ResourceId>,
     /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
@@ -76,6 +79,12 @@ impl Targets {
                     state.refused_by_write = false;
                 }
                 let same_keys = state.config.encryption == config.encryption;
+                if state.config.capture != config.capture {
+                    let is_excluded = |id: &ResourceId| config.capture.exclude.excludes_object(id);
+                    state
+                        .record
+                        .resolve_all(|it| it.refusal.object.as_ref().is_some_and(is_excluded));
+                }
                 state.config = config;
                 !same_folder
                     || !same_keys
@@ -255,6 +264,8 @@ impl TargetState {
             unobserved: None,
             reported_gaps: BTreeMap::new(),
             baselines: Baselines::default(),
+            prune_limit: PruneLimit::default(),
+            mass_removal: MassRemoval::default(),
             uncompared: BTreeSet::new(),
             replayed: BTreeSet::new(),
             watched: Arc::default(),
@@ -398,6 +409,8 @@ mod tests {
     fn config(encryption: Option<&str>) -> TargetConfig {
         TargetConfig {
             coordination: None,
+            prune_limit: None,
+            capture: std::sync::Arc::default(),
             key: TargetKey::new(
                 Namespace::new("team-a").unwrap(),
                 ObjectName::new("apps").unwrap(),

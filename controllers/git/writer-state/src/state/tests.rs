@@ -56,6 +56,8 @@ fn target(name: &str) -> TargetKey {
 fn config(name: &str) -> BranchMessage {
     BranchMessage::ConfigureTarget(Box::new(TargetConfig {
         coordination: None,
+        prune_limit: None,
+        capture: std::sync::Arc::default(),
         key: target(name),
         folder: FolderPath::new(name).unwrap(),
         window: CommitWindow {
@@ -121,6 +123,7 @@ fn delivery(to: &str, name: &str, version: u64, by: &str) -> BranchMessage {
         },
         author: author(by),
         recovered: None,
+        objection: None,
         owner: None,
     };
     // The simulation assigns the number on acceptance.
@@ -955,6 +958,7 @@ fn a_layout_is_dated_by_its_last_change_not_the_last_scan() {
         let commit = |digit: &str| CommitId::new(digit.repeat(40)).unwrap();
         let scan = FolderScan {
             stale_recipients: None,
+            unreadable_file: None,
             target: target("a"),
             commit: at.map(commit),
             state: FolderState::Accepted,

@@ -63,6 +63,11 @@ impl OpenWindow {
                 self.content_bytes -= entry.size();
                 let before = std::mem::replace(entry, delivery).change;
                 settle_operation(before.operation(), &mut entry.change);
+                if let (Change::Upsert { object: first, .. }, Change::Upsert { object, .. }) =
+                    (&before, &mut entry.change)
+                {
+                    *object = Arc::new(object.following(first));
+                }
                 accumulate_fields(&before, &mut entry.change);
             }
         }
@@ -149,11 +154,12 @@ impl BranchState {
     /// Takes a change from a watch, or one that is replayed from the journal.
     pub(super) fn take_delivery(&mut self, now: Now, accepted: Accepted, is_replayed: bool) {
         let Accepted { number, delivery } = &accepted;
-        // The history repeats a deletion that was accepted after the checkpoint, without its author.
+        // The history repeats a change that was accepted after the checkpoint, without its author.
         let is_repeated = delivery.recovered.is_some()
-            && self
-                .removals
-                .contains(&delivery.target, delivery.object_id());
+            && match &delivery.change {
+                Change::Remove { id, .. } => self.removals.contains(&delivery.target, id),
+                Change::Upsert { .. } => self.unpublished.is_repeated_edit(*number),
+            };
         if is_repeated || self.recovery.has_seen(delivery) {
             return self.settle_one(*number, &Outcome::NotAnEdit);
         }
@@ -205,7 +211,11 @@ impl BranchState {
     ) {
         let delivery = &accepted.delivery;
         let fits = self.window.as_ref().is_some_and(|window| {
-            window.author == delivery.author && window.target.key == delivery.target
+            // The state of a recovered edit may have the reverted values of the edit before it.
+            let may_revert = delivery.recovered.is_some()
+                && delivery.change.operation() != Operation::Delete
+                && window.positions.contains_key(delivery.object_id());
+            window.author == delivery.author && window.target.key == delivery.target && !may_revert
         });
         if !fits {
             self.close_window(now);

@@ -1,13 +1,15 @@
 //! Unpublished writes: drafts, and planned writes that wait to be pushed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use manifests::DecidedActions;
 use model::{
-    Author, Collection, CommitId, Delivery, Now, ResourceId, ServedType, Snapshot, TargetKey,
+    Author, Collection, CommitId, Delivery, Now, RefusalCode, ResourceId, ServedType, Snapshot,
+    TargetKey,
 };
 use serde::{Deserialize, Serialize};
+use status_store::UnwrittenKind;
 
 use super::BranchState;
 use super::changes::Outcome;
@@ -266,7 +268,14 @@ impl BranchState {
             return;
         }
         let bytes = snapshot.size() + self.settings.item_charge * (1 + snapshot.objects.len());
-        let base = self.applies.snapshot_base(&snapshot);
+        let mut base = self.applies.snapshot_base(&snapshot);
+        if let Some(base) = base
+            .as_mut()
+            .filter(|_| self.has_withheld_deletion(&snapshot))
+        {
+            // A sweep removes only what an inventory has.
+            base.inventories.clear();
+        }
         let kind = DraftKind::Resync(snapshot);
         let id = self.writes.new_id();
         self.writes.drafts.push_back(Arc::new(Draft {
@@ -280,11 +289,24 @@ impl BranchState {
         }));
     }
 
+    /// Returns whether a sweep would carry out a deletion that was withheld, as in a namespace that exists again.
+    fn has_withheld_deletion(&self, snapshot: &Snapshot) -> bool {
+        let live = BTreeSet::from_iter(snapshot.objects.iter().map(|it| it.id()));
+        let target = self.targets.get(&snapshot.target).into_iter();
+        target
+            .flat_map(|it| {
+                it.record
+                    .of_reason(UnwrittenKind::Deletion, RefusalCode::RemovalWithheld)
+            })
+            .filter_map(|entry| entry.refusal.object.as_ref())
+            .any(|id| snapshot.collection.holds(id) && !live.contains(id))
+    }
+
     /// Gives accepted changes their outcome, which takes them out of the journal.
     pub(super) fn settle(&mut self, numbers: Numbers, outcome: &Outcome) {
         for number in numbers.iter() {
             self.removals.forget(number);
-            self.unpublished_deletions.settle(number);
+            self.unpublished.settle(number);
             self.changes.finish(number, outcome);
         }
         self.release(Settled {
@@ -333,7 +355,7 @@ impl BranchState {
             DropReason::TargetGone | DropReason::TargetMissing | DropReason::PushRefused
         ) {
             for number in numbers.iter() {
-                self.unpublished_deletions.hold_until_snapshot(number);
+                self.unpublished.hold_until_snapshot(number);
             }
         }
         self.settle(numbers, &Outcome::Dropped(why));

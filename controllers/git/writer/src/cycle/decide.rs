@@ -6,6 +6,7 @@ use std::sync::Arc;
 use manifests::object_diff::DiffBase;
 use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome, Policy};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
+use planning::Doubt;
 use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
 use writer_state::applier::Findings;
@@ -15,7 +16,7 @@ use super::git_context::GitContext;
 use super::keep::Planned;
 use super::order::Cycle;
 use super::projection::CommitError;
-use super::recovered::changed_by_others;
+use super::recovered::{changed_by_others, skip_conflicts};
 use super::shared::{SharedEdits, SnapshotReducer};
 use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
@@ -63,27 +64,34 @@ impl Cycle<'_> {
             }
             _ => None,
         };
-        let (mut intents, mut findings) = match reduced {
-            Some((intent, findings)) => (vec![intent], findings),
-            None => (intents(draft, &kept), Findings::default()),
+        let (mut intents, mut findings, doubts) = match reduced {
+            Some((intent, findings, doubts)) => (vec![intent], findings, doubts),
+            None => (intents(draft, &kept), Findings::default(), Vec::new()),
         };
+        let conflicts = skip_conflicts(&mut self.history(), draft, &policy, &mut intents)?;
         let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
         let files = &snapshot.files;
-        let mut outcome = match target.coordination {
-            Some(_) => self.plan_shared(draft, files, &mut intents, &policy, &mut findings)?,
-            None => self.plan(files, &intents, &policy, &target.key, draft.closed_at)?,
-        };
+        let mut outcome = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
+        let withheld = self.withhold_removals(draft, &target, &outcome, &mut intents);
+        if !withheld.is_empty() {
+            outcome = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
+        }
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
         }
-        let details = super::details::details(draft, &mut outcome, &kept);
+        let mut details = super::details::details(draft, &mut outcome, &kept);
         let mut retained = retained(&outcome);
+        details.omitted.extend(conflicts);
+        withheld.report(&mut details, &mut retained);
         retained.extend(kept);
         retained.extend(findings.unswept.iter().cloned());
         let mut refused = refused(&outcome);
         refused.extend(unmerged);
         if target.coordination.is_some() && !refused.is_empty() {
+            findings
+                .refused_fields
+                .extend(SharedEdits::refused_fields(&mut intents, &outcome));
             let upserts = manifests::DecidedActions::capturing(&intents).upserts;
             let edited = upserts.iter().map(|object| object.id());
             findings.reappliable = self.git.folders.existing(
@@ -117,25 +125,25 @@ impl Cycle<'_> {
         }
     }
 
-    /// Plans a draft of a shared folder, and adds its refused fields to the findings.
-    fn plan_shared(
+    /// Plans a draft. The edits of a shared folder are also checked against earlier commits and refusals.
+    fn plan_draft(
         &mut self,
         draft: &Draft,
         files: &Files,
         intents: &mut [Intent],
+        doubts: &[Doubt],
         policy: &Policy,
-        findings: &mut Findings,
     ) -> Result<Outcome, CycleError> {
-        let key = draft.target_key();
-        let edits = SharedEdits::new(key, policy, &self.request, &self.outcome);
-        edits.recall_refusals(intents);
-        let mut outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
-        if edits.clear_refusals(&mut self.history(), intents, &outcome)? {
-            outcome = self.plan(files, intents, policy, key, draft.closed_at)?;
+        let (key, at) = (draft.target_key(), draft.closed_at);
+        if policy.sharing.is_some() {
+            let edits = SharedEdits::new(key, policy, &self.request, &self.outcome);
+            edits.recall_refusals(intents);
+            let outcome = self.plan(files, intents, doubts, policy, key, at)?;
+            if !edits.clear_refusals(&mut self.history(), intents, &outcome)? {
+                return Ok(outcome);
+            }
         }
-        let refused = SharedEdits::refused_fields(intents, &outcome);
-        findings.refused_fields.extend(refused);
-        Ok(outcome)
+        self.plan(files, intents, doubts, policy, key, at)
     }
 
     /// Returns the target's current settings, unless the name now belongs to a different target: a draft must never be
@@ -230,6 +238,7 @@ impl Cycle<'_> {
             state,
             layout,
             stale_recipients: None,
+            unreadable_file: None,
             removed: Vec::new(),
         };
         let files = match snapshot {
@@ -265,6 +274,7 @@ impl Cycle<'_> {
             FolderVerdict::Refused(issues) => FolderState::Refused(issues),
         };
         let mut scan = scan(state, Some(found.layout));
+        scan.unreadable_file = folder.unreadable_file();
         if let (Some(unobserved), Ok(folder)) =
             (self.request.unobserved.get(&target.key), folder.accept())
         {

@@ -67,6 +67,19 @@ pub trait Catalogs: Send + Sync {
         Ok(Vec::new())
     }
 
+    /// Returns the values from Secrets that an object may have got from its applier until the wall time `since`. May block.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be queried.
+    fn substituted_secrets(
+        &self,
+        _target: &TargetKey,
+        _owner: &model::ApplierOwner,
+        _since: model::Millis,
+    ) -> Result<model::applier::SubstitutedSecrets, String> {
+        Ok(model::applier::SubstitutedSecrets::default())
+    }
+
     /// Returns whether a namespace is gone or being deleted, or may be. May block.
     fn is_terminating(&self, _target: &TargetKey, _namespace: &model::Namespace) -> bool {
         false
@@ -393,6 +406,7 @@ pub fn policy_of(
     policy.placement = target.placement.clone();
     policy.kustomize = target.kustomize;
     policy.sharing = target.coordination.as_ref().map(|it| it.sharing.clone());
+    policy.capture = Arc::clone(&target.capture);
     policy.bootstrap = true;
     policy
 }

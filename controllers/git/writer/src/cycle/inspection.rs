@@ -33,6 +33,8 @@ pub struct Inspection {
     pub baselines: super::Baselines,
     base: Mutex<Option<Arc<Base>>>,
     default_branch: Mutex<Option<BranchName>>,
+    /// How often the remote's branches were listed, and the last list.
+    branches: Mutex<(u64, Vec<BranchName>)>,
     explanations: Mutex<BTreeMap<TargetKey, Arc<Explanations>>>,
 }
 
@@ -84,7 +86,18 @@ impl Inspection {
         lock(&self.default_branch).clone()
     }
 
+    /// Returns how often the remote's branches were listed, and whether the last list has this name.
+    pub fn find_branch(&self, name: &str) -> (u64, bool) {
+        let (lists, branches) = &*lock(&self.branches);
+        (*lists, branches.iter().any(|it| it.as_str() == name))
+    }
+
     pub(super) fn note_head(&self, advertisement: &repository::Advertisement) {
+        let mut branches = lock(&self.branches);
+        *branches = (
+            branches.0 + 1,
+            advertisement.branches.keys().cloned().collect(),
+        );
         if let repository::DefaultBranch::Found { branch, .. } = advertisement.default_branch() {
             *lock(&self.default_branch) = Some(branch);
         }

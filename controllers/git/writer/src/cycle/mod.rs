@@ -18,6 +18,7 @@ mod order;
 mod overwrite;
 mod plan;
 mod projection;
+mod prune_limit;
 mod publish;
 mod pull_request;
 mod recovered;

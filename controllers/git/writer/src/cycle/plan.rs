@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 
 use manifests::object_diff::DiffBase;
 use manifests::{EncryptionContext, Intent, Mode, Outcome, Policy};
-use model::{DesiredObject, FileTree, Files, Namespace, Now, ServedType, TargetKey, TypeId};
-use planning::Planner;
+use model::applier::SubstitutedSecrets;
+use model::{
+    ApplierOwner, DesiredObject, FileTree, Files, Namespace, Now, ServedType, TargetKey, TypeId,
+};
+use planning::{Doubt, Planner};
 use rand::Rng as _;
 
 use super::cycle_error::from_plan;
@@ -19,6 +22,7 @@ impl Cycle<'_> {
         &mut self,
         files: &Files,
         intents: &[Intent],
+        doubts: &[Doubt],
         policy: &Policy,
         target: &TargetKey,
         at: Now,
@@ -35,6 +39,7 @@ impl Cycle<'_> {
         let mut lookups = Lookups {
             catalogs: git.catalogs.as_ref(),
             target,
+            at,
             unconvertible: &mut self.unconvertible,
         };
         let planner = Planner {
@@ -46,6 +51,7 @@ impl Cycle<'_> {
                 now: at.wall,
             }),
             cluster: Some(&mut lookups),
+            doubts: doubts.to_vec(),
             ..Planner::new(folder, tree)
         };
         let plan = planner.plan(intents, policy).map_err(from_plan)?;
@@ -64,6 +70,7 @@ impl Cycle<'_> {
 struct Lookups<'a> {
     catalogs: &'a dyn Catalogs,
     target: &'a TargetKey,
+    at: Now,
     unconvertible: &'a mut BTreeSet<(TargetKey, TypeId)>,
 }
 
@@ -86,6 +93,11 @@ impl planning::Cluster for Lookups<'_> {
         self.list(served, namespace, None).inspect_err(|error| {
             tracing::warn!(%target, "cannot list HorizontalPodAutoscalers, so replica counts without a field manager are not written: {error}");
         })
+    }
+
+    fn substituted_secrets(&mut self, owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
+        self.catalogs
+            .substituted_secrets(self.target, owner, self.at.wall)
     }
 
     fn convert(

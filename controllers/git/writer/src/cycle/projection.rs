@@ -110,6 +110,7 @@ impl Cycle<'_> {
         let outcome = self.plan(
             &snapshot.files,
             &intents,
+            &[],
             &policy,
             &write.target.key,
             write.closed_at,
@@ -120,7 +121,17 @@ impl Cycle<'_> {
                 .iter()
                 .filter(|it| matches!(it.decision, manifests::Decision::LeftOut { .. }));
             let omitted = left_out.filter_map(|it| outcome.differences.omitted.get(&it.id));
-            outcome.refusals().chain(omitted).cloned().collect()
+            let guarded = outcome
+                .differences
+                .omitted
+                .values()
+                .filter(|it| it.code == model::RefusalCode::SubstitutedSecret);
+            outcome
+                .refusals()
+                .chain(omitted)
+                .chain(guarded)
+                .cloned()
+                .collect()
         } else {
             outcome.folder.issues().to_vec()
         };

@@ -584,6 +584,11 @@ impl BranchActor {
             } => {
                 tracing::warn!(%branch, %target, %object, "not writing a removal, because {cause}");
             }
+            Occurrence::MassRemoval {
+                target, removed, ..
+            } => {
+                tracing::warn!(%branch, %target, removed, "removed most documents of the folder");
+            }
             Occurrence::ControllerOwned { target, objects } => {
                 tracing::warn!(%branch, %target, documents = objects.len(), "not updating documents whose objects a controller owns");
             }

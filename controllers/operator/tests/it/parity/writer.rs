@@ -222,6 +222,7 @@ async fn send_intent(
         change,
         author: Author::Operator,
         recovered: None,
+        objection: None,
         owner: None,
     };
     match intent {
@@ -263,6 +264,8 @@ async fn send_intent(
 fn config(at: usize, policy: &Policy) -> TargetConfig {
     TargetConfig {
         coordination: None,
+        prune_limit: None,
+        capture: std::sync::Arc::default(),
         key: target(at),
         folder: FolderPath::new(&format!("{}/{FOLDER}", home(at))).unwrap(),
         window: CommitWindow {

@@ -53,6 +53,23 @@ fn a_folder_stays_shared_without_its_applier_until_the_spec_says_none() {
 }
 
 #[test]
+fn a_target_that_captures_edits_needs_no_applier_and_still_finds_one() {
+    for (observed, applied_by, has_no_applier) in [
+        (new(), "None", true),
+        (finding(ApplierState::Unreadable), "Auto", true),
+        (finding(ApplierState::Applying), "Auto", false),
+    ] {
+        let spec = json!({"spec": {"capture": "Edits", "appliedBy": applied_by}});
+        let observed = with_subject(observed, |it| {
+            it.object = target("team-a/apps", "apps", spec)
+        });
+        let config = crate::git_target::coordination::config(&observed).unwrap();
+        assert_eq!(config.sharing.has_no_applier, has_no_applier);
+        assert!(decision(&observed).status.sharing.is_some());
+    }
+}
+
+#[test]
 fn an_applier_that_cannot_be_read_is_reported_once_and_changes_nothing() {
     let unreadable = finding(ApplierState::Unreadable);
     assert_eq!(decision(&unreadable).mirror, Mirror::Unchanged);

@@ -14,6 +14,7 @@ mod secrets;
 mod shared_folder;
 mod suite_admission;
 mod user;
+mod warnings;
 
 use e2e::env::EnvOptions;
 

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Override;
+use super::client::SECRET;
 use super::folder::{Folder, Options, mirrored_types};
 use super::suite::Suite;
 use super::tree::{PATH, Tree};
@@ -39,4 +40,32 @@ pub(super) fn a_mirror_into_another_repository_gets_every_write_of_the_applier(
     wait_mirrored();
     folder.wait_applied_by("None");
     assert_eq!(folder.warnings().unwrap(), [""; 0]);
+
+    let kinds = suite.applier.kinds();
+    if kinds.tool == "Flux" {
+        let password = "campanula-password-20af";
+        suite.client.create(
+            SECRET,
+            kinds.namespace,
+            &name,
+            json!({"stringData": {"PASSWORD": password}}),
+        );
+        let post_build = json!({"substituteFrom": [{"kind": "Secret", "name": name}]});
+        suite.client.patch(
+            &folder.applier_path(),
+            json!({"spec": {"postBuild": post_build}}),
+        );
+        folder.push_unnoticed(|documents| documents["web"]["data"]["color"] = json!("${PASSWORD}"));
+        folder.fetch_and_apply();
+        folder.wait_live("prod-web", "color", password);
+        folder.wait_condition(
+            &folder.target_path(),
+            "InSync",
+            "False",
+            "ChangesNotWritten",
+        );
+        let mut scanner = crate::leak_scanner::LeakScanner::default();
+        scanner.add(password);
+        scanner.check_objects(backup.path());
+    }
 }

@@ -23,7 +23,7 @@ use super::suite::{Permit, Suite};
 use super::tree::{PATH, SUPPLIED_LABEL, Tree};
 
 /// The author of foreign commits.
-const COLLEAGUE: &str = "Second Person";
+pub(super) const COLLEAGUE: &str = "Second Person";
 /// How long nothing may happen before a folder counts as settled: longer than a commit window, the wait for an
 /// author and the push interval together.
 pub(super) const QUIET: Duration = Duration::from_secs(6);

@@ -21,6 +21,8 @@ mod secrets;
 mod suite;
 mod suite_argocd;
 mod suite_flux;
+mod suite_team;
+mod team;
 mod tracking;
 mod transformations;
 mod tree;
@@ -58,6 +60,9 @@ trait Applier: Send + Sync {
     /// Returns the merge patch that turns the applier's own schedule on or off.
     fn switch(&self, automatic: bool) -> Value;
 
+    /// Deploys as a person does with the applier's own command line.
+    fn deploy(&self, folder: &Folder, what: Deploy);
+
     fn is_automatic(&self, applier: &Value) -> bool;
 
     /// Returns whether an apply that somebody requested can be running.
@@ -71,6 +76,17 @@ trait Applier: Send + Sync {
 
     /// Lets the applier delete and recreate the object of this document when it cannot be patched.
     fn allow_replacement(&self, folder: &Folder, document: &mut Value);
+}
+
+/// What a person deploys. The applier stays there until the next request.
+#[derive(Clone, Copy)]
+enum Deploy<'a> {
+    /// An earlier commit.
+    Commit(&'a str),
+    /// Only this ConfigMap of the tip. Flux cannot select, and applies nothing.
+    Only(&'a str),
+    /// The tip, and every later commit.
+    Branch,
 }
 
 /// A change that an applier's own spec makes to what the folder renders.

@@ -29,6 +29,15 @@ pub(super) fn a_push_and_an_edit_during_downtime_both_survive(suite: &'static Su
     let sizes = folder.values_in_git("web", "size");
     assert_eq!(sizes, ["small", "stopped", "killed"]);
     assert_eq!(folder.our_commits().len(), 2);
+
+    // Only the watch history shows that a user removed a field.
+    suite.env().kill_operator();
+    suite
+        .client
+        .patch(&folder.config_map("web"), json!({"data": {"size": null}}));
+    suite.start_operator(true).unwrap();
+    folder.wait_equal();
+    folder.assert_data("web", json!({"color": "killed"}));
 }
 
 pub(super) fn an_object_deleted_during_downtime_is_not_applied_again(suite: &'static Suite) {

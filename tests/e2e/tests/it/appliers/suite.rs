@@ -35,7 +35,7 @@ pub(super) struct Suite {
     pub(super) admission: Admission,
     /// The user name of the operator.
     pub(super) operator_user: String,
-    env: Mutex<TestEnv>,
+    pub(super) env: Mutex<TestEnv>,
     permits: RwLock<()>,
     receiver_port: u16,
     receiver_path: String,
@@ -54,14 +54,19 @@ pub(super) enum Permit {
 
 impl Suite {
     /// Starts everything. `access` is the applier's key in the chart's `applierAccess`.
-    pub(super) fn start(access: &str, install: impl FnOnce(&TestEnv) -> Box<dyn Applier>) -> Self {
+    ///
+    /// Argo CD prunes in the foreground, so `controllers` must include the garbage collector.
+    pub(super) fn start(
+        access: &str,
+        controllers: Controllers,
+        install: impl FnOnce(&TestEnv) -> Box<dyn Applier>,
+    ) -> Self {
         let receiver_port = ports::free().unwrap();
         let address = format!("127.0.0.1:{receiver_port}");
         let grant = json!({"consumerNamespaces": {"from": "All"}, "applierNamespaces": ["*"]});
         let sources = json!({"consumerNamespaces": {"from": "All"}, "sourceNamespaces": ["*"]});
         let mut options = EnvOptions {
-            // Argo CD prunes in the foreground, which needs the garbage collector.
-            control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
+            control_plane: ControlPlane::builder().controllers(controllers),
             values: json!({
                 "applierAccess": {access: true},
                 "kubeProvider": {"allowedApplierClaims": [grant], "allowedGitTargets": [sources]},

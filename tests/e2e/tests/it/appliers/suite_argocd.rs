@@ -11,14 +11,14 @@ use e2e::chart::overlay;
 use e2e::env::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
 use testkit::appliers::ArgoCd;
-use testkit::{Person, Tool, Tools, network, wait};
+use testkit::{Controllers, Person, Tool, Tools, network, wait};
 
 use super::client::{Resource, SECRET, USER};
 use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
 use super::suite::Suite;
 use super::tree::PATH;
-use super::{Applier, Kinds, Override, pull, tracking};
+use super::{Applier, Deploy, Kinds, Override, pull, tracking};
 
 const NAMESPACE: &str = ArgoCd::NAMESPACE;
 const API_VERSION: &str = "argoproj.io/v1alpha1";
@@ -34,12 +34,14 @@ const KINDS: Kinds = Kinds {
 
 static ARGO_CD: OnceLock<ArgoCd> = OnceLock::new();
 
-static SUITE: LazyLock<Suite> = LazyLock::new(|| {
+static SUITE: LazyLock<Suite> = LazyLock::new(|| start(Controllers::Cluster));
+
+pub(super) fn start(controllers: Controllers) -> Suite {
     use Tool::{Etcd, KubeApiserver, KubeControllerManager, Kubectl};
     Tools::ensure(&[Etcd, KubeApiserver, KubeControllerManager, Kubectl]).unwrap();
     ArgoCd::prepare().unwrap();
     network::isolate().unwrap();
-    Suite::start("argocd", |env| {
+    Suite::start("argocd", controllers, |env| {
         let argocd = ARGO_CD.get_or_init(|| ArgoCd::start(&env.control_plane).unwrap());
         let url = format!("http://{}", env.git.address());
         let data =
@@ -48,7 +50,7 @@ static SUITE: LazyLock<Suite> = LazyLock::new(|| {
         env.admin.apply_all(&[credential]).unwrap();
         Box::new(argocd)
     })
-});
+}
 
 super::common_tests!(ignore = "suite argocd");
 super::tests! { ignore = "suite argocd";
@@ -145,6 +147,32 @@ impl Applier for &'static ArgoCd {
 
     fn switch(&self, automatic: bool) -> Value {
         json!({"spec": {"syncPolicy": {"automated": {"enabled": automatic}}}})
+    }
+
+    fn deploy(&self, folder: &Folder, what: Deploy) {
+        let (client, path) = (&folder.suite.client, folder.applier_path());
+        client.patch(&path, self.switch(matches!(what, Deploy::Branch)));
+        let mut sync = match what {
+            Deploy::Commit(commit) => json!({"revision": commit}),
+            Deploy::Only(name) => {
+                json!({"revision": folder.tip(), "resources": [{"kind": "ConfigMap", "name": name}]})
+            }
+            Deploy::Branch => json!({"revision": folder.tip(), "prune": true}),
+        };
+        folder.wait("the request for a sync", || {
+            let application = folder.applier();
+            // Argo CD's own API also turns a request down while another sync runs.
+            if self.is_requested(&application) {
+                return Ok(());
+            }
+            sync["syncOptions"] = application["spec"]["syncPolicy"]["syncOptions"].clone();
+            let patch = json!({
+                "metadata": {"resourceVersion": application["metadata"]["resourceVersion"]},
+                "operation": {"initiatedBy": {"username": USER}, "sync": sync},
+                "status": {"operationState": null},
+            });
+            client.try_patch(&path, patch)
+        });
     }
 
     fn is_automatic(&self, applier: &Value) -> bool {

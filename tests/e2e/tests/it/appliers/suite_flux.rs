@@ -7,6 +7,7 @@ use anyhow::ensure;
 use e2e::chart::overlay;
 use e2e::env::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
+use testkit::Controllers;
 use testkit::appliers::Flux;
 
 use super::client::{Resource, SECRET, USER};
@@ -14,7 +15,7 @@ use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
 use super::suite::Suite;
 use super::tree::PATH;
-use super::{Applier, Kinds, Override, flux_builds, pull, secrets, transformations};
+use super::{Applier, Deploy, Kinds, Override, flux_builds, pull, secrets, transformations};
 
 const NAMESPACE: &str = Flux::NAMESPACE;
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
@@ -36,11 +37,13 @@ const KINDS: Kinds = Kinds {
     namespace: NAMESPACE,
 };
 
-static SUITE: LazyLock<Suite> = LazyLock::new(|| {
-    Suite::start("flux", |env| {
+static SUITE: LazyLock<Suite> = LazyLock::new(|| start(Controllers::Cluster));
+
+pub(super) fn start(controllers: Controllers) -> Suite {
+    Suite::start("flux", controllers, |env| {
         Box::new(Flux::start(&env.control_plane).unwrap())
     })
-});
+}
 
 super::common_tests!(ignore = "suite flux");
 super::tests! { ignore = "suite flux";
@@ -132,6 +135,20 @@ impl Applier for Flux {
 
     fn switch(&self, automatic: bool) -> Value {
         json!({"spec": {"suspend": !automatic}})
+    }
+
+    fn deploy(&self, folder: &Folder, what: Deploy) {
+        let (commit, automatic) = match what {
+            Deploy::Commit(commit) => (Some(commit), true),
+            Deploy::Only(_) => (None, false),
+            Deploy::Branch => (None, true),
+        };
+        let (client, source) = (
+            &folder.suite.client,
+            GIT_REPOSITORY.path(NAMESPACE, &folder.name),
+        );
+        client.patch(&source, json!({"spec": {"ref": {"commit": commit}}}));
+        client.patch(&folder.applier_path(), self.switch(automatic));
     }
 
     fn is_automatic(&self, applier: &Value) -> bool {

@@ -20,14 +20,7 @@ pub(super) struct Tree {
 
 impl Tree {
     pub(super) fn read(repository: &Repository, commit: &str) -> Result<Self> {
-        // One process for all files; each line is `COMMIT:PATH`, a NUL, and the text.
-        let pattern = format!("{PATH}/*.yaml");
-        let lines = repository.git(&["grep", "-z", "-e", "", commit, "--", &pattern])?;
-        let mut files = BTreeMap::<&str, String>::new();
-        for (name, text) in lines.lines().filter_map(|line| line.split_once('\0')) {
-            let file = files.entry(&name[commit.len() + 1..]).or_default();
-            file.extend([text, "\n"]);
-        }
+        let files = read_files(repository, commit, &format!("{PATH}/*.yaml"))?;
         let mut tree = Self::default();
         for (path, text) in files {
             let file = path.rsplit('/').next().unwrap();
@@ -80,6 +73,24 @@ impl Tree {
         }
         Ok(())
     }
+}
+
+/// Returns the text of a commit's files that match a pathspec and are not empty.
+pub(super) fn read_files(
+    repository: &Repository,
+    commit: &str,
+    pattern: &str,
+) -> Result<BTreeMap<String, String>> {
+    // One process for all files; each line is `COMMIT:PATH`, a NUL, and the text.
+    let lines = repository.git(&["grep", "-z", "-e", "", commit, "--", pattern])?;
+    let mut files = BTreeMap::<String, String>::new();
+    for (name, text) in lines.lines().filter_map(|line| line.split_once('\0')) {
+        let file = files
+            .entry(name[commit.len() + 1..].to_owned())
+            .or_default();
+        file.extend([text, "\n"]);
+    }
+    Ok(files)
 }
 
 /// The label that the kustomization of a test folder adds to every object.

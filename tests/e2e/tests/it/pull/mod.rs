@@ -138,3 +138,27 @@ fn the_operators_binary_pulls_and_compares_as_the_plugin_does() {
     assert!(printed.0.contains("tier: front"), "{printed:?}");
     assert_eq!(printed.0, shop.cli.run("diff apps", 1).0);
 }
+
+#[test]
+fn pull_keeps_a_commit_that_kubectl_has_not_applied() {
+    const FILE: &str = "apps/web.yaml";
+    let shop = Shop::start();
+    let blue = serde_yaml::to_string(&config_map("web")).unwrap();
+    shop.admin
+        .run_with_input(&["apply", "--validate=false", "-f", "-"], &blue)
+        .unwrap();
+    for color in ["blue", "green"] {
+        shop.repository
+            .write(FILE, blue.replace("blue", color))
+            .unwrap();
+        shop.commit();
+    }
+    shop.kubectl("label configmap web tier=front");
+    let (_, remarks) = shop.cli.run("pull apps", 0);
+    assert!(remarks.contains("Git may be ahead"), "{remarks}");
+    let text = shop.read(FILE);
+    assert!(
+        text.contains("green") && text.contains("tier: front"),
+        "{text}"
+    );
+}

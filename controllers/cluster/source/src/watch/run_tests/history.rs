@@ -13,7 +13,7 @@ fn terminating(name: &str, version: u64) -> WatchEvent {
     WatchEvent::Modified(object)
 }
 
-fn from(published: u64) -> ResumePoint {
+pub(super) fn from(published: u64) -> ResumePoint {
     ResumePoint {
         collection: Collection {
             type_id: TypeId::new("", "configmaps"),
@@ -29,7 +29,7 @@ fn from(published: u64) -> ResumePoint {
 
 impl WatchFixture {
     /// Returns what the branch gets before the watch is idle.
-    async fn delivered(&mut self) -> Vec<String> {
+    pub(super) async fn delivered(&mut self) -> Vec<String> {
         tokio::time::sleep(Duration::from_secs(20)).await;
         std::iter::from_fn(|| self.received.try_recv().ok()).collect()
     }

@@ -214,6 +214,18 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
     }
 }
 
+/// Several builds give the object, and nothing says which of them the cluster runs.
+pub(crate) fn environments(id: &ResourceId, roots: &[&str]) -> Refusal {
+    Refusal {
+        scope: RefusalScope::Object,
+        message: format!(
+            "several builds give {id}, and it is not known which one this cluster runs: {}",
+            roots.join(", ")
+        ),
+        ..ambiguous(id, &[])
+    }
+}
+
 /// A folder that is to be built would get a file that nothing builds.
 pub(crate) fn unrendered(id: &ResourceId, path: &RepoPath, root: &FolderPath) -> Refusal {
     Refusal {

@@ -16,6 +16,17 @@ pub(crate) use builds::*;
 use kustomize::fidelity::Divergence;
 pub(crate) use omitted::*;
 
+/// The object has no document, unless it is in the file of this report.
+pub(crate) fn unreadable_file(id: &ResourceId, file: Refusal) -> Refusal {
+    Refusal {
+        issue: None,
+        scope: RefusalScope::Object,
+        object: Some(id.clone()),
+        message: format!("the document of {id} may be in a file that cannot be read"),
+        ..file
+    }
+}
+
 /// The object must be encrypted, and nothing can encrypt it.
 pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal {
     Refusal {

@@ -19,6 +19,16 @@ pub(crate) fn left_out(
     )
 }
 
+pub(crate) fn no_document(id: &ResourceId, why: &Omission) -> Refusal {
+    omitted(
+        id,
+        RefusalCode::NoDocument,
+        None,
+        format!("{id} is not written: {why}"),
+        &why.remedy(),
+    )
+}
+
 pub(crate) fn substituted(id: &ResourceId, path: &RepoPath) -> Refusal {
     omitted(
         id,

@@ -99,14 +99,21 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::FirstFinalizer
         | RefusalCode::AutoscalersUnknown
         | RefusalCode::ClusterGenerated => Some("unwritten changes"),
+        RefusalCode::NoDocument | RefusalCode::UnreadableFile => Some("owned folders"),
         RefusalCode::ParentNotMerged => Some("pull requests"),
         RefusalCode::ControllerOwned
         | RefusalCode::Leftover
+        | RefusalCode::MissingField
+        | RefusalCode::GitMayBeAhead
+        | RefusalCode::SubstitutedSecret
         | RefusalCode::Malformed
         | RefusalCode::RemovalWithheld
         | RefusalCode::HistoryUnavailable
         | RefusalCode::Suspended
         | RefusalCode::DocumentChanged
+        | RefusalCode::UnknownEditor
+        | RefusalCode::NotApplied
+        | RefusalCode::PruneLimitExceeded
         | RefusalCode::RecordTruncated => Some("the branch writer"),
         RefusalCode::UnknownType => Some("the offline commands"),
         RefusalCode::NamespaceNotAuthorized

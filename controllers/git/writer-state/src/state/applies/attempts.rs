@@ -387,7 +387,7 @@ impl Applier {
             (self.base, self.next_base) = (Some(oldest.clone()), None);
         }
         if !self.edits.is_empty() {
-            self.exposed_until = now.monotonic + super::events::UNFENCED;
+            self.exposed_until = now.monotonic + super::writers::UNFENCED;
         }
         self.windows.push_back(Window {
             facts,

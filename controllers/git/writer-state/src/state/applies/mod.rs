@@ -3,16 +3,23 @@
 //! [`attempts`] runs the phases of an apply, [`events`] decides which watch events are edits, [`snapshots`] keeps a
 //! snapshot from undoing unapplied commits, [`outage`] applies while pushes fail, and [`view`] publishes the state.
 //! [`observed`] follows what appliers do on their own. A folder without a claim has the same state as one with a claim, and never starts an attempt.
+//! [`by_hand`] is for a folder without any applier, and [`round_trips`] checks that reverted edits return.
 //!
 //! [`Applies`] changes nothing but itself. It returns what the branch must do, and [`super::sharing`] does that.
 
 mod attempts;
+mod by_hand;
+mod edits;
 mod events;
 mod observed;
+mod orphans;
 mod outage;
 mod overflow;
+mod parked;
+mod round_trips;
 mod snapshots;
 mod view;
+mod writers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -23,9 +30,11 @@ use super::{Targets, WriteId, WriteQueue};
 use crate::applier::{AppliedRevision, Coordination, HistoryQueries, OperationFacts, RangeQuery};
 use crate::cycle::CycleOutcome;
 use crate::effect::Occurrence;
-use events::Parked;
-pub(super) use events::{Admission, Classified, Decision, Released};
+use crate::message::TargetConfig;
+pub(super) use events::{Admission, Classified, Decision};
 use observed::Observed;
+use parked::Parked;
+pub(super) use parked::Released;
 
 /// How long an applier is remembered after its last target, so that its hand-back can ask for a flush.
 const LINGER: Millis = 60_000;
@@ -71,6 +80,7 @@ pub(super) struct Requests {
     pub(super) ls_remote: bool,
     /// Collections that need a fresh snapshot.
     pub(super) resyncs: Vec<(TargetKey, Collection)>,
+    pub(super) reports: Vec<(TargetKey, status_store::Unwritten)>,
 }
 
 impl Requests {
@@ -114,6 +124,8 @@ struct Applier {
     /// One for each target.
     observed: BTreeMap<TargetKey, Observed>,
     is_unclaimed: bool,
+    /// Set while the folder has no applier.
+    by_hand: Option<by_hand::ByHand>,
     /// Whether the first base was the tip, for lack of an applier that names its commit.
     is_base_assumed: bool,
     known_since: Millis,
@@ -320,7 +332,8 @@ impl Applies {
 
     /// Returns whether the folder is shared and its appliers have applied the commits of others.
     pub(super) fn has_caught_up(&self, target: &TargetKey) -> bool {
-        self.get(target).is_some_and(|it| !it.is_git_ahead())
+        self.get(target)
+            .is_some_and(|it| it.by_hand.is_none() && !it.is_git_ahead())
     }
 
     /// Returns whether a snapshot was compared with an older commit, and the newer ones are not applied yet.
@@ -397,10 +410,10 @@ impl Applies {
     pub(super) fn configure_target(
         &mut self,
         now: Millis,
-        target: &TargetKey,
+        config: &TargetConfig,
         coordination: &Coordination,
     ) {
-        let recorded = &coordination.recorded;
+        let (target, recorded) = (&config.key, &coordination.recorded);
         let new = || Applier {
             known_since: now,
             is_unclaimed: coordination.claim.is_none(),
@@ -427,10 +440,11 @@ impl Applies {
         applier.unused_since = None;
         if applier.targets.insert(target.clone()) {
             applier.due.add(Reasons::CONVERGE);
-            applier
-                .observed
-                .insert(target.clone(), Observed::new(recorded));
         }
+        let observed = applier.observed.entry(target.clone());
+        observed.or_insert_with(|| Observed::new(recorded)).capture = config.capture.clone();
+        let by_hand = applier.by_hand.take().unwrap_or_default();
+        applier.by_hand = coordination.sharing.has_no_applier.then_some(by_hand);
     }
 
     /// Takes a target from its applier. Its parked changes must have been released.
@@ -481,6 +495,11 @@ impl Applies {
         }
         tips.push(tip);
         for applier in self.all_mut() {
+            for (target, observed) in &mut applier.observed {
+                for id in outcome.changed_by_others.get(target).into_iter().flatten() {
+                    observed.round_trips.forget(id);
+                }
+            }
             if is_foreign {
                 applier.due.add(Reasons::FOREIGN);
                 if let Some(retry) = &mut applier.retry {
@@ -500,6 +519,10 @@ impl Applies {
 
     /// Notes that a write is on the remote, or needs no commit after all.
     pub(super) fn note_write_settled(&mut self, write: WriteId, is_published: bool) {
+        let position = is_published.then_some(self.tips.newest);
+        for observed in self.all_mut().flat_map(|it| it.observed.values_mut()) {
+            observed.round_trips.note_settled(write, position);
+        }
         for applier in self.appliers.values_mut() {
             if let Some(reasons) = applier.after_push.remove(&write).filter(|_| is_published) {
                 applier.due.add(reasons);

@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use model::observation::{ApplierState, Attempt, Observation, Reading};
 use model::{
-    ApplierOwner, Change, Collection, CommitId, Delivery, Millis, Namespace, Now, ResourceId,
-    Snapshot, TargetKey, Writer,
+    ApplierOwner, Change, Collection, CommitId, Delivery, Millis, Now, ResourceId, Snapshot,
+    TargetKey, Writer,
 };
 use status_store::{Leftover, ReadRequest};
 
-use super::events::UNFENCED;
 use super::overflow::Overflow;
+use super::round_trips::RoundTrips;
+use super::writers::UNFENCED;
 use super::{Applier, Applies, BranchFacts, Reasons, Requests, Tips};
 use crate::applier::{OperationFacts, RecordedState, SnapshotBase};
 use crate::cycle::CycleOutcome;
@@ -31,7 +32,6 @@ pub(super) struct Observed {
     pub(super) answered: u64,
     /// What is to be read, each with the number of its last request.
     wanted_appliers: BTreeMap<Option<ApplierOwner>, u64>,
-    wanted_namespaces: BTreeMap<Namespace, u64>,
     appliers: BTreeMap<ApplierOwner, Seen>,
     /// Collections whose snapshots were planned without an answer, and so removed nothing.
     pub(super) overdue: BTreeSet<Collection>,
@@ -42,6 +42,10 @@ pub(super) struct Observed {
     pub(super) left_out: BTreeMap<ResourceId, ApplierOwner>,
     /// Objects that an applier has created, until the Git job has looked for their documents.
     pub(super) unchecked: BTreeMap<ResourceId, ApplierOwner>,
+    /// Objects that the last snapshot has left out, because a change of theirs was parked.
+    pub(super) skipped: BTreeSet<ResourceId>,
+    pub(super) round_trips: RoundTrips,
+    pub(super) capture: Arc<model::Capture>,
 }
 
 /// What is known about one applier.
@@ -74,6 +78,8 @@ struct Window {
 pub(super) struct Evidence {
     /// Whether its appliers have been read at rest, so that the rest is final.
     pub(super) is_complete: bool,
+    /// Whether its author is an editor, so that it waits for no running apply. An applier may have such a name too.
+    pub(super) is_editors: bool,
     /// The commits that may have caused it; `None` if no apply can have.
     pub(super) facts: Option<OperationFacts>,
     pub(super) since: Vec<CommitId>,
@@ -92,32 +98,22 @@ impl Observed {
     }
 
     /// Asks for a read of an object's applier, or of all appliers if it names none.
-    pub(super) fn want(
-        &mut self,
-        number: u64,
-        owner: Option<&ApplierOwner>,
-        namespace: Option<&Namespace>,
-    ) {
+    pub(super) fn want(&mut self, number: u64, owner: Option<&ApplierOwner>) {
         self.request = number;
         let owner = owner.filter(|owner| owner.kind().is_some());
         self.wanted_appliers.insert(owner.cloned(), number);
-        self.wanted_namespaces
-            .extend(namespace.map(|namespace| (namespace.clone(), number)));
     }
 
     pub(super) fn read_request(&self) -> ReadRequest {
         ReadRequest {
             number: self.request,
             appliers: self.wanted_appliers.keys().cloned().collect(),
-            namespaces: self.wanted_namespaces.keys().cloned().collect(),
         }
     }
 
     fn take(&mut self, now: Millis, observation: Observation) {
         self.answered = self.answered.max(observation.request);
         self.wanted_appliers
-            .retain(|_, number| *number > observation.request);
-        self.wanted_namespaces
             .retain(|_, number| *number > observation.request);
         let fences = observation.fences.into_iter();
         let fences = fences.filter_map(|(collection, at)| Some((collection, at.parse().ok()?)));
@@ -178,22 +174,27 @@ impl Observed {
         all.filter(|(_, seen)| seen.reading.state == ApplierState::Applying)
     }
 
+    /// Returns whether an applier applies the folder from this repository.
+    pub(super) fn is_applied(&self) -> bool {
+        self.applying().next().is_some()
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.appliers.values().any(|seen| seen.reading.is_running)
+    }
+
+    /// Returns the position of the oldest commit that the appliers have applied, if all of them rest at a known one.
+    fn resting_position(&self, tips: &Tips) -> Option<u64> {
+        let readings = self.applying().map(|(_, seen)| &seen.reading);
+        let positions =
+            readings.map(|it| tips.position(it.applied.as_ref().filter(|_| !it.is_running)?));
+        positions.min().flatten()
+    }
+
     /// Adds the latest readings to the evidence about a removal that arrived before them.
-    pub(super) fn weigh(
-        &self,
-        delivery: &Delivery,
-        arrived: Millis,
-        terminating: &[Namespace],
-        evidence: &mut Evidence,
-    ) {
+    pub(super) fn weigh(&self, delivery: &Delivery, arrived: Millis, evidence: &mut Evidence) {
         let appliers = self.responsible(delivery.applier());
         let is_deletion = matches!(delivery.change, Change::Remove { .. });
-        let namespace = delivery.object_id().namespace.as_ref();
-        if let Some(namespace) = namespace.filter(|it| is_deletion && terminating.contains(it)) {
-            evidence
-                .objection
-                .get_or_insert_with(|| format!("namespace {namespace} is being deleted"));
-        }
         // Appliers delete only what they have applied.
         let is_applied = !delivery.writer.is_user();
         let is_running = is_applied && appliers.iter().any(|(_, seen)| seen.reading.is_running);
@@ -207,7 +208,7 @@ impl Observed {
         if delivery.writer != Writer::UnknownMigration {
             evidence.objection = evidence.objection.take().or(objection);
         }
-        evidence.is_complete = !is_running;
+        evidence.is_complete = !is_running || evidence.is_editors;
         if !evidence.is_complete || !is_applied {
             return;
         }
@@ -217,6 +218,13 @@ impl Observed {
                 delivery.change.resource_version(),
                 arrived,
             );
+            if seen.reading.is_running && window.is_none() {
+                evidence
+                    .facts
+                    .get_or_insert_default()
+                    .add(seen.running.clone());
+                continue;
+            }
             let current = OperationFacts {
                 attempted: seen.ended.commits.clone(),
                 force: seen.reading.force,
@@ -405,7 +413,7 @@ impl Applies {
         &mut self,
         now: Now,
         target: &TargetKey,
-        mut observation: Observation,
+        observation: Observation,
         targets: &Targets,
     ) -> Requests {
         let mut requests = Requests::default();
@@ -429,7 +437,6 @@ impl Applies {
                 .values()
                 .all(|seen| seen.applied.as_ref() != Some(&commit))
         });
-        let terminating = std::mem::take(&mut observation.terminating);
         let returned = observed.forget_left_out(&observation);
         observed.take(now.monotonic, observation);
         let collections = targets
@@ -449,7 +456,7 @@ impl Applies {
             .iter_mut()
             .filter(|parked| parked.target() == target)
         {
-            parked.weigh(observed, &terminating);
+            parked.weigh(observed);
         }
         let has_no_base = applier.base.is_none() && (applier.is_unclaimed || applier.is_unverified);
         if let Some(applied) = observed
@@ -458,6 +465,17 @@ impl Applies {
             && (std::mem::take(&mut applier.is_base_assumed) || has_no_base)
         {
             (applier.base, applier.is_unverified) = (Some(applied), true);
+        }
+        let appliers = self
+            .appliers
+            .values_mut()
+            .chain(self.unclaimed.get_mut(target));
+        for observed in appliers.filter_map(|it| it.observed.get_mut(target)) {
+            let applied = observed.resting_position(&self.tips);
+            let entries = observed.round_trips.note_applied(now, applied).into_iter();
+            requests
+                .reports
+                .extend(entries.map(|it| (target.clone(), it)));
         }
         requests
     }
@@ -482,6 +500,10 @@ impl Applies {
             tips.newest_foreign = tips.newest;
         }
         for applier in self.unclaimed.values_mut() {
+            // A proposed commit is not expected to be applied.
+            for observed in applier.observed.values_mut() {
+                observed.round_trips = RoundTrips::default();
+            }
             if has_moved {
                 applier.due.add(Reasons::FOREIGN);
             }
@@ -511,7 +533,9 @@ impl Applies {
                 applier.backlog_base.clone_from(&applier.base);
             }
             applier.is_unverified &= tip.is_none() || applier.base != *tip;
-            if applier.is_git_ahead() || branch.is_proposed {
+            if applier.by_hand.is_some() {
+                applier.follow_objects(branch, targets);
+            } else if applier.is_git_ahead() || branch.is_proposed {
                 applier.follow_applied(branch.now, &self.tips, targets);
             }
         }

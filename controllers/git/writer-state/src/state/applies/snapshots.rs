@@ -34,7 +34,7 @@ impl Applies {
         let mut base = SnapshotBase {
             commit: predated
                 .and_then(|window| window.base.clone())
-                .or_else(|| applier.base.clone()),
+                .or_else(|| applier.base_of(&snapshot.collection)),
             finds_leftovers: is_awaited && predated.is_none(),
             next: applier.next_base.as_ref().map(|next| next.commit.clone()),
             leftovers: applier.leftovers.iter().cloned().collect(),
@@ -122,20 +122,10 @@ impl Applies {
             return requests;
         };
         let is_snapshot = matches!(draft.kind, DraftKind::Resync(_));
-        if let Some(observed) = applier.observed.get_mut(target) {
-            if let DraftKind::Resync(Snapshot { collection, .. }) = &draft.kind {
-                observed
-                    .refused_fields
-                    .retain(|it| !names_object_of(&it.object, collection));
-                observed.overflow.note_planned(collection);
-                observed.left_out.retain(|id, _| !collection.holds(id));
-            }
-            let findings = &verdict.findings;
-            observed
-                .refused_fields
-                .extend(findings.refused_fields.iter().cloned());
-            observed.left_out.extend(findings.left_out.iter().cloned());
-        }
+        let observed = applier.observed.get_mut(target);
+        let skipped = observed
+            .map(|it| it.note_verdict(draft, verdict))
+            .unwrap_or_default();
         if let DraftKind::Window { entries, .. } = &draft.kind {
             // The applier may have reverted a refused edit before the refusal was known.
             for entry in entries
@@ -178,19 +168,20 @@ impl Applies {
             applier.reapplied.retain(|(of, id)| {
                 of != target || !collection.holds(id) || verdict.refused.contains_key(id)
             });
-            applier
-                .leftovers
-                .retain(|left| !names_object_of(&left.object, collection));
+            applier.leftovers.retain(|left| {
+                !names_object_of(&left.object, collection) || skipped.contains(&left.object)
+            });
             applier
                 .leftovers
                 .extend(verdict.findings.leftovers.iter().cloned());
-            if verdict.findings.was_stale && applier.is_git_ahead() {
+            applier.note_compared(collection, draft.base.as_ref(), &verdict.findings);
+            if verdict.findings.was_stale && applier.by_hand.is_none() && applier.is_git_ahead() {
                 applier.owed.insert(key.clone());
             }
             if let Some(next) = applier
                 .next_base
                 .as_mut()
-                .filter(|next| next.unlisted.contains(&key))
+                .filter(|next| next.unlisted.contains(&key) && skipped.is_empty())
             {
                 let base = draft.base.as_ref().filter(|base| base.finds_leftovers);
                 if base.is_some_and(|base| base.next.as_ref() == Some(&next.commit)) {
@@ -204,6 +195,42 @@ impl Applies {
             applier.after_push.insert(draft.id, after_push);
         }
         requests
+    }
+}
+
+impl Observed {
+    /// Returns the objects that a snapshot has skipped, in their display form. What is known about them stays.
+    fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) -> BTreeSet<String> {
+        let mut skipped = BTreeSet::new();
+        match &draft.kind {
+            DraftKind::Window { entries, .. } => {
+                self.round_trips.note_verdict(draft.id, entries, verdict)
+            }
+            DraftKind::Resync(Snapshot {
+                collection,
+                protected,
+                ..
+            }) => {
+                self.skipped
+                    .retain(|id| !collection.holds(id) || protected.contains(id));
+                skipped.extend(
+                    self.skipped
+                        .iter()
+                        .filter(|id| collection.holds(id))
+                        .map(ToString::to_string),
+                );
+                self.refused_fields.retain(|it| {
+                    !names_object_of(&it.object, collection) || skipped.contains(&it.object)
+                });
+                self.overflow.note_planned(collection);
+                self.left_out.retain(|id, _| !collection.holds(id));
+            }
+        }
+        let findings = &verdict.findings;
+        self.refused_fields
+            .extend(findings.refused_fields.iter().cloned());
+        self.left_out.extend(findings.left_out.iter().cloned());
+        skipped
     }
 }
 

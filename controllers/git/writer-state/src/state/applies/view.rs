@@ -19,7 +19,8 @@ impl Applies {
         Some(SharedView {
             base_commit: applier.base.clone(),
             applied_commit: observed.oldest_applied(&self.tips).cloned(),
-            is_git_ahead: applier.is_git_ahead(),
+            is_git_ahead: applier.by_hand.is_none()
+                && (applier.is_git_ahead() || observed.round_trips.has_reverted),
             leftovers: applier
                 .leftovers
                 .iter()

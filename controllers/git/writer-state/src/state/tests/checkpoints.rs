@@ -5,7 +5,7 @@ use model::{Gap, Recovered};
 use super::refused_folder::removal;
 use super::*;
 
-const GAP: Gap = Gap { from: 1, to: 2 };
+const GAP: Gap = Gap::new(1, 2);
 
 impl Simulation {
     pub(super) fn target_view(&self) -> status_store::TargetView {
@@ -136,4 +136,21 @@ fn a_gap_outlasts_a_refused_folder() {
     sim.snapshot(None, &["x"]);
     sim.drain();
     assert_eq!(sim.unobserved(), ["x"]);
+}
+
+#[test]
+fn a_gap_in_the_edits_reports_no_document() {
+    let mut sim = Simulation::settled();
+    sim.snapshot(
+        Some(Gap {
+            only_edits: true,
+            ..GAP
+        }),
+        &["x"],
+    );
+    sim.drain();
+    assert_eq!(
+        (sim.unobserved().len(), sim.target_view().gaps.len()),
+        (0, 0)
+    );
 }

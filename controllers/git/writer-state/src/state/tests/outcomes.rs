@@ -156,6 +156,7 @@ fn end_cycle(sim: &mut Simulation, end: End, is_broken: bool) {
         },
         layout: None,
         stale_recipients: None,
+        unreadable_file: None,
         removed: Vec::new(),
     });
     sim.feed(Event::CycleDone(Box::new(outcome)));

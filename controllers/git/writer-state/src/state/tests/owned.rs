@@ -28,6 +28,7 @@ fn scan(sim: &mut Simulation, documents: &[&str]) -> Vec<String> {
         state: FolderState::Accepted,
         layout: None,
         stale_recipients: None,
+        unreadable_file: None,
         removed,
     });
     sim.feed(Event::CycleDone(Box::new(outcome)));

@@ -55,6 +55,7 @@ impl Simulation {
                 state,
                 layout: None,
                 stale_recipients: None,
+                unreadable_file: None,
                 removed: Vec::new(),
             }],
             drafts: drafts.collect(),

@@ -54,6 +54,7 @@ impl Simulation {
                 state: FolderState::Accepted,
                 layout: None,
                 stale_recipients: None,
+                unreadable_file: None,
                 removed: removed.iter().map(|name| id(name)).collect(),
             }],
             ..CycleOutcome::default()

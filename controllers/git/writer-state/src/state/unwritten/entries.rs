@@ -183,6 +183,25 @@ pub(super) fn leftover<'a>(
     }
 }
 
+pub(crate) fn not_applied(
+    now: Now,
+    id: &ResourceId,
+    fields: impl Iterator<Item = String>,
+    author: &Author,
+) -> Unwritten {
+    let refusal = refusal(
+        RefusalCode::NotApplied,
+        Some(id),
+        "the applier reverted an edit, and applying its commit did not bring it back",
+        "repeat the edit, or change the applier's setting that overrides it",
+    );
+    Unwritten {
+        fields: first_fields(fields),
+        author: author.clone(),
+        ..found(now, UnwrittenKind::Fields, acknowledgeable(refusal))
+    }
+}
+
 /// Adds how to end a report that no comparison can end.
 pub(super) fn acknowledgeable(mut refusal: Refusal) -> Refusal {
     refusal.remedy += &format!("; to end this report, {ACKNOWLEDGE}");

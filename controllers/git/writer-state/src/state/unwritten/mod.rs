@@ -11,7 +11,7 @@ mod record;
 use std::collections::BTreeSet;
 
 use manifests::PruneMode;
-use model::{Change, Delivery, Leftover, Millis, Now, RefusalCode, ResourceId};
+use model::{Change, Delivery, Leftover, Millis, Now, Refusal, RefusalCode, ResourceId};
 use status_store::{Unwritten, UnwrittenKind};
 
 use super::TargetState;
@@ -65,6 +65,80 @@ impl TargetState {
                 .insert(entries::suspended_deletion(now, delivery))
     }
 
+    /// Takes a change whose writer is not known to be an editor. Returns whether the folder must be scanned.
+    pub(super) fn note_unlisted(
+        &mut self,
+        now: Now,
+        delivery: &Delivery,
+        refusal: Refusal,
+    ) -> bool {
+        let id = delivery.object_id();
+        let is_unlisted = |entry: &Unwritten| entry.refusal.code == RefusalCode::UnknownEditor;
+        if let Change::Upsert { object, .. } = &delivery.change {
+            // The first entry stands for all later writes, so that a busy controller does not change the status.
+            if object.other_applier().is_none() && !self.record.has(id, is_unlisted) {
+                self.record.insert(entries::observed(
+                    now,
+                    UnwrittenKind::Omitted,
+                    refusal,
+                    delivery,
+                ));
+                // A pipeline that applies a commit has changed nothing that Git lacks.
+                self.compare_again(delivery);
+            }
+            return false;
+        }
+        self.compare_again(delivery);
+        self.record.resolve(id, is_planned);
+        let entry = entries::observed(
+            now,
+            UnwrittenKind::Deletion,
+            entries::acknowledgeable(refusal),
+            delivery,
+        );
+        self.config.prune != PruneMode::Never && self.record.insert(entry)
+    }
+
+    /// Returns whether people own the folder, and only its objects show which commits are applied.
+    pub(super) fn has_no_applier(&self) -> bool {
+        self.config
+            .coordination
+            .as_ref()
+            .is_some_and(|it| it.sharing.has_no_applier)
+    }
+
+    /// Takes a change of such a folder, which may have applied somebody's commit.
+    pub(super) fn compare_again(&mut self, delivery: &Delivery) {
+        let id = delivery.object_id();
+        if delivery.change.served().sensitive {
+            // No snapshot can tell.
+            self.uncompared.remove(id);
+        } else if self.uncompared.contains(id) {
+            self.request_snapshot_of(id);
+        }
+    }
+
+    /// Replaces the entry about a file that cannot be read. Returns its refusal if that is news.
+    pub(super) fn note_unreadable_file(
+        &mut self,
+        now: Now,
+        file: Option<&Refusal>,
+    ) -> Option<Refusal> {
+        let code = RefusalCode::UnreadableFile;
+        if self
+            .record
+            .of_reason(UnwrittenKind::State, code)
+            .any(|it| Some(&it.refusal) != file)
+        {
+            self.record.resolve_periods(|it| it.refusal.code == code);
+            // The documents of a repaired file have not been compared.
+            self.lost.extend(self.collections.keys().cloned());
+        }
+        let file = file?;
+        let entry = entries::found(now, UnwrittenKind::State, file.clone());
+        self.record.insert(entry).then(|| file.clone())
+    }
+
     /// Replaces the entry about an object's leftovers.
     pub(super) fn set_leftovers(&mut self, now: Now, id: &ResourceId, leftovers: &[&Leftover]) {
         if leftovers.is_empty() {
@@ -116,7 +190,7 @@ impl TargetState {
                 self.record
                     .resolve(id, |entry| entry.kind == UnwrittenKind::Fields);
             }
-            if self.has_leftovers(id) {
+            if self.has_leftovers(id) || self.has_no_applier() {
                 self.request_snapshot_of(id);
             }
         }
@@ -125,9 +199,14 @@ impl TargetState {
 
     /// Ends the entries that no comparison can end, because a user has seen them.
     pub(super) fn acknowledge(&mut self) {
+        // Without its entry, the next sweep would carry a withheld removal out.
+        let sweeps = self.config.prune == PruneMode::Always;
+        self.record.resolve_all(|entry| {
+            (entry.is_deletion || entry.must_be_stored())
+                && !(sweeps && entry.refusal.code == RefusalCode::PruneLimitExceeded)
+        });
         self.record
-            .resolve_all(|entry| entry.is_deletion || entry.must_be_stored());
-        self.record.resolve_periods(|_| true);
+            .resolve_periods(|it| it.kind == UnwrittenKind::Period);
         self.record.unnamed = 0;
         self.baselines.accept();
     }

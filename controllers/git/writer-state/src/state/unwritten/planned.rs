@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{Change, Delivery, Leftover, Now, Operation, Refusal, ResourceId, Snapshot};
+use model::{
+    Change, Delivery, Leftover, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot,
+};
 use status_store::{Unwritten, UnwrittenKind};
 
 use super::{entries, is_leftover, is_planned};
@@ -71,11 +73,13 @@ impl Planned<'_> {
         if let Some(refusal) = self.verdict.refused.get(self.id) {
             return Some(self.entry(UnwrittenKind::Refused, refusal.clone()));
         }
+        let refusal = self.verdict.details.omitted.get(self.id)?;
         let kind = match self.change.map(|it| it.change.operation()) {
             Some(Operation::Delete) => UnwrittenKind::Deletion,
+            _ if refusal.code == RefusalCode::PruneLimitExceeded => UnwrittenKind::Deletion,
             _ => UnwrittenKind::Omitted,
         };
-        Some(self.entry(kind, self.verdict.details.omitted.get(self.id)?.clone()))
+        Some(self.entry(kind, refusal.clone()))
     }
 }
 
@@ -114,6 +118,8 @@ impl TargetState {
                 }
                 self.uncompared.remove(id);
                 self.record_opaque(planned, &mut additions);
+            } else if let Some(change) = change.filter(|_| self.has_no_applier()) {
+                self.compare_again(change);
             }
         }
         additions
@@ -155,6 +161,10 @@ impl TargetState {
                 false => self.record.insert(entry),
             };
             if is_news {
+                // An apply that restored the field while the snapshot was planned found no entry to check again.
+                if refusal.code == RefusalCode::MissingField {
+                    self.request_snapshot_of(id);
+                }
                 additions.news.push(refusal);
             }
         }
@@ -190,6 +200,22 @@ impl TargetState {
         }
         if self.record.insert(entry) {
             additions.news.push(refusal);
+        }
+    }
+
+    fn record_unapplied(&mut self, snapshot: &Snapshot, verdict: &Verdict) {
+        let (collection, findings) = (&snapshot.collection, &verdict.findings);
+        if !self.has_no_applier() {
+            return self
+                .uncompared
+                .retain(|id| findings.was_stale || !collection.holds(id));
+        }
+        let unapplied = BTreeSet::from_iter(&findings.unapplied);
+        self.uncompared
+            .retain(|id| !collection.holds(id) || unapplied.contains(id));
+        // The first snapshot finds what was pushed before this process watched.
+        if !self.retained.contains_key(collection) {
+            self.uncompared.extend(unapplied.into_iter().cloned());
         }
     }
 
@@ -250,9 +276,7 @@ impl TargetState {
         }
         self.baselines
             .forget(|id| is_listed(id) && !live.contains(id));
-        if !verdict.findings.was_stale {
-            self.uncompared.retain(|id| !is_listed(id));
-        }
+        self.record_unapplied(snapshot, verdict);
         let mut leftovers: BTreeMap<&str, Vec<&Leftover>> = BTreeMap::new();
         for leftover in &verdict.findings.leftovers {
             leftovers

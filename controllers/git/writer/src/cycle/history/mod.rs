@@ -142,6 +142,22 @@ impl<'a> History<'a> {
         Ok(None)
     }
 
+    /// Like [`foreign_commits`](Self::foreign_commits), with our reverts of a closed pull request's changes.
+    pub(super) fn unmirrored_commits(
+        &mut self,
+        root: &CommitId,
+        since: Option<&CommitId>,
+    ) -> Result<Option<Vec<Step>>, CycleError> {
+        let Some(mut commits) = self.foreign_commits(root.clone(), since)? else {
+            return Ok(None);
+        };
+        let range = self.search(root, since, |_| true)?.commits;
+        let mut reverts = self.reviewers_commits();
+        reverts.retain(|step| range.contains(&step.0) && !commits.contains(step));
+        commits.extend(reverts);
+        Ok(Some(commits))
+    }
+
     /// Returns the first parent of a commit of the branch, if the history that can be fetched has it.
     pub(super) fn parent_of(&mut self, commit: &CommitId) -> Result<Option<CommitId>, CycleError> {
         let header = self.git.opened_store()?.header(commit);

@@ -19,6 +19,9 @@ impl Cycle<'_> {
         outcome: &Outcome,
     ) -> Vec<OverwrittenCommit> {
         let (key, mut found) = (&target.key, self.find_overwritten(target, files, outcome));
+        if matches!(draft.kind, DraftKind::Window { .. }) {
+            merge(&mut found, self.overwritten_texts(target, files, outcome));
+        }
         for collection in draft.collections() {
             let resumed = self.git.inspection.baselines.resumed(key, &collection);
             if let Some((matched, known)) = resumed.filter(|_| !outcome.edits.is_empty())

@@ -1,7 +1,7 @@
 //! The values of a YAML file, to compare its versions by meaning.
 //!
 //! A file is a set of scalars, each with the keys that lead to it. Positions in lists are no part of that, so an item that
-//! is added or removed leaves the others as they are.
+//! is added or removed leaves the others as they are. The same goes for the lines of a multi-line text.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +17,13 @@ pub(super) struct Field {
     value: String,
     /// Tells equal scalars at one path apart.
     occurrence: usize,
+}
+
+impl Field {
+    /// Whether it is a line of a text. Any other value is JSON, which has no line break.
+    pub(super) fn is_line(&self) -> bool {
+        self.value.ends_with('\n')
+    }
 }
 
 /// Every scalar of a file.
@@ -79,7 +86,9 @@ impl Fields {
             .map(|field| (&field.name, &field.path))
             .collect();
         let added = next.0.difference(&self.0);
-        lost.chain(added.filter(move |field| !replaced.contains(&(&field.name, &field.path))))
+        lost.chain(added.filter(move |field| {
+            field.is_line() || !replaced.contains(&(&field.name, &field.path))
+        }))
     }
 }
 
@@ -103,6 +112,17 @@ fn count(field: &mut Field, value: &Value, counts: &mut BTreeMap<Field, usize>) 
         Value::String(text) if is_patch => {
             let patches = manifests::yaml::values(text).unwrap_or_else(|_| vec![value.clone()]);
             patches.iter().for_each(|patch| descend("", patch));
+        }
+        Value::String(text) if text.contains('\n') => {
+            for line in text.lines() {
+                let line = Field {
+                    value: format!("{line}\n"),
+                    name: field.name.clone(),
+                    path: field.path.clone(),
+                    occurrence: 0,
+                };
+                *counts.entry(line).or_default() += 1;
+            }
         }
         scalar => {
             let value = scalar.to_string();
@@ -133,6 +153,8 @@ mod tests {
             ("r: [a, b]", "r: [a, b, web]", "r: [a, b]", true),
             ("r: [a, b]", "r: [b]", "r: [a, b]", true),
             ("r: [a]", "r: [a, a]", "r: [a]", true),
+            (r#"k: "a\nb""#, r#"k: "A\nb""#, r#"k: "A\nB""#, false),
+            (r#"k: "a\nb""#, r#"k: "A\nb""#, r#"k: "x\nb""#, true),
             ("k: 1", "{}", "k: 2", false),
             ("k: 1", "k: 2", "k: 3", true),
             (

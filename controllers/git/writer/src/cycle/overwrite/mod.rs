@@ -11,6 +11,7 @@ mod earlier;
 mod fields;
 mod moves;
 mod proposed;
+mod texts;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

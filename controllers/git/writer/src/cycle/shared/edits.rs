@@ -149,7 +149,7 @@ impl<'a> SharedEdits<'a> {
                         == Some(true);
             }
             if is_removed && !self.had_reference(history, object)? {
-                **object = object.clone().with_applier(None);
+                **object = object.clone().with_applier(None).without_creator();
             }
         }
         let is_open = |edited: &[&mut DesiredObject]| {

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use manifests::{Intent, Policy, PruneMode};
 use model::{DesiredObject, Files, Namespace, Snapshot};
+use planning::Doubt;
 use planning::compare::{Reduction, distrust_lists};
 use writer_state::applier::{Findings, SnapshotBase};
 
 use crate::cycle::history::{History, MAX_COMMITS};
 use crate::cycle::{Catalogs, CycleError};
 
-/// Reduces one snapshot to what users changed.
+/// Reduces one snapshot to what editors changed.
 pub(in crate::cycle) struct SnapshotReducer<'a> {
     history: History<'a>,
     catalogs: &'a dyn Catalogs,
@@ -39,7 +40,7 @@ impl<'a> SnapshotReducer<'a> {
         mut self,
         snapshot: &Snapshot,
         files: &Files,
-    ) -> Result<Option<(Intent, Findings)>, CycleError> {
+    ) -> Result<Option<(Intent, Findings, Vec<Doubt>)>, CycleError> {
         let (base, policy) = (self.base, self.policy);
         let compared =
             self.history
@@ -58,6 +59,7 @@ impl<'a> SnapshotReducer<'a> {
             self.history
                 .read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
         }
+        let doubts = reduction.take_doubts();
         let (mut intent, findings) = reduction.finish();
         if policy.sharing.as_ref().is_some_and(|it| it.substitutes) {
             let is_patched = |object: &&mut Arc<DesiredObject>| {
@@ -71,7 +73,7 @@ impl<'a> SnapshotReducer<'a> {
                 .filter(is_patched)
                 .for_each(distrust_lists);
         }
-        Ok(Some((intent, findings)))
+        Ok(Some((intent, findings, doubts)))
     }
 
     /// Sweeps only what an applier has and the cluster still lacks, outside of namespaces that are being deleted.
@@ -96,32 +98,26 @@ impl<'a> SnapshotReducer<'a> {
         });
     }
 
-    /// Keeps what any commit that may have been applied lacks.
+    /// Keeps the documents that any commit which may have been applied lacks.
     fn excuse_removals(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
-        let (base, policy) = (self.base, self.policy);
-        let mut read = BTreeSet::new();
-        for applied in &base.applied {
-            if reduction.has_doubtful_removals()
-                && self
-                    .history
-                    .read_at(applied, policy, |folder| reduction.excuse_removals(folder))?
-                    .is_none()
-            {
-                reduction.excuse_all_removals();
-            }
-        }
+        let (base, mut read) = (self.base, BTreeSet::new());
         for start in base.applied.iter().chain(&base.commit) {
             if !reduction.has_doubtful_removals() {
                 break;
             }
-            let commits = self.history.commits_since(start)?;
-            if commits.len() >= MAX_COMMITS {
+            let later = self.history.commits_since(start)?;
+            if later.len() >= MAX_COMMITS {
                 reduction.excuse_all_removals();
             }
-            for commit in commits {
+            for commit in base.applied.iter().chain(&later) {
                 if reduction.has_doubtful_removals() && read.insert(commit.clone()) {
-                    self.history
-                        .read_at(&commit, policy, |folder| reduction.excuse_removals(folder))?;
+                    let found = self.history.read_at(commit, self.policy, |folder| {
+                        reduction.excuse_removals(folder);
+                        Ok(())
+                    })?;
+                    if found.is_none() && base.applied.contains(commit) {
+                        reduction.excuse_all_removals();
+                    }
                 }
             }
         }

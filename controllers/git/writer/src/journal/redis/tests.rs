@@ -158,6 +158,7 @@ fn delivery(kind: &str) -> Delivery {
             impersonated_by: None,
         }),
         recovered: None,
+        objection: None,
         owner: None,
     }
 }

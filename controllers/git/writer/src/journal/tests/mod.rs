@@ -155,6 +155,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
             impersonated_by: None,
         }),
         recovered: None,
+        objection: None,
         owner: None,
     }
 }

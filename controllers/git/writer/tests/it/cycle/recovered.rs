@@ -1,4 +1,4 @@
-//! Deletions that were read from history, against commits since their checkpoint.
+//! Changes that were read from history, against commits since their checkpoint.
 
 use model::Recovered;
 use writer::state::DraftKind;
@@ -18,7 +18,7 @@ fn write(fixture: &mut Fixture, change: Change, recovered: Option<Recovered>) ->
     let DraftResult::Classified(verdict) = &outcome.drafts[0].result else {
         panic!("{:?}", outcome.drafts);
     };
-    verdict.retained.len()
+    verdict.details.omitted.len()
 }
 
 /// Returns whether a new process removes the document, after `meanwhile` has happened since the checkpoint.
@@ -27,9 +27,9 @@ fn is_removed(meanwhile: impl FnOnce(&mut Fixture)) -> bool {
     let since = fixture.server(|server| server.branches.get(&main()).cloned());
     meanwhile(&mut fixture);
     fixture.restart_empty();
-    let retained = write(&mut fixture, remove("x"), Some(Recovered { since }));
+    let reported = write(&mut fixture, remove("x"), Some(Recovered { since }));
     let is_kept = fixture.server(|server| server.has_file(X));
-    assert_eq!(retained, usize::from(is_kept));
+    assert_eq!(reported, usize::from(is_kept));
     !is_kept
 }
 
@@ -79,4 +79,39 @@ fn a_refused_folder_at_or_after_the_checkpoint_keeps_only_a_changed_document() {
         write(&mut fixture, remove("x"), Some(Recovered { since }));
         assert_eq!(fixture.server(|server| server.has_file(X)), value == "2");
     }
+}
+
+/// Recovers an edit of the value from 1 to 2. Returns whether Git has it, and how many objects are reported.
+fn recover_edit(meanwhile: impl FnOnce(&mut Fixture)) -> (bool, usize) {
+    let mut fixture = Fixture::with_document();
+    let since = fixture.server(|server| server.branches.get(&main()).cloned());
+    meanwhile(&mut fixture);
+    fixture.restart_empty();
+    let mut change = upsert("x", "2");
+    if let Change::Upsert { object, .. } = &mut change {
+        *object = Arc::new(object.only(vec![model::FieldPath::of_keys(&["data", "value"])]));
+    }
+    let reported = write(&mut fixture, change, Some(Recovered { since }));
+    (
+        fixture.server(|server| server.file(X).contains("\"2\"")),
+        reported,
+    )
+}
+
+#[test]
+fn git_wins_only_the_fields_that_somebody_else_changed() {
+    let commit = |fixture: &mut Fixture, value, line| {
+        fixture.server(|server| server.commit(X, &document("x", value, line)));
+    };
+    assert_eq!(recover_edit(|it| commit(it, "1", "other: key")), (true, 0));
+    assert_eq!(recover_edit(|it| commit(it, "2", "")), (true, 0));
+    let reverted = recover_edit(|it| {
+        write(it, upsert("x", "2"), None);
+        commit(it, "1", "");
+    });
+    let forced = recover_edit(|it| {
+        it.server(|server| server.branches.clear());
+        commit(it, "1", "# rewritten");
+    });
+    assert_eq!([reverted, forced], [(false, 1); 2]);
 }

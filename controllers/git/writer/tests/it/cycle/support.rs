@@ -418,6 +418,8 @@ pub(crate) fn namespace() -> Namespace {
 pub(crate) fn target(folder: &str) -> Arc<TargetConfig> {
     Arc::new(TargetConfig {
         coordination: None,
+        prune_limit: None,
+        capture: std::sync::Arc::default(),
         key: TargetKey::new(namespace(), ObjectName::new(folder).unwrap()),
         folder: FolderPath::new(folder).unwrap(),
         window: CommitWindow {
@@ -490,6 +492,7 @@ pub(crate) fn draft(id: u64, target: &Arc<TargetConfig>, change: Change) -> Arc<
         change,
         author: Author::Operator,
         recovered: None,
+        objection: None,
         owner: None,
     };
     Arc::new(Draft {
@@ -511,6 +514,7 @@ pub(crate) fn draft(id: u64, target: &Arc<TargetConfig>, change: Change) -> Arc<
 
 pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -> CycleRequest {
     CycleRequest {
+        prune_limits: std::collections::BTreeMap::new(),
         history: writer::applier::HistoryQueries::default(),
         trusted: false,
         known_tip: None,

@@ -223,6 +223,8 @@ fn target() -> TargetKey {
 pub(crate) fn config() -> TargetConfig {
     TargetConfig {
         coordination: None,
+        prune_limit: None,
+        capture: std::sync::Arc::default(),
         key: target(),
         folder: FolderPath::new("apps").unwrap(),
         window: CommitWindow {
@@ -295,6 +297,7 @@ impl Edit {
                 impersonated_by: None,
             }),
             recovered: None,
+            objection: None,
             owner: None,
         }
     }

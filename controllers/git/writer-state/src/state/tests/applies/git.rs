@@ -275,8 +275,9 @@ impl Git {
                     .chain(earlier.map(|at| at + 1))
                     .min();
                 for applied in oldest.map_or(0..0, |at| at..self.tip()) {
-                    read(&self.0[applied].0, |mut folder| {
-                        reduction.excuse_removals(&mut folder)
+                    read(&self.0[applied].0, |folder| {
+                        reduction.excuse_removals(&folder);
+                        Ok(())
                     });
                 }
                 for foreign in earlier

@@ -33,6 +33,9 @@ pub(super) struct Simulation {
     pub(super) operation: Option<Operation>,
     takes_over: bool,
     is_claimed: bool,
+    pub(super) sharing: model::Sharing,
+    /// The author of the next watch events.
+    pub(super) author: Author,
     /// The applier's status.
     pub(super) applier: Reading,
     /// The commit that an applier without a claim has fetched.
@@ -86,6 +89,8 @@ impl Simulation {
             operation: None,
             takes_over,
             is_claimed,
+            sharing: model::Sharing::default(),
+            author: Author::Operator,
             applier: Reading::default(),
             artifact: objects.len() - 1,
             transforms: false,
@@ -174,7 +179,7 @@ impl Simulation {
                         Applier::parse("Kustomization/flux-system/apps").unwrap(),
                     )
                 }),
-                sharing: model::Sharing::default(),
+                sharing: self.sharing.clone(),
                 reapply_on_refusal: false,
                 catch_up_after: Some(60_000),
                 recorded: self.status.clone(),
@@ -258,7 +263,7 @@ impl Simulation {
             return;
         };
         self.accepted = self.accepted.next();
-        let (number, author) = (self.accepted, Author::Operator);
+        let (number, author) = (self.accepted, self.author.clone());
         let delivery = Delivery {
             target: target("a"),
             collection: collection(),
@@ -266,6 +271,7 @@ impl Simulation {
             author,
             writer,
             recovered: None,
+            objection: None,
             owner,
         };
         let journaled = RecoveredDelivery {

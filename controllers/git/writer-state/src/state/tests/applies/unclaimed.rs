@@ -175,6 +175,80 @@ fn with_an_unreadable_applier_a_restart_undoes_no_push_and_own_objects_are_delet
     assert_eq!((git["app"]["image"].as_str(), git.len()), ("fixed", 2));
 }
 
+fn target_view(sim: &Simulation) -> status_store::TargetView {
+    sim.state.view().targets.pop_first().unwrap().1
+}
+
+#[test]
+fn an_editor_removes_what_a_running_apply_has_added() {
+    let mut sim = start_simulation();
+    sim.git
+        .push("app", Some(&data(&[("image", "1"), ("broken", "x")])));
+    sim.begin(sim.git.tip());
+    sim.apply();
+    catch_up(&mut sim);
+    sim.author = super::super::author("alice");
+    sim.cluster.edit("app", "broken", None);
+    catch_up(&mut sim);
+    assert_eq!(
+        sim.git.objects(sim.git.tip())["app"],
+        data(&[("image", "1")])
+    );
+}
+
+#[test]
+fn a_removal_that_waits_over_a_restart_holds_back_only_its_object() {
+    let mut sim = start_simulation();
+    sim.reconcile();
+    sim.cluster.edit("app", "image", None);
+    sim.watch_all();
+    sim.start();
+    sim.cluster.edit("other", "image", Some("2".to_owned()));
+    catch_up(&mut sim);
+    catch_up(&mut sim);
+    let git = sim.git.objects(sim.git.tip());
+    assert_eq!([&git["app"]["image"], &git["other"]["image"]], ["1", "2"]);
+}
+
+#[test]
+fn an_edit_that_its_applied_commit_does_not_bring_back_is_reported() {
+    let mut sim = start_simulation();
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    sim.watch_all();
+    reconcile(&mut sim);
+    assert_eq!(target_view(&sim).unwritten.total(), 0);
+    sim.applier.applied = Some(git::id(sim.git.tip()));
+    catch_up(&mut sim);
+    let record = target_view(&sim).unwritten;
+    assert_eq!(
+        record.entries[0].refusal.code,
+        model::RefusalCode::NotApplied
+    );
+    assert_eq!(record.entries[0].fields, [".data.image"]);
+    sim.settle();
+    assert_eq!(target_view(&sim).unwritten.total(), 0);
+}
+
+#[test]
+fn without_an_applier_the_base_moves_once_the_objects_show_a_push() {
+    let mut sim = start_simulation();
+    let first = sim.shared_view().base_commit;
+    (sim.sharing.has_no_applier, sim.applier.state) = (true, ApplierState::Unreadable);
+    sim.git.push("app", Some(&data(&[("image", "2")])));
+    for (key, is_applied) in [("unrelated", false), ("image", true)] {
+        sim.record_status();
+        sim.start();
+        catch_up(&mut sim);
+        sim.cluster.edit("app", key, Some("2".to_owned()));
+        catch_up(&mut sim);
+        assert_eq!(target_view(&sim).resync_needed.len(), 1);
+        sim.list();
+        catch_up(&mut sim);
+        assert_eq!(target_view(&sim).uncompared.is_none(), is_applied);
+        assert_eq!(sim.shared_view().base_commit != first, is_applied);
+    }
+}
+
 #[derive(Debug, Clone)]
 enum Move {
     Shared(Step),

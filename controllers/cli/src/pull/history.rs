@@ -1,0 +1,105 @@
+//! Reads the recent commits of the folder with the user's `git`.
+
+use std::collections::BTreeMap;
+
+use model::{
+    Content, ContentId, Contents, FileEntry, FileTree, Files, FolderPath, LARGEST_FILE, ReadError,
+    RepoPath,
+};
+use planning::compare::{History, VisitCommit};
+
+use crate::checkout::Checkout;
+
+const MAX_COMMITS: &str = "--max-count=50";
+
+/// The commits of a working copy. Outside of a repository there are none.
+pub(super) struct Commits<'a> {
+    pub(super) checkout: &'a Checkout,
+    /// The directory that has all the files which the folder reads.
+    pub(super) inputs: FolderPath,
+}
+
+impl History for Commits<'_> {
+    fn search(&self, visit: &mut VisitCommit<'_>) -> Result<(), ReadError> {
+        let checkout = self.checkout;
+        let log = |below: &FolderPath| {
+            checkout
+                .git(&["rev-list", MAX_COMMITS, "HEAD", "--", below.as_str()])
+                .unwrap_or_default()
+        };
+        let (own, around) = (log(&checkout.folder), log(&self.inputs));
+        let mut blobs = Blobs {
+            checkout,
+            ids: BTreeMap::new(),
+            names: BTreeMap::new(),
+        };
+        for commit in own
+            .lines()
+            .chain(around.lines().filter(|it| !own.contains(it)))
+        {
+            let files = blobs.list(commit);
+            if visit(FileTree {
+                files: &files,
+                contents: &blobs,
+            })?
+            .is_break()
+            {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A blob has the same id in every commit, so that only changed files are read again.
+struct Blobs<'a> {
+    checkout: &'a Checkout,
+    ids: BTreeMap<String, ContentId>,
+    names: BTreeMap<ContentId, String>,
+}
+
+impl Blobs<'_> {
+    fn list(&mut self, commit: &str) -> Files {
+        let mut files = Files::default();
+        let listing = self
+            .checkout
+            .git(&["ls-tree", "-r", "-z", commit])
+            .unwrap_or_default();
+        for (entry, path) in listing.split('\0').filter_map(|it| it.split_once('\t')) {
+            if let Some(("100644" | "100755", name)) = entry.split_once(" blob ")
+                && let Ok(path) = RepoPath::new(path)
+            {
+                let next = ContentId::new(&self.ids.len().to_be_bytes());
+                let content = *self.ids.entry(name.to_owned()).or_insert(next);
+                self.names.entry(content).or_insert_with(|| name.to_owned());
+                files.put(
+                    &path,
+                    FileEntry::Regular {
+                        content,
+                        executable: false,
+                    },
+                );
+            }
+        }
+        files
+    }
+}
+
+impl Contents for Blobs<'_> {
+    fn read(&self, id: &ContentId) -> Result<Content, ReadError> {
+        let name = self.names.get(id).map_or("", String::as_str);
+        let bytes = self
+            .checkout
+            .git_bytes(&["cat-file", "blob", name])
+            .map_err(|error| ReadError {
+                id: *id,
+                source: format!("a file of an earlier commit: {error}").into(),
+            })?;
+        let size = bytes.len() as u64;
+        Ok(if size > LARGEST_FILE {
+            Content::TooLarge { size }
+        } else {
+            Content::Bytes(bytes.into())
+        })
+    }
+}

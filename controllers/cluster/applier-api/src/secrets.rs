@@ -1,0 +1,51 @@
+//! Reads what a Kustomization substitutes from Secrets.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use model::applier::SubstitutedSecrets;
+use model::{ApplierOwner, Secret};
+use serde_json::{Map, Value};
+
+use crate::client::{Api, ApiError, Reference, SECRET};
+use crate::inputs::variable_sources;
+use crate::locate::candidates;
+use crate::once::readable;
+
+/// Returns the values of the applier that a mark names; none if it is missing or may not be read.
+///
+/// # Errors
+/// Returns why a request failed for another reason.
+pub async fn of_marked(api: &Api, owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
+    let object = match readable(candidates(api, owner).await)?
+        .unwrap_or_default()
+        .first()
+    {
+        Some(applier) => readable(api.get(&Reference::of_applier(applier)).await)?,
+        None => None,
+    };
+    of_applier(api, &object.unwrap_or_default()).await
+}
+
+pub(crate) async fn of_applier(api: &Api, applier: &Value) -> Result<SubstitutedSecrets, String> {
+    let mut secrets = SubstitutedSecrets::default();
+    for source in variable_sources(applier) {
+        if source.resource == SECRET {
+            match api.get(&source).await {
+                Err(ApiError::Forbidden(name, _)) => secrets.unreadable.push(name),
+                read => secrets
+                    .values
+                    .extend(values(&readable(read)?.unwrap_or_default())),
+            }
+        }
+    }
+    Ok(secrets)
+}
+
+fn values(secret: &Value) -> impl Iterator<Item = Secret<String>> {
+    let decode =
+        |value: &Value| String::from_utf8(BASE64_STANDARD.decode(value.as_str()?).ok()?).ok();
+    let data = secret["data"].as_object().into_iter().flat_map(Map::values);
+    // Flux removes the line breaks of a variable.
+    data.filter_map(decode)
+        .map(|value| Secret::new(value.replace('\n', "")))
+}

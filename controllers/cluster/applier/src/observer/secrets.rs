@@ -1,0 +1,69 @@
+//! Gives the Git job the values that Kustomizations substitute from Secrets. They stay in memory.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use applier_api::client::Api;
+use model::applier::SubstitutedSecrets;
+use model::{ApplierOwner, Millis};
+
+use super::Handle;
+
+/// How many replaced values of one Kustomization are kept. Objects have them until the next apply.
+const MAX_REPLACED: usize = 256;
+
+type Reads = BTreeMap<ApplierOwner, (SystemTime, SubstitutedSecrets)>;
+
+/// The last read of each Kustomization's Secrets, and when it began.
+#[derive(Default)]
+pub(super) struct SecretCache(Mutex<Reads>);
+
+impl SecretCache {
+    fn reads(&self) -> MutexGuard<'_, Reads> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Handle {
+    /// Returns the values that an object may have got from its applier until the wall time `since`.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be queried, unless the applier had no such values when it was last read.
+    pub async fn secrets(
+        &self,
+        owner: &ApplierOwner,
+        since: Millis,
+    ) -> Result<SubstitutedSecrets, String> {
+        let known = match self.secrets.reads().get(owner).cloned() {
+            Some((read_at, known)) if read_at > UNIX_EPOCH + Duration::from_millis(since) => {
+                return Ok(known);
+            }
+            known => known.map(|(_, secrets)| secrets),
+        };
+        let api = {
+            let clients = &self.state.borrow().clients;
+            let is_claimed =
+                !clients.is_claim_denied && self.claimed.as_ref().is_some_and(|it| it.owns(owner));
+            Api(if is_claimed {
+                clients.claimed.clone()
+            } else {
+                clients.source.clone()
+            })
+        };
+        let read_at = SystemTime::now();
+        let mut secrets = match applier_api::secrets::of_marked(&api, owner).await {
+            Ok(secrets) => secrets,
+            Err(error) => return known.filter(|it| it.values.is_empty()).ok_or(error),
+        };
+        let mut replaced = known.unwrap_or_default().values;
+        replaced.retain(|value| !secrets.values.contains(value));
+        secrets
+            .values
+            .extend(replaced.into_iter().take(MAX_REPLACED));
+        self.secrets
+            .reads()
+            .insert(owner.clone(), (read_at, secrets.clone()));
+        Ok(secrets)
+    }
+}

@@ -1,0 +1,110 @@
+//! Reduces a range of changes to the last edit of each field, so that replaying it commits no old value. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use attribution::Query;
+use model::{Capture, Change, Delivery, FieldPath, Operation, ResourceId, Writer};
+use serde_json::Value;
+
+/// The edits of each object that still have a field, oldest first.
+#[derive(Default)]
+pub(super) struct LastEdits(BTreeMap<ResourceId, Vec<Edit>>);
+
+struct Edit {
+    delivery: Delivery,
+    query: Option<Query>,
+    /// Its writer, and the entry of `spec.editors` that it lacks. These decide whether it is written.
+    source: (Writer, Option<String>),
+}
+
+impl LastEdits {
+    /// Takes the next change of the history.
+    pub(super) fn record(
+        &mut self,
+        capture: &Capture,
+        mut delivery: Delivery,
+        query: Option<Query>,
+    ) {
+        if let Change::Remove { id, .. } = &delivery.change {
+            // An applier may revert an edit by replacing the object.
+            if delivery.writer != Writer::UnknownReplaceable {
+                self.0.remove(id);
+            }
+            return;
+        }
+        let mut admitted = delivery.clone();
+        if delivery.writer == Writer::Applier || !capture.admit(&mut admitted, true) {
+            return;
+        }
+        let source = (admitted.writer, capture.unlisted(&admitted));
+        let edits = self.0.entry(delivery.object_id().clone()).or_default();
+        edits.retain_mut(|earlier| {
+            earlier.source != source
+                || hand_over(&mut earlier.delivery.change, &mut delivery.change)
+        });
+        edits.push(Edit {
+            delivery,
+            query,
+            source,
+        });
+    }
+
+    /// Returns the edits that are not settled, in their order.
+    pub(super) fn finish(self, settled: &BTreeSet<u64>) -> Vec<(Delivery, Option<Query>)> {
+        let version = |edit: &Edit| edit.delivery.change.resource_version().parse().unwrap_or(0);
+        let is_open = |edit: &Edit| !settled.contains(&version(edit));
+        let mut edits = Vec::from_iter(self.0.into_values().flatten().filter(is_open));
+        edits.sort_by_key(version);
+        edits
+            .into_iter()
+            .map(|it| (it.delivery, it.query))
+            .collect()
+    }
+}
+
+/// Moves the fields that a later edit overlaps to that edit. Returns whether the earlier one has any left.
+fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
+    let is_created = earlier.operation() == Operation::Create;
+    let (Change::Upsert { object: first, .. }, Change::Upsert { object, operation }) =
+        (earlier, later)
+    else {
+        return true;
+    };
+    let Some(own) = object.changed_fields() else {
+        return false;
+    };
+    let Some(fields) = first.changed_fields().filter(|_| !is_created) else {
+        *operation = Operation::Create;
+        *object = Arc::new(
+            object
+                .following(first)
+                .restricted_to(first.changed_fields().map(<[_]>::to_vec)),
+        );
+        return false;
+    };
+    // Texts are merged by line, so an edit that started from the reverted text does not replace the earlier one.
+    let value = Value::Object(first.value());
+    let is_independent = |field: &FieldPath| {
+        let text = field.get(&value).and_then(Value::as_str);
+        object
+            .replaced_texts()
+            .any(|(at, replaced)| at == field && Some(replaced) != text)
+    };
+    let (moved, left): (Vec<_>, Vec<_>) = fields
+        .iter()
+        .cloned()
+        .partition(|field| own.iter().any(|it| it.overlaps(field)) && !is_independent(field));
+    if !moved.is_empty() {
+        let part = first.only(moved.clone());
+        let replaced = [part.replaced(), object.replaced()].concat();
+        *object = Arc::new(
+            object
+                .following(&part)
+                .restricted_to(Some([own, &moved].concat()))
+                .with_replaced(replaced),
+        );
+        *first = Arc::new(first.only(left.clone()));
+    }
+    !left.is_empty()
+}

@@ -1,0 +1,49 @@
+//! Objects that several builds give. Each build is an environment, so none may get the values of another.
+
+use model::{DesiredObject, ResourceId};
+
+use super::outcome::Decision;
+use super::planner::Planner;
+use super::refuse;
+use crate::yaml;
+
+impl Planner<'_, '_> {
+    /// Refuses any change of an object whose build is not known.
+    pub(super) fn refuse_environments(&self, id: &ResourceId) -> Option<Decision> {
+        let made = self.folder.made(id);
+        (made.len() > 1).then(|| {
+            let roots: Vec<&str> = made.iter().map(|it| it.root.as_str()).collect();
+            Decision::refused(refuse::environments(id, &roots))
+        })
+    }
+
+    /// Decides about such an object. An edit may give it another environment's values, so only a listed object is
+    /// excused by matching one build.
+    pub(super) fn match_environments(
+        &self,
+        id: &ResourceId,
+        object: &DesiredObject,
+    ) -> Option<Decision> {
+        let refused = self.refuse_environments(id)?;
+        let built = self
+            .folder
+            .made(id)
+            .iter()
+            .filter_map(|made| self.folder.object(made));
+        let mut matches = built.map(|(_, rendered)| {
+            let held = rendered.node.to_value();
+            yaml::same(&held, &self.wanted_of(rendered, &held, object))
+        });
+        let is_listed = self.policy.is_working_copy || self.swept.iter().any(|it| it.holds(id));
+        let is_unchanged = if is_listed {
+            matches.any(|it| it)
+        } else {
+            matches.all(|it| it)
+        };
+        Some(if is_unchanged {
+            Decision::NoChange
+        } else {
+            refused
+        })
+    }
+}

@@ -1,0 +1,55 @@
+//! Merges an edit of a multi-line text with what Git has changed since the value that the editor replaced.
+
+use model::fields::put;
+use model::{DesiredObject, ReadError};
+use serde_json::Value;
+use similar::TextMerge;
+
+use super::desired_changes::{DesiredChange, DesiredChanges};
+use super::{Decision, Outcome, RenderedFolder};
+
+/// Adds the document's changed lines to the edited texts in `wanted`. Returns whether a text has a conflict, and so
+/// keeps its live value.
+pub(super) fn merge(document: &Value, wanted: &mut Value, object: &DesiredObject) -> bool {
+    let changed = object.changed_fields().unwrap_or_default();
+    let mut has_conflict = false;
+    for (field, base) in object.replaced_texts() {
+        let in_git = field.get(document).and_then(Value::as_str);
+        let live = field.get(wanted).and_then(Value::as_str);
+        let Some((in_git, live)) = in_git.zip(live) else {
+            continue;
+        };
+        if in_git == base || !changed.iter().any(|it| field.starts_with(it)) {
+            continue;
+        }
+        match merged(base, live, in_git) {
+            Some(text) => put(wanted, field, text.into()),
+            None => has_conflict = true,
+        }
+    }
+    has_conflict
+}
+
+fn merged(base: &str, live: &str, in_git: &str) -> Option<String> {
+    let merge = TextMerge::from_lines(base, live, in_git);
+    (!merge.is_conflicted()).then(|| merge.to_string())
+}
+
+/// Records the written objects that have a conflict.
+pub(super) fn note_conflicts(
+    outcome: &mut Outcome,
+    changes: &DesiredChanges,
+    folder: &mut RenderedFolder<'_>,
+) -> Result<(), ReadError> {
+    for one in &outcome.decisions {
+        if let (Decision::Edited { path }, Some(DesiredChange::Upsert(object))) =
+            (&one.decision, changes.get(&one.id))
+            && object.replaced_texts().next().is_some()
+            && let Some(document) = folder.value(&one.id)?
+            && merge(&document, &mut Value::Object(object.value()), object)
+        {
+            outcome.text_conflicts.insert(one.id.clone(), path.clone());
+        }
+    }
+    Ok(())
+}

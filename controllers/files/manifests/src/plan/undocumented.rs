@@ -1,0 +1,84 @@
+//! Objects without a document in a folder that people own: whether they get one, and in which directory.
+
+use std::collections::BTreeSet;
+
+use model::applier::ApplierBuild;
+use model::capture::{Bar, unknown_editor};
+use model::{DesiredObject, FolderPath, RepoPath, ResourceId};
+
+use super::applied::{edited_fields, is_edit};
+use super::omission::Omission;
+use super::outcome::Decision;
+use super::planner::Planner;
+use super::refuse;
+
+impl<'a> Planner<'a, '_> {
+    /// Refuses a change of an object whose document may be in a file that cannot be read.
+    pub(super) fn refuse_unreadable(&self, id: &ResourceId) -> Option<Decision> {
+        if self.folder.contains(id) {
+            return None;
+        }
+        let file = self.folder.unreadable_file()?;
+        Some(Decision::refused(refuse::unreadable_file(id, file)))
+    }
+
+    /// Leaves out an object that must not get a new document, and reports an edit of it.
+    pub(super) fn leave_out_barred(
+        &mut self,
+        id: &ResourceId,
+        object: &DesiredObject,
+    ) -> Option<Decision> {
+        if self.folder.contains(id) {
+            return None;
+        }
+        let bar = self.policy.capture.bars_document(object)?;
+        // These may be its document, and have their own remedies.
+        let has_template = matches!(
+            self.leave_out_unknown(object),
+            Some(Decision::LeftOut {
+                why: Omission::TokenInName(_)
+            })
+        );
+        if has_template || self.folder.unresolved(id, &object.served().kind).is_some() {
+            return None;
+        }
+        let why = Omission::NoDocument(bar.clone());
+        let report = match bar {
+            Bar::Unlisted(entry) => Some(unknown_editor(id, &entry)),
+            Bar::Controller | Bar::Helm | Bar::Older => {
+                is_edit(object).then(|| refuse::no_document(id, &why))
+            }
+        };
+        if let Some(report) = report {
+            let fields = edited_fields(object).cloned().collect();
+            self.differences
+                .of(object, self.policy)
+                .add_fields(fields, &[&object.value().into()]);
+            self.differences.omitted.insert(id.clone(), report);
+        }
+        Some(Decision::LeftOut { why })
+    }
+
+    /// Returns the directories of a plain folder that suit a new document better than its built-in path does.
+    pub(super) fn better_directories(&self, builtin: &RepoPath) -> Vec<&'a FolderPath> {
+        let policy = self.policy;
+        let (folder, builds) = (&policy.folder, policy.applier_builds());
+        if policy.capture.edits_only && *self.is_flat.get_or_init(|| self.folder.is_flat()) {
+            return vec![folder];
+        }
+        let reads = |it: &ApplierBuild| {
+            it.path == builtin.parent() || (it.is_recursive && it.path.contains(builtin))
+        };
+        if builds.iter().any(reads) {
+            return Vec::new();
+        }
+        let paths: BTreeSet<&FolderPath> = builds.iter().map(|it| &it.path).collect();
+        if paths.contains(folder) {
+            return vec![folder];
+        }
+        paths
+            .into_iter()
+            .filter(|it| it.as_repo_path().is_some_and(|it| folder.contains(it)))
+            .collect()
+    }
+}

@@ -1,0 +1,192 @@
+//! Folders that people own, and objects that several builds give.
+
+use std::sync::Arc;
+
+use manifests::plan::Omission;
+use manifests::{Decision, Intent, PruneMode};
+use model::applier::ApplierBuild;
+use model::capture::Bar;
+use model::fields::as_edit;
+use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, Sharing, TypeId};
+
+use crate::support::{TestRepo, decision, id};
+
+fn config(name: &str, data: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\ndata: {{{data}}}\n"
+    )
+}
+
+fn web(replicas: u32) -> String {
+    format!(
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: demo\nspec:\n  replicas: {replicas}\n"
+    )
+}
+
+fn edits_only() -> TestRepo {
+    let mut repo = TestRepo::new().with("apps/a.yaml", &config("a", "k: one"));
+    repo.policy.sharing = Some(Sharing::default());
+    repo.policy.prune = PruneMode::Always;
+    Arc::make_mut(&mut repo.policy.capture).edits_only = true;
+    repo
+}
+
+fn owner() -> ApplierOwner {
+    ApplierOwner::ArgoCd {
+        instance: "shop".to_owned(),
+    }
+}
+
+fn applied_from(mut repo: TestRepo, path: &str) -> TestRepo {
+    let build = ApplierBuild {
+        owner: owner(),
+        path: FolderPath::new(path).unwrap(),
+        is_recursive: false,
+        images: Vec::new(),
+        replicas: vec!["web".to_owned()],
+    };
+    repo.policy.sharing = Some(Sharing {
+        builds: vec![build],
+        ..Sharing::default()
+    });
+    repo
+}
+
+fn captured(repo: &TestRepo, yaml: &str) -> DesiredObject {
+    repo.policy
+        .capture
+        .sanitize(&repo.live(yaml), true)
+        .unwrap()
+}
+
+fn edit(repo: &TestRepo, before: &str, after: &str) -> DesiredObject {
+    as_edit(&captured(repo, before), &captured(repo, after))
+}
+
+fn event(object: DesiredObject) -> [Intent; 1] {
+    [Intent::Upsert(Arc::new(object))]
+}
+
+#[test]
+fn an_object_of_two_builds_is_written_only_to_the_applied_one() {
+    let overlay =
+        |count: u32| format!("resources: [../base]\nreplicas:\n- name: web\n  count: {count}\n");
+    let mut repo = TestRepo::new()
+        .with("apps/base/kustomization.yaml", "resources: [web.yaml]\n")
+        .with("apps/base/web.yaml", &web(1))
+        .with("apps/prod/kustomization.yaml", &overlay(9))
+        .with("apps/staging/kustomization.yaml", &overlay(2));
+    assert!(
+        repo.refused(&web(2))
+            .message
+            .ends_with("apps/prod, apps/staging")
+    );
+    let snapshot = repo.sweep(TypeId::new("apps", "deployments"), &[&web(2)], Vec::new());
+    assert_eq!(decision(&repo.apply(&[snapshot])), &Decision::NoChange);
+    let removal = [Intent::Remove {
+        id: id("apps", "deployments", "web"),
+    }];
+    assert_eq!(repo.apply(&removal).refusals().count(), 1);
+
+    let mut repo = applied_from(repo, "apps/staging");
+    assert_eq!(repo.mirror(&web(3)), ["-  count: 2", "+  count: 3"]);
+    assert_eq!(repo.apply(&removal).refusals().count(), 1);
+}
+
+#[test]
+fn excluded_fields_and_objects_stay() {
+    let mut repo = edits_only().with("apps/b.yaml", &config("b", "k: one"));
+    let exclude = &mut Arc::make_mut(&mut repo.policy.capture).exclude;
+    exclude
+        .add(&[], &[], &[], &["/data/k*".to_owned()])
+        .unwrap();
+    exclude.add_object(id("", "configmaps", "b"));
+    let [upsert] = event(captured(&repo, &config("a", "k: two, k2: new")));
+    let sweep = repo.sweep(TypeId::new("", "configmaps"), &[], Vec::new());
+    assert!(repo.apply(&[upsert, sweep]).is_empty());
+}
+
+#[test]
+fn a_manifest_that_no_build_reads_is_not_pruned_and_needs_no_namespace() {
+    let mut repo = edits_only()
+        .with("apps/kustomization.yaml", "resources: [web.yaml]\n")
+        .with("apps/web.yaml", &web(1))
+        .with(
+            "apps/example.yaml",
+            &config("b", "k: one").replace("  namespace: demo\n", ""),
+        );
+    let sweep = repo.sweep(TypeId::new("", "configmaps"), &[], Vec::new());
+    assert!(repo.apply(&[sweep]).is_empty());
+    assert!(!repo.mirror(&config("b", "k: two")).is_empty());
+}
+
+#[test]
+fn a_text_is_merged_by_line_and_the_live_one_wins_a_conflict() {
+    let text = |lines: &str| config("a", &format!("k: {lines:?}"));
+    for (live, merged, conflicts) in [("a\nb\nC\n", "A\nb\nC\n", 0), ("x\nb\nc\n", "x\nb\nc\n", 1)]
+    {
+        let mut repo = edits_only().with("apps/a.yaml", &text("A\nb\nc\n"));
+        let change = event(edit(&repo, &text("a\nb\nc\n"), &text(live)));
+        assert_eq!(repo.apply(&change).text_conflicts.len(), conflicts);
+        let written = manifests::yaml::values(repo.text("apps/a.yaml")).unwrap();
+        assert_eq!(written[0]["data"]["k"], merged);
+    }
+}
+
+#[test]
+fn a_new_document_goes_where_the_applier_reads() {
+    for path in ["apps", "apps/live"] {
+        let mut repo = applied_from(TestRepo::new(), path);
+        repo.mirror(&config("c", "k: one"));
+        assert!(repo.find(&format!("{path}/c.yaml")).is_some());
+    }
+}
+
+#[test]
+fn a_count_that_the_applier_names_is_refused() {
+    let mut repo = applied_from(TestRepo::new().with("apps/web.yaml", &web(2)), "apps");
+    let change = event(edit(&repo, &web(2), &web(3)).with_applier(Some(owner())));
+    let outcome = repo.apply(&change);
+    assert_eq!(
+        outcome.refusals().next().unwrap().code,
+        RefusalCode::SuppliedByApplier
+    );
+}
+
+#[test]
+fn other_files_are_skipped_and_a_new_document_looks_like_its_neighbours() {
+    let mut repo = edits_only()
+        .with("apps/values.yaml", "replicas: 2\n")
+        .with("apps/chart/Chart.yaml", "name: chart\n")
+        .with("apps/chart/templates/a.yaml", &config("a", "k: one"))
+        .with("apps/chart/templates/b.yaml", "{{ if }}: [\n");
+    repo.mirror(&format!("{}  revisionHistoryLimit: 10\n", web(2)));
+    assert_eq!(repo.text("apps/web.yaml"), web(2));
+}
+
+#[test]
+fn a_broken_file_blocks_only_objects_without_a_document() {
+    let mut repo = edits_only().with("apps/typo.yaml", "kind: [\n");
+    assert_eq!(repo.mirror(&config("a", "k: two")).len(), 2);
+    assert_eq!(repo.refused(&web(2)).code, RefusalCode::UnreadableFile);
+}
+
+#[test]
+fn an_older_object_is_left_out_and_only_its_edit_is_reported() {
+    let mut repo = edits_only();
+    Arc::make_mut(&mut repo.policy.capture).since = Some(1_795_996_800_000);
+    let old = |count| {
+        web(count).replace(
+            "spec:",
+            "  creationTimestamp: '2020-01-01T00:00:00Z'\nspec:",
+        )
+    };
+    for (object, reports) in [
+        (captured(&repo, &old(2)), 0),
+        (edit(&repo, &old(2), &old(3)), 1),
+    ] {
+        let (outcome, why) = (repo.apply(&event(object)), Omission::NoDocument(Bar::Older));
+        assert_eq!(decision(&outcome), &Decision::LeftOut { why });
+        assert_eq!(outcome.differences.omitted.len(), reports);
+    }
+}

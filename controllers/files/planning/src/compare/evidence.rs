@@ -1,0 +1,181 @@
+//! What one state of an object shows about each field in which it differs from its document.
+
+use std::sync::Arc;
+
+use manifests::plan::{RenderedFolder, as_stored};
+use model::capture::Origin;
+use model::fields::{diff, may_replace};
+use model::{Author, DesiredObject, FieldPath, ReadError, ResourceId};
+use serde_json::Value;
+
+use crate::doubts::{Doubt, Reason};
+
+/// What to do about a differing field.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// It is written.
+    Edit,
+    /// It is reported.
+    Doubt(Reason),
+    /// An applier or a controller caused it.
+    Automatic,
+}
+
+pub(super) const MISSING: Evidence = Evidence::Doubt(Reason::Missing);
+pub(super) const MAY_BE_OLD: Evidence = Evidence::Doubt(Reason::GitMayBeAhead);
+
+/// The fields in which an object differs from a document. Every encrypted value counts, until the planner compares it.
+pub(super) struct Differences {
+    pub(super) fields: Vec<(FieldPath, Evidence)>,
+    pub(super) document: Value,
+    /// The object in the notation of the document.
+    pub(super) live: Value,
+    pub(super) is_opaque: bool,
+}
+
+impl Differences {
+    pub(super) fn of(
+        folder: &RenderedFolder<'_>,
+        rendered: &Value,
+        object: &DesiredObject,
+    ) -> Self {
+        let owners = object.ownership();
+        let mut document = as_stored(rendered, object.served());
+        let is_encrypted = document
+            .as_object_mut()
+            .and_then(|it| it.remove("sops"))
+            .is_some();
+        let is_opaque = is_encrypted || object.is_sensitive();
+        let mut live = folder.matching(&document, object);
+        folder.keep_unapplied(object, &mut live);
+        // The keys of list items may be encrypted too.
+        let mut fields = diff(&document, &live, (!is_opaque).then_some(&owners).as_slice()).all();
+        // Decryption removes the keys in which sops keeps its metadata.
+        fields.retain(|it| !it.to_string().starts_with(".data.sops_"));
+        let revealing = object.revealing_annotations().iter();
+        fields.extend(revealing.map(|key| FieldPath::of_keys(&["metadata", "annotations", key])));
+
+        let (value, applied) = (
+            object.value_with_withheld(),
+            as_stored(&owners.last_applied(), object.served()),
+        );
+        // The owner also shows the defaults and notation that the API server gave to that manifest.
+        let is_last_applied = |field: &FieldPath| {
+            !applied.is_null()
+                && (field.get(&applied) == field.get(&value)
+                    || owners.is_applied_client_side(field))
+        };
+        let is_skipped = object.applier().is_some() && is_skipped_by_flux(&value);
+        let evidence = |field: &FieldPath| {
+            if field.get(&live).or(field.get(&value)).is_none() {
+                // A removal ends the applier's ownership, and a webhook that drops the field does not.
+                return if is_skipped || owners.applier_lists(field) {
+                    Evidence::Automatic
+                } else {
+                    MISSING
+                };
+            }
+            match folder
+                .policy()
+                .capture
+                .origin(&Author::Operator, object, &owners, field)
+            {
+                Origin::Applier | Origin::Controller => Evidence::Automatic,
+                Origin::Unlisted(entry) => Evidence::Doubt(Reason::Unlisted(entry)),
+                Origin::Editor if is_last_applied(field) => MAY_BE_OLD,
+                Origin::Editor => Evidence::Edit,
+            }
+        };
+        let mut fields: Vec<_> = fields.iter().map(|it| (it.clone(), evidence(it))).collect();
+        if document["apiVersion"] != *object.served().api_version() {
+            // Another version has other paths, so absence shows nothing.
+            fields.retain(|(field, _)| field.get(&live).is_some());
+        }
+        Self {
+            fields,
+            document,
+            live,
+            is_opaque,
+        }
+    }
+
+    /// Replaces one result with another, for the fields about which the caller knows more.
+    pub(super) fn revise(
+        &mut self,
+        from: &Evidence,
+        to: &Evidence,
+        matches: impl Fn(&FieldPath) -> bool,
+    ) {
+        for (field, evidence) in &mut self.fields {
+            if evidence == from && matches(field) {
+                evidence.clone_from(to);
+            }
+        }
+    }
+
+    pub(super) fn are_all_edits(&self) -> bool {
+        self.fields.iter().all(|(_, it)| *it == Evidence::Edit)
+    }
+
+    /// Returns the fields to write, and those to report.
+    pub(super) fn split(self, object: &DesiredObject) -> (Vec<FieldPath>, Option<Doubt>) {
+        let unwritten = Vec::from_iter(self.fields.iter().filter(|(_, it)| *it != Evidence::Edit));
+        // A reordered list is written whole, and so is an encrypted document without its key.
+        let obstacle = |field: &FieldPath| {
+            unwritten
+                .iter()
+                .find_map(|(other, evidence)| match evidence {
+                    Evidence::Doubt(reason) if other.starts_with(field) => Some(reason.clone()),
+                    _ => ((self.is_opaque && *evidence == MISSING)
+                        || may_replace(&self.document, &self.live, field, other))
+                    .then_some(Reason::Missing),
+                })
+        };
+        let (mut edits, mut doubted, mut reasons) = (Vec::new(), Vec::new(), Vec::new());
+        for (field, evidence) in &self.fields {
+            let reason = match evidence {
+                Evidence::Edit => obstacle(field),
+                Evidence::Doubt(reason) => Some(reason.clone()),
+                Evidence::Automatic => continue,
+            };
+            let list = if reason.is_some() {
+                &mut doubted
+            } else {
+                &mut edits
+            };
+            list.push(field.clone());
+            reasons.extend(reason);
+        }
+        let doubt = reasons.into_iter().min().map(|reason| Doubt {
+            object: Arc::new(object.restricted_to(Some(doubted))),
+            reason,
+        });
+        (edits, doubt)
+    }
+}
+
+/// Returns whether Kubernetes deletes the object of a document by itself.
+pub(super) fn expires(folder: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<bool, ReadError> {
+    Ok(&*id.type_id.group == "batch"
+        && folder
+            .value(id)?
+            .is_some_and(|it| !it["spec"]["ttlSecondsAfterFinished"].is_null()))
+}
+
+/// Returns whether Flux leaves the object as it is, so that it may lack what an applied commit has.
+fn is_skipped_by_flux(live: &Value) -> bool {
+    let settings = [
+        ("ssa", "IfNotPresent"),
+        ("ssa", "Ignore"),
+        ("reconcile", "disabled"),
+    ];
+    settings.iter().any(|(key, value)| {
+        let found = ["labels", "annotations"].map(|map| {
+            live["metadata"][map][format!("kustomize.toolkit.fluxcd.io/{key}")].as_str()
+        });
+        found
+            .iter()
+            .flatten()
+            .any(|found| found.eq_ignore_ascii_case(value))
+    })
+}

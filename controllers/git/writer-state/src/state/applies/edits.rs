@@ -1,0 +1,93 @@
+//! The edits that an apply can still overwrite.
+
+use model::{Change, Delivery, FieldPath, ResourceId, TargetKey};
+
+use super::{Applier, Applies, Edit, Phase, Reasons};
+use crate::state::{Draft, DraftKind, WriteId};
+
+/// Returns the fields that a change touches. A create or a delete touches the whole object.
+pub(super) fn fields_of(change: &Change) -> Vec<FieldPath> {
+    let changed = match change {
+        Change::Upsert { object, .. } => object.changed_fields(),
+        Change::Remove { .. } => None,
+    };
+    changed.map_or_else(|| vec![FieldPath::default()], <[FieldPath]>::to_vec)
+}
+
+impl Applies {
+    /// Records an edit that `write`, or a later one, publishes.
+    pub(in crate::state) fn record_edit(
+        &mut self,
+        delivery: &Delivery,
+        is_recovered: bool,
+        write: WriteId,
+    ) {
+        let Some(applier) = self.of_target(&delivery.target) else {
+            return;
+        };
+        if let Some(observed) = applier.observed.get_mut(&delivery.target)
+            && observed.is_applied()
+        {
+            observed.round_trips.note_edit(delivery, write);
+        }
+        let key = (delivery.target.clone(), delivery.object_id().clone());
+        let (edits, fields) = (
+            applier.edits.entry(key).or_default(),
+            fields_of(&delivery.change),
+        );
+        edits.retain(|edit| !fields.contains(&edit.field));
+        edits.extend(fields.into_iter().map(|field| Edit {
+            field,
+            write,
+            // The journal does not keep the applier's writes.
+            is_overwritten: is_recovered,
+        }));
+    }
+
+    /// Records the edits of a draft that has waited for its folder. An apply may have reverted them meanwhile.
+    pub(in crate::state) fn record_deferred(&mut self, draft: &Draft) {
+        if let DraftKind::Window { entries, .. } = &draft.kind {
+            for entry in entries {
+                self.record_edit(entry, true, draft.id);
+            }
+        }
+    }
+}
+
+impl Applier {
+    /// Forgets the edits that are on the branch. Nothing is repaired without a claim, so nothing else needs them.
+    pub(super) fn forget_edits_before(&mut self, unpublished: WriteId) {
+        if self.forgotten_before.replace(unpublished) != Some(unpublished) {
+            self.edits.retain(|_, edits| {
+                edits.retain(|edit| edit.write >= unpublished);
+                !edits.is_empty()
+            });
+        }
+    }
+
+    /// Records a write of the applier, and returns whether it overwrote an edit.
+    pub(super) fn withhold(&mut self, key: &(TargetKey, ResourceId), fields: &[FieldPath]) -> bool {
+        let mut is_overwrite = false;
+        for edit in self.edits.get_mut(key).into_iter().flatten() {
+            if fields.iter().any(|field| field.overlaps(&edit.field)) {
+                edit.is_overwritten = true;
+                is_overwrite = true;
+            }
+        }
+        self.reapplied.remove(key);
+        if is_overwrite {
+            self.counts.overwrites += 1;
+            // Without a claim, the edit returns when the applier fetches it.
+            if !self.is_unclaimed {
+                self.due.add(Reasons::REPAIR);
+            }
+            // The running flush may not include the edit.
+            if let Phase::Flushing { .. } = self.phase {
+                self.cancel_attempt();
+            }
+        } else {
+            self.counts.echoes += 1;
+        }
+        is_overwrite
+    }
+}

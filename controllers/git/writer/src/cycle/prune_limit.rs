@@ -1,0 +1,81 @@
+//! Takes the removals that `spec.prune.limit` withholds out of a plan.
+
+use std::collections::BTreeSet;
+
+use manifests::{Intent, Outcome};
+use model::{Refusal, RefusalCode, ResourceId};
+use writer_state::cycle::Details;
+
+use super::DraftResult;
+use super::order::Cycle;
+use crate::message::TargetConfig;
+use crate::state::{Draft, kept_document};
+
+/// The removals of one draft that are not written.
+#[derive(Default)]
+pub(super) struct Withheld {
+    objects: BTreeSet<ResourceId>,
+    /// How many documents the folder has.
+    documents: usize,
+}
+
+impl Cycle<'_> {
+    /// Takes the withheld removals out of the intents. If there are any, the draft must be planned again.
+    pub(super) fn withhold_removals(
+        &mut self,
+        draft: &Draft,
+        target: &TargetConfig,
+        outcome: &Outcome,
+        intents: &mut Vec<Intent>,
+    ) -> Withheld {
+        let removals = &outcome.decided.removals;
+        if removals.is_empty() {
+            return Withheld::default();
+        }
+        let mut limit = self
+            .request
+            .prune_limits
+            .get(&target.key)
+            .cloned()
+            .unwrap_or_default();
+        if target.prune_limit.is_some() {
+            // Drafts are decided in order, and a cycle may discard its decisions and start again.
+            for (earlier, decided) in self.request.drafts.iter().zip(&self.outcome.drafts) {
+                if let DraftResult::Classified(verdict) = &decided.result
+                    && *earlier.target_key() == target.key
+                {
+                    limit.note_verdict(earlier, verdict);
+                }
+            }
+        }
+        let removals = removals.iter().map(|it| it.id.clone()).collect();
+        let objects = limit.withhold(target.prune_limit, draft.into(), removals);
+        intents.retain(|it| !matches!(it, Intent::Remove { id, .. } if objects.contains(id)));
+        for intent in intents {
+            if let Intent::Sweep { protected, .. } = intent {
+                protected.extend(objects.iter().cloned());
+            }
+        }
+        let documents = self.git.folders.known(&target.folder).facts().documents;
+        Withheld { objects, documents }
+    }
+}
+
+impl Withheld {
+    pub(super) fn is_empty(&self) -> bool {
+        self.objects.is_empty()
+    }
+
+    pub(super) fn report(self, details: &mut Details, retained: &mut BTreeSet<ResourceId>) {
+        details.documents = self.documents;
+        for id in self.objects {
+            let cause = "more objects were deleted within a minute than spec.prune.limit allows";
+            let refusal = Refusal {
+                remedy: "create the object again, or remove its document in Git or with kubectl reverser pull --prune".to_owned(),
+                ..kept_document(RefusalCode::PruneLimitExceeded, &id, cause)
+            };
+            details.omitted.insert(id.clone(), refusal);
+            retained.insert(id);
+        }
+    }
+}

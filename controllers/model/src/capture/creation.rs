@@ -1,0 +1,132 @@
+//! Whether an object without a document gets one in a folder that people own, and when Kubernetes deletes it.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::controllers::CONTROL_PLANE;
+use super::{Capture, Origin};
+use crate::fields::Ownership;
+use crate::sanitize::left_out_by_wildcard;
+use crate::time::{Millis, parse_timestamp};
+use crate::{Author, DesiredObject, LiveObject};
+
+/// How far the control plane's clock may be ahead of ours.
+const CLOCK_SKEW: Millis = 5_000;
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Creation {
+    pub(super) manager: Option<String>,
+    /// Whether a watch event has shown that the creator is an editor.
+    pub(super) is_editors: bool,
+    pub(super) is_helms: bool,
+    at: Option<Millis>,
+    /// When the time to live of a finished Job ends.
+    expires_at: Option<Millis>,
+}
+
+/// Why an object gets no new document.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub enum Bar {
+    Controller,
+    Helm,
+    /// It is older than the target.
+    Older,
+    /// This entry of `spec.editors` would admit its creator.
+    Unlisted(String),
+}
+
+impl Creation {
+    pub(super) fn of(live: &LiveObject) -> Self {
+        let metadata = live.value.get("metadata").unwrap_or(&Value::Null);
+        let owners = Ownership::of(&live.value);
+        let generator = left_out_by_wildcard(live).map(|_| CONTROL_PLANE[0]);
+        let manager = generator.or(owners.creator());
+        // Programs that embed Helm have other managers, and hooks lack its marks.
+        let is_released = metadata["annotations"]["meta.helm.sh/release-name"].is_string();
+        let names = owners.managers(&crate::FieldPath::default());
+        Self {
+            manager: manager.map(str::to_owned),
+            is_editors: false,
+            is_helms: names.contains(&"helm")
+                || (is_released && metadata["labels"]["app.kubernetes.io/managed-by"] == "Helm"),
+            at: metadata["creationTimestamp"]
+                .as_str()
+                .and_then(parse_timestamp),
+            expires_at: expiry(live),
+        }
+    }
+}
+
+fn expiry(live: &LiveObject) -> Option<Millis> {
+    let spec = live
+        .value
+        .get("spec")
+        .filter(|_| &*live.served.type_id.group == "batch")?;
+    let seconds = spec["ttlSecondsAfterFinished"].as_u64()?;
+    let mut conditions = live.value.get("status")?["conditions"].as_array()?.iter();
+    let end = conditions.find(|it| {
+        it["status"] == "True" && (it["type"] == "Complete" || it["type"] == "Failed")
+    })?;
+    parse_timestamp(end["lastTransitionTime"].as_str()?)?.checked_add(seconds.checked_mul(1000)?)
+}
+
+impl Capture {
+    /// Returns why an object must not get a new document. The rules about appliers decide for an applier's object.
+    pub fn bars_document(&self, object: &DesiredObject) -> Option<Bar> {
+        let creation = object.creation.as_ref()?;
+        // Both times have whole seconds, so within the target's second only an event shows the order.
+        let times = creation.at.zip(self.since);
+        let is_older =
+            times.is_some_and(|(at, since)| at < since || (at == since && !creation.is_editors));
+        let origin = match creation.is_editors {
+            true => Origin::Editor,
+            false => self.writer(&Author::Operator, creation.manager.as_deref()),
+        };
+        match origin {
+            Origin::Applier => None,
+            _ if self.edits_only && creation.is_helms => Some(Bar::Helm),
+            Origin::Controller => Some(Bar::Controller),
+            _ if self.edits_only && is_older => Some(Bar::Older),
+            Origin::Unlisted(entry) => Some(Bar::Unlisted(entry)),
+            Origin::Editor => None,
+        }
+    }
+}
+
+impl DesiredObject {
+    /// Forgets who created the object, so that a document that it has had can be restored.
+    #[must_use]
+    pub fn without_creator(mut self) -> Self {
+        self.creation = None;
+        self
+    }
+
+    /// Returns whether Kubernetes deletes the object by itself at this wall time, in a folder that people own.
+    pub fn is_expired(&self, now: Millis) -> bool {
+        self.expires_at().is_some_and(|at| at <= now)
+    }
+
+    /// Returns the earliest wall time at which Kubernetes may delete the object by itself.
+    pub fn expires_at(&self) -> Option<Millis> {
+        Some(
+            self.creation
+                .as_ref()?
+                .expires_at?
+                .saturating_sub(CLOCK_SKEW),
+        )
+    }
+}
+
+impl fmt::Display for Bar {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Controller => f.write_str("a controller created it"),
+            Self::Helm => f.write_str("it belongs to a Helm release"),
+            Self::Older => f.write_str("it is older than the target"),
+            Self::Unlisted(entry) => write!(f, "its creator {entry:?} is not a known editor"),
+        }
+    }
+}

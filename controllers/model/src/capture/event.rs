@@ -1,0 +1,280 @@
+//! Applies the rule of evidence to a watch event: first what the two states show, and later what its author adds.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::evidence::username;
+use super::{Capture, Origin};
+use crate::fields::{FieldPath, Replaced, copy_fields};
+use crate::object::text_of;
+use crate::{Change, Delivery, DesiredObject, Operation, Writer};
+
+/// It acts for whoever deleted the namespace, so the branch writer reports its deletions.
+const NAMESPACE_CONTROLLER: &str = "system:serviceaccount:kube-system:namespace-controller";
+
+/// What an object's previous state shows about one write.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Write {
+    /// `None` for a removal, which records no field manager.
+    manager: Option<String>,
+    /// The multi-line texts that it replaced.
+    texts: Vec<Replaced>,
+    /// The changed fields that are a controller's, unless the author is an editor.
+    #[serde(skip)]
+    controlled: Vec<FieldPath>,
+    /// Whether it changed no other field.
+    #[serde(skip)]
+    is_only_controlled: bool,
+    /// Whether it changed only what no new document has, such as a controller's finalizer.
+    #[serde(skip)]
+    is_incidental: bool,
+}
+
+impl Write {
+    pub(crate) fn without_content(&self) -> Self {
+        Self {
+            manager: self.manager.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+impl DesiredObject {
+    /// Returns the controllers' fields that were set or removed since an earlier state.
+    pub(crate) fn controlled_since(&self, before: Option<&Self>) -> Vec<FieldPath> {
+        let mut fields = self.kept.controllers.clone();
+        if let Some(before) = before.filter(|it| it.has_controller_fields() || !fields.is_empty()) {
+            let [old, new] = [before, self].map(Self::value_with_withheld);
+            fields.extend(
+                before
+                    .kept
+                    .controllers
+                    .iter()
+                    .filter(|it| it.get(&new).is_none())
+                    .cloned(),
+            );
+            fields.retain(|it| it.get(&old) != it.get(&new));
+        }
+        fields
+    }
+
+    /// Returns the state as a change for a mirror, or `None` if nothing changed. `before` is needed only if it has
+    /// controllers' fields.
+    pub fn mirrored_change(
+        self: &Arc<Self>,
+        before: Option<&Self>,
+        has_same_digest: bool,
+    ) -> Option<Arc<Self>> {
+        let controlled = self.controlled_since(before);
+        if controlled.is_empty() {
+            return (!has_same_digest).then(|| Arc::clone(self));
+        }
+        let write = Write {
+            controlled,
+            is_only_controlled: has_same_digest,
+            ..Write::default()
+        };
+        Some(Arc::new(Self {
+            write: Some(Box::new(write)),
+            ..Self::clone(self)
+        }))
+    }
+
+    /// Records the write that led from `before` to `after`, of which this is the restricted copy.
+    pub(crate) fn with_write(mut self, before: Option<&Self>, after: &Self) -> Self {
+        let owners = after.ownership();
+        let mut write = Write {
+            controlled: after.controlled_since(before),
+            ..Write::default()
+        };
+        if let Some(before) = before {
+            let [old, new] = [before, after].map(Self::value_with_withheld);
+            let changed = self.changed_fields().unwrap_or_default();
+            let same_finalizers = before.user_finalizers == after.user_finalizers;
+            // The managers of the remaining finalizers do not show who removed one.
+            let finalizers = FieldPath::of_keys(&["metadata", "finalizers"]);
+            let count = |state: &Value| state["metadata"]["finalizers"].as_array().map(Vec::len);
+            let is_set = |it: &&FieldPath| {
+                it.get(&new).is_some() && (**it != finalizers || count(&new) >= count(&old))
+            };
+            let mut set: Vec<_> = changed.iter().filter(is_set).cloned().collect();
+            if owners.has_new_string_data(&before.ownership()) {
+                set = vec![FieldPath::of_keys(&["stringData"])];
+            }
+            write.manager = owners.last_writer(&set).map(str::to_owned);
+            write.is_only_controlled = before.digest == after.digest;
+            write.is_incidental = same_finalizers && before.content_digest == after.content_digest;
+            let text = |field: &FieldPath| {
+                let text = field
+                    .get(&old)?
+                    .as_str()
+                    .filter(|it| it.contains('\n') && !after.is_sensitive())?;
+                Some(Replaced {
+                    field: field.clone(),
+                    value: Some(text.into()),
+                })
+            };
+            write.texts = set.iter().filter_map(text).collect();
+        } else {
+            let recorded = after.creation.as_ref().and_then(|it| it.manager.as_deref());
+            write.manager = recorded.or(owners.creator()).map(str::to_owned);
+        }
+        self.write = Some(Box::new(write));
+        self
+    }
+
+    /// Returns the multi-line texts that an edit replaced. A sensitive object has none.
+    pub fn replaced_texts(&self) -> impl Iterator<Item = (&FieldPath, &str)> {
+        let texts = self.write.iter().flat_map(|it| &it.texts);
+        texts.filter_map(|it| Some((&it.field, it.value.as_ref()?.as_str()?)))
+    }
+
+    /// Takes the replaced texts of an edit that no watch saw from the document that the object last matched.
+    #[must_use]
+    pub fn with_texts_of(mut self, document: &Value) -> Self {
+        let live = Value::Object(self.value());
+        let text = |field: &FieldPath| {
+            let old = field
+                .get(document)
+                .filter(|it| Some(*it) != field.get(&live))?;
+            old.as_str()?.contains('\n').then(|| Replaced {
+                field: field.clone(),
+                value: Some(old.clone()),
+            })
+        };
+        let texts: Vec<_> = self.changed.iter().flatten().filter_map(text).collect();
+        if !texts.is_empty() && !self.is_sensitive() {
+            self.write = Some(Box::new(Write {
+                texts,
+                ..Write::default()
+            }));
+        }
+        self
+    }
+
+    /// Returns the part of an edit that changes these fields.
+    #[must_use]
+    pub fn only(&self, fields: Vec<FieldPath>) -> Self {
+        let mut part = self.clone();
+        let is_part = |it: &Replaced| fields.iter().any(|field| field.overlaps(&it.field));
+        part.replaced.retain(is_part);
+        if let Some(write) = &mut part.write {
+            write.texts.retain(is_part);
+        }
+        part.restricted_to(Some(fields))
+    }
+
+    /// Returns this change with what is known about an earlier one that is committed together with it.
+    #[must_use]
+    pub fn following(&self, first: &Self) -> Self {
+        let mut object = self.clone();
+        if first.uid != self.uid {
+            return object;
+        }
+        let is_firsts = |field: &FieldPath| {
+            first
+                .changed_fields()
+                .is_none_or(|all| all.iter().any(|it| field.starts_with(it)))
+        };
+        if let Some(write) = &mut object.write {
+            write.texts.retain(|it| !is_firsts(&it.field));
+            write
+                .texts
+                .extend(first.write.iter().flat_map(|it| it.texts.clone()));
+        }
+        if first.creation.as_ref().is_some_and(|it| it.is_editors) {
+            object.creation.clone_from(&first.creation);
+        }
+        // A controller has taken these over in between, so they get the earlier edit's values.
+        let taken = object
+            .kept
+            .controllers
+            .extract_if(.., |it| is_firsts(it) && !first.keeps(it));
+        let taken: Vec<_> = taken.collect();
+        if taken.is_empty() {
+            return object;
+        }
+        let mut value = Value::Object(self.value());
+        copy_fields(&mut value, &Value::Object(first.value()), &taken);
+        object.content = value.as_object().map(text_of).unwrap_or_default();
+        object.finish()
+    }
+}
+
+impl Capture {
+    /// Reduces a change whose author is settled to what its writer may commit. Returns false if nothing is left for
+    /// the branch writer to write, report or notice.
+    pub fn admit(&self, delivery: &mut Delivery, is_shared: bool) -> bool {
+        if delivery.writer == Writer::Applier {
+            return true;
+        }
+        let origin = if is_shared {
+            self.writer_of(delivery)
+        } else {
+            Origin::Editor
+        };
+        let Change::Upsert { object, operation } = &mut delivery.change else {
+            if origin == Origin::Controller
+                && username(&delivery.author) != Some(NAMESPACE_CONTROLLER)
+            {
+                delivery.writer = Writer::Applier;
+            }
+            return true;
+        };
+        let Some(write) = object.write.clone() else {
+            return true;
+        };
+        let object = Arc::make_mut(object);
+        if self.is_editor(&delivery.author) {
+            object
+                .kept
+                .controllers
+                .retain(|it| !write.controlled.contains(it));
+        } else {
+            let is_controllers =
+                |field: &FieldPath| write.controlled.iter().any(|it| field.starts_with(it));
+            if let Some(changed) = &mut object.changed {
+                changed.retain(|it| !is_controllers(it));
+            }
+            object.replaced.retain(|it| !is_controllers(&it.field));
+            let changed = object.changed_fields();
+            if write.is_only_controlled
+                || changed.is_some_and(|all| all.iter().all(|it| object.is_scaled_or_held(it)))
+            {
+                return false;
+            }
+        }
+        match (origin, &mut object.creation) {
+            (Origin::Controller, _) => false,
+            (Origin::Unlisted(_), creation) => {
+                !write.is_incidental && creation.as_ref().is_none_or(|it| !it.is_helms)
+            }
+            (Origin::Editor, Some(creation)) => {
+                creation.is_editors |= *operation == Operation::Create;
+                true
+            }
+            (Origin::Editor | Origin::Applier, _) => true,
+        }
+    }
+
+    /// Returns the entry of `spec.editors` that a change lacks. Ask once it is known not to be the applier's.
+    pub fn unlisted(&self, delivery: &Delivery) -> Option<String> {
+        match self.writer_of(delivery) {
+            Origin::Unlisted(entry) => Some(entry),
+            Origin::Applier | Origin::Editor | Origin::Controller => None,
+        }
+    }
+
+    fn writer_of(&self, delivery: &Delivery) -> Origin {
+        let manager = match &delivery.change {
+            Change::Upsert { object, .. } => {
+                object.write.as_ref().and_then(|it| it.manager.as_deref())
+            }
+            Change::Remove { .. } => None,
+        };
+        self.writer(&delivery.author, manager)
+    }
+}

@@ -1,0 +1,118 @@
+//! The rule of evidence: who wrote a value, and so whether it is an edit.
+
+use super::Capture;
+use super::controllers::{is_controller, is_listed, matches_any};
+use crate::fields::{APPLIERS, FieldPath, Ownership};
+use crate::{Actor, Author, DesiredObject, Refusal, RefusalCode, RefusalScope, ResourceId};
+
+/// Field managers of the tools that people edit with. Browsers are recorded as `Mozilla`.
+const TOOLS: &[&str] = &[
+    "kubectl*",
+    "oc",
+    "oc.exe",
+    "k9s",
+    "k9s.exe",
+    "Mozilla",
+    "argocd-server",
+];
+/// Argo CD's UI, which a removal shows only by its account.
+const TOOL_USERS: &[&str] = &["system:serviceaccount:*argocd-server"];
+
+/// The writer of a value in a folder that people own.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Origin {
+    Applier,
+    Editor,
+    /// A well-known controller, or Kubernetes itself.
+    Controller,
+    /// Under `capture: Edits`, a writer that this entry of `spec.editors` would admit.
+    Unlisted(String),
+}
+
+impl Capture {
+    /// Returns who made a write. One with neither an author nor a field manager counts as an editor's.
+    pub fn writer(&self, author: &Author, manager: Option<&str>) -> Origin {
+        let user = username(author);
+        if manager.is_some_and(|it| APPLIERS.contains(&it)) {
+            Origin::Applier
+        } else if self.is_editor(author) || manager.is_some_and(|it| self.lists(it)) {
+            Origin::Editor
+        } else if user.is_some_and(is_controller)
+            || manager.is_some_and(|name| is_listed(|it| it.managers, name))
+        {
+            Origin::Controller
+        } else if !self.edits_only || manager.is_some_and(|it| matches_any(TOOLS, it)) {
+            Origin::Editor
+        } else {
+            // The manager is the better entry, because snapshots know no users.
+            manager
+                .or(user)
+                .map_or(Origin::Editor, |it| Origin::Unlisted(it.to_owned()))
+        }
+    }
+
+    /// Returns who gave a field its live value. The empty path asks who created the object. `author` is the operator
+    /// where none is known, as in a snapshot.
+    pub fn origin(
+        &self,
+        author: &Author,
+        object: &DesiredObject,
+        owners: &Ownership,
+        field: &FieldPath,
+    ) -> Origin {
+        if *field == FieldPath::default() {
+            let recorded = object
+                .creation
+                .as_ref()
+                .and_then(|it| it.manager.as_deref());
+            return self.writer(author, recorded.or(owners.creator()));
+        }
+        if object.keeps(field) || object.is_scaled_or_held(field) {
+            return Origin::Controller;
+        }
+        let origins = owners
+            .managers(field)
+            .into_iter()
+            .map(|it| self.writer(author, Some(it)));
+        let strongest = origins.min_by_key(|origin| match origin {
+            Origin::Applier => 0,
+            Origin::Editor => 1,
+            Origin::Unlisted(_) => 2,
+            Origin::Controller => 3,
+        });
+        strongest.unwrap_or_else(|| self.writer(author, owners.applier_manager()))
+    }
+
+    /// Returns whether the author is an editor whichever field manager it uses.
+    pub fn is_editor(&self, author: &Author) -> bool {
+        author.is_person()
+            || username(author).is_some_and(|it| self.lists(it) || matches_any(TOOL_USERS, it))
+    }
+
+    pub(super) fn lists(&self, name: &str) -> bool {
+        matches_any(&self.editors, name)
+    }
+}
+
+pub(super) fn username(author: &Author) -> Option<&str> {
+    match author {
+        Author::Actor(identity) => Some(&identity.username),
+        Author::Operator | Author::Unresolved => None,
+    }
+}
+
+/// Returns the refusal of a change that this entry of `spec.editors` would admit.
+pub fn unknown_editor(id: &ResourceId, entry: &str) -> Refusal {
+    Refusal {
+        code: RefusalCode::UnknownEditor,
+        issue: None,
+        scope: RefusalScope::Object,
+        object: Some(id.clone()),
+        at: None,
+        actor: Actor::Platform,
+        message: format!("{id} was changed by a program that is not a known editor"),
+        remedy: format!(
+            "add {entry:?} to spec.editors to commit its changes, or list them in spec.exclude"
+        ),
+    }
+}

@@ -1,0 +1,46 @@
+//! Which changes a target captures: who counts as an editor, and what is excluded.
+
+pub(crate) mod controllers;
+mod creation;
+mod event;
+mod evidence;
+mod exclude;
+mod kept;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+
+use crate::time::Millis;
+pub use controllers::is_controller;
+pub use creation::Bar;
+pub(crate) use creation::Creation;
+pub(crate) use event::Write;
+pub use evidence::{Origin, unknown_editor};
+pub use exclude::{ExcludedFields, Exclusions};
+pub(crate) use kept::Kept;
+
+/// The settings `capture`, `editors` and `exclude` of a target.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Capture {
+    /// Whether `spec.capture` is `Edits`.
+    pub edits_only: bool,
+    /// When the target was created, in wall time.
+    pub since: Option<Millis>,
+    /// Patterns of usernames and field managers.
+    pub editors: Vec<String>,
+    pub exclude: Exclusions,
+}
+
+/// Matches a pattern in which `*` stands for any text.
+pub(crate) fn matches(pattern: &str, text: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let Some(rest) = parts.next().and_then(|first| text.strip_prefix(first)) else {
+        return false;
+    };
+    let Some(last) = parts.next_back() else {
+        return rest.is_empty();
+    };
+    let rest = parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1));
+    rest.is_some_and(|rest| rest.ends_with(last))
+}

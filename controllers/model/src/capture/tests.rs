@@ -1,0 +1,288 @@
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::{Bar, Capture, Origin};
+use crate::fields::{Ownership, classify_change};
+use crate::*;
+
+const ROBOT: &str = "system:serviceaccount:tools:robot";
+const TTL: &str = "system:serviceaccount:kube-system:ttl-after-finished-controller";
+/// 2026-01-01T00:00:00Z.
+const NEW_YEAR: Millis = 1_767_225_600_000;
+
+fn edits() -> Capture {
+    Capture {
+        edits_only: true,
+        since: Some(NEW_YEAR),
+        editors: vec!["*portal".to_owned(), "pilot-*".to_owned()],
+        ..Capture::default()
+    }
+}
+
+fn author(user: &str) -> Author {
+    match user {
+        "" => Author::Operator,
+        user => Author::Actor(Identity::named(user)),
+    }
+}
+
+/// An object whose spec has these fields, each with its manager. The first one created it.
+fn live(fields: &[(&str, &str, Value)]) -> LiveObject {
+    let mut value = json!({"metadata": {"name": "a", "creationTimestamp": "2026-01-01T00:00:01Z"}});
+    let mut entries = Vec::new();
+    for (manager, key, field) in fields {
+        value["spec"][*key] = field.clone();
+        entries.push(json!({"manager": manager, "fieldsV1": {"f:spec": {format!("f:{key}"): {}}}}));
+    }
+    entries[0]["fieldsV1"]["f:spec"]["."] = json!({});
+    value["metadata"]["managedFields"] = entries.into();
+    LiveObject {
+        served: Arc::new(ServedType {
+            type_id: TypeId::new("batch", "widgets"),
+            version: "v1".to_owned(),
+            kind: "Widget".to_owned(),
+            namespaced: false,
+            sensitive: false,
+        }),
+        value: serde_json::from_value(value).unwrap(),
+    }
+}
+
+fn state(live: &LiveObject) -> DesiredObject {
+    edits()
+        .sanitize(live, true)
+        .unwrap()
+        .with_ownership(&Ownership::of(&live.value))
+}
+
+/// The state after a manager has set one field of a person's object.
+fn with(manager: &str, key: &str, value: Value) -> DesiredObject {
+    state(&live(&[
+        ("kubectl", "size", json!(1)),
+        (manager, key, value),
+    ]))
+}
+
+fn delivery(change: Change, user: &str) -> Delivery {
+    Delivery {
+        target: TargetKey {
+            namespace: Namespace::new("n").unwrap(),
+            name: ObjectName::new("t").unwrap(),
+        },
+        collection: Collection {
+            type_id: change.served().type_id.clone(),
+            scope: Scope::Cluster,
+            selector: Selector::everything(),
+        },
+        change,
+        author: author(user),
+        writer: Writer::User,
+        owner: None,
+        recovered: None,
+        objection: None,
+    }
+}
+
+/// Returns what the branch writer reads from its journal, and the entry of `editors` that the change lacks.
+fn event(
+    before: Option<&DesiredObject>,
+    after: &DesiredObject,
+    user: &str,
+) -> Option<(Arc<DesiredObject>, Option<String>)> {
+    let object = Arc::new(classify_change(before, after)?.1);
+    let operation = before.map_or(Operation::Create, |_| Operation::Update);
+    let mut sent = delivery(Change::Upsert { object, operation }, user);
+    edits().admit(&mut sent, true).then_some(())?;
+    let read: Delivery = serde_json::from_value(json!(sent)).unwrap();
+    match &read.change {
+        Change::Upsert { object, .. } => Some((Arc::clone(object), edits().unlisted(&read))),
+        Change::Remove { .. } => None,
+    }
+}
+
+#[test]
+fn the_first_matching_row_decides() {
+    let unlisted = |it: &str| Origin::Unlisted(it.to_owned());
+    for (user, manager, expected) in [
+        ("ann", Some("argocd-controller"), Origin::Applier),
+        ("", Some("pilot-discovery"), Origin::Editor),
+        (
+            "system:serviceaccount:x:portal",
+            Some("Reloader"),
+            Origin::Editor,
+        ),
+        ("ann", Some("Reloader"), Origin::Editor),
+        ("", Some("rollouts-controller"), Origin::Controller),
+        (TTL, None, Origin::Controller),
+        (
+            "system:serviceaccount:kube-system:ci",
+            Some("kubectl-patch"),
+            Origin::Editor,
+        ),
+        (
+            "system:serviceaccount:argocd:argocd-server",
+            None,
+            Origin::Editor,
+        ),
+        ("", None, Origin::Editor),
+        (ROBOT, Some("tuner"), unlisted("tuner")),
+        (ROBOT, None, unlisted(ROBOT)),
+    ] {
+        assert_eq!(
+            edits().writer(&author(user), manager),
+            expected,
+            "{user} {manager:?}"
+        );
+        if let Origin::Unlisted(_) = expected {
+            assert_eq!(
+                Capture::default().writer(&author(user), manager),
+                Origin::Editor
+            );
+        }
+    }
+}
+
+#[test]
+fn a_controllers_write_is_dropped_unless_its_author_is_a_person() {
+    for (manager, key) in [("pykube-ng", "replicas"), ("rollouts-controller", "weight")] {
+        let (before, after) = (with("kubectl", key, json!(2)), with(manager, key, json!(0)));
+        assert!(event(Some(&before), &after, ROBOT).is_none(), "{manager}");
+        let (object, unlisted) = event(Some(&before), &after, "ann").unwrap();
+        assert!(!object.has_kept_fields() && unlisted.is_none());
+        assert!(event(Some(&after), &before, "").is_some());
+    }
+    let [before, after] = [1, 2].map(|it| with("pykube-ng", "image", json!(it)));
+    assert_eq!(
+        event(Some(&before), &after, ROBOT).unwrap().1.unwrap(),
+        "pykube-ng"
+    );
+}
+
+#[test]
+fn a_document_keeps_what_it_has_at_a_controllers_list_item() {
+    let template = |container: Value| json!({"spec": {"containers": [container]}});
+    let hashed = |hash: &str| {
+        template(json!({"name": "web", "env": [{"name": "STAKATER_DB_SECRET", "value": hash}]}))
+    };
+    let plain = with("kubectl", "template", template(json!({"name": "web"})));
+    let [old, new] = ["old", "new"].map(|it| Arc::new(with("Reloader", "template", hashed(it))));
+    assert_eq!(
+        (new.digest(), new.new_document()),
+        (plain.digest(), plain.value())
+    );
+    let (document, mut wanted) = (Value::Object(old.value()), Value::Object(new.value()));
+    new.keep(&document, &mut wanted);
+    assert_eq!(wanted, document);
+    let object = new.mirrored_change(Some(&old), true).unwrap();
+    let change = Change::Upsert {
+        object,
+        operation: Operation::Update,
+    };
+    for (user, is_admitted) in [("", false), ("ann", true)] {
+        assert_eq!(
+            Capture::default().admit(&mut delivery(change.clone(), user), false),
+            is_admitted
+        );
+    }
+}
+
+#[test]
+fn a_restart_and_the_status_of_a_claim_template_are_not_written() {
+    let restarted =
+        json!({"metadata": {"annotations": {"kubectl.kubernetes.io/restartedAt": "now"}}});
+    let [before, after] = [json!({}), restarted].map(|it| with("kubectl", "template", it));
+    assert!(event(Some(&before), &after, "ann").is_none());
+    let object = with(
+        "kubectl",
+        "volumeClaimTemplates",
+        json!([{"spec": 1, "status": {"phase": "Pending"}}]),
+    );
+    assert_eq!(
+        object.new_document()["spec"]["volumeClaimTemplates"],
+        json!([{"spec": 1}])
+    );
+}
+
+#[test]
+fn only_an_editors_new_object_gets_a_document() {
+    let tuner = Some(Bar::Unlisted("tuner".to_owned()));
+    for (manager, day, expected) in [
+        ("kubectl-create", "2026-01-02", None),
+        ("kubectl-create", "2025-12-31", Some(Bar::Older)),
+        ("helm", "2026-01-02", Some(Bar::Helm)),
+        (
+            "kube-controller-manager",
+            "2026-01-02",
+            Some(Bar::Controller),
+        ),
+        ("tuner", "2026-01-02", tuner),
+    ] {
+        let mut live = live(&[(manager, "a", json!(1)), ("kubectl-edit", "b", json!(1))]);
+        live.value["metadata"]["creationTimestamp"] = json!(format!("{day}T00:00:00Z"));
+        assert_eq!(edits().bars_document(&state(&live)), expected);
+        let default = Capture::default();
+        assert_eq!(
+            default.bars_document(&state(&live)),
+            expected.filter(|it| *it == Bar::Controller)
+        );
+        assert_eq!(
+            default.bars_document(&default.sanitize(&live, false).unwrap()),
+            None
+        );
+    }
+}
+
+#[test]
+fn combined_edits_keep_the_creator_and_the_first_replaced_text() {
+    let [one, two, three] =
+        ["1\n", "2\n", "3\n"].map(|it| state(&live(&[("script", "text", json!(it))])));
+    let [created, first, second] = [(None, &one), (Some(&one), &two), (Some(&two), &three)]
+        .map(|(before, after)| event(before, after, "ann").unwrap().0);
+    assert_eq!(edits().bars_document(&first.following(&created)), None);
+    let both = second.following(&first);
+    assert_eq!(
+        Vec::from_iter(both.replaced_texts().map(|it| it.1)),
+        ["1\n"]
+    );
+    assert_eq!(both.without_content().replaced_texts().count(), 0);
+}
+
+#[test]
+fn a_cleanup_by_kubernetes_shows_in_the_object_or_the_author() {
+    let mut job = live(&[("kubectl", "ttlSecondsAfterFinished", json!(60))]);
+    assert!(!state(&job).is_expired(Millis::MAX));
+    let end =
+        json!({"type": "Complete", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"});
+    job.value
+        .insert("status".to_owned(), json!({"conditions": [end]}));
+    assert_eq!(
+        [30_000, 60_000].map(|it| state(&job).is_expired(NEW_YEAR + it)),
+        [false, true]
+    );
+    let change = Change::Remove {
+        id: state(&job).id,
+        served: job.served,
+        resource_version: "1".to_owned(),
+    };
+    for (is_shared, writer) in [(true, Writer::Applier), (false, Writer::User)] {
+        let mut removal = delivery(change.clone(), TTL);
+        assert!(Capture::default().admit(&mut removal, is_shared));
+        assert_eq!(removal.writer, writer);
+    }
+}
+
+#[test]
+fn a_controllers_config_map_is_left_out_unless_an_editor_writes_it() {
+    for (manager, capture, is_mirrored) in [
+        ("pilot-discovery", Capture::default(), false),
+        ("pilot-discovery", edits(), true),
+        ("kubectl", Capture::default(), true),
+    ] {
+        let mut live = live(&[(manager, "a", json!(1))]);
+        live.value["metadata"]["name"] = json!("istio-ca-root-cert");
+        let served = Arc::make_mut(&mut live.served);
+        (served.type_id, served.kind) = (TypeId::new("", "configmaps"), "ConfigMap".to_owned());
+        assert_eq!(capture.sanitize(&live, false).is_ok(), is_mirrored);
+    }
+}

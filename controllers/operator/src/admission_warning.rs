@@ -1,0 +1,78 @@
+//! Warns an editor of a write that published state shows will not reach Git.
+
+use std::sync::Arc;
+
+use attribution::admission::Write;
+use model::capture::Origin;
+use model::{ApplierOwner, ApplierRole, Author, DesiredObject, LiveObject, Namespace, ServedType};
+use supervisor::{Mirror, Mirrors};
+
+/// Returns a warning if a target with `capture: Edits` watches the object, and no target takes it.
+pub(crate) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
+    let (all, author) = (mirrors.now(), Author::Actor(write.user.clone()));
+    let manager = Some(write.manager.as_str()).filter(|it| !it.is_empty());
+    let warns = |mirror: &Mirror| {
+        let config = &mirror.config;
+        config.capture.edits_only
+            && !config.suspended
+            && config.capture.writer(&author, manager) == Origin::Editor
+    };
+    if !all.values().any(|it| warns(it)) {
+        return None;
+    }
+    let (mut watchers, mut served): (Vec<_>, Vec<_>) = all
+        .values()
+        .filter_map(|it| Some((&**it, watched_as(it, &write)?)))
+        .unzip();
+    let live = LiveObject {
+        served: Arc::new(served.pop()?),
+        value: write.object,
+    };
+    let object = model::sanitize::sanitize(&live).ok()?;
+    watchers.retain(|it| !it.config.capture.exclude.excludes_object(object.id()));
+    if !watchers.iter().any(|it| warns(it)) || watchers.iter().any(|it| may_take(it, &object)) {
+        return None;
+    }
+    // Targets and appliers are not named, because they may be in namespaces that the user cannot read.
+    let cause = match object.applier()? {
+        ApplierOwner::HelmRelease { .. } => {
+            "a HelmRelease manages the object; change its values instead"
+        }
+        _ => "the object is deployed from a source that no GitTarget writes; change it there",
+    };
+    Some(format!(
+        "GitOps Reverser will not commit this change: {cause}"
+    ))
+}
+
+fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
+    let metadata = write
+        .object
+        .get("metadata")
+        .filter(|_| mirror.connection.is_own_cluster())?;
+    let namespace = metadata["namespace"]
+        .as_str()
+        .and_then(|it| Namespace::new(it).ok());
+    let view = mirror.source.now();
+    let (_, served) = view
+        .targets
+        .get(&mirror.config.key)?
+        .served
+        .iter()
+        .find(|(it, _)| {
+            it.type_id == write.type_id
+                && it.scope.covers(namespace.as_ref())
+                && it.selector.matches(|key| metadata["labels"][key].as_str())
+        })?;
+    Some(served.clone())
+}
+
+/// A folder that is a plain mirror takes the objects of every applier.
+fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
+    let lookup = mirror
+        .appliers
+        .as_ref()
+        .filter(|_| mirror.config.coordination.is_some());
+    let role = lookup.and_then(|it| it.0.known_role(object.applier()?));
+    role.is_none_or(|it| it == ApplierRole::Own)
+}

@@ -1,0 +1,96 @@
+//! The application that a team works on. No two of its objects have the same name.
+
+use serde_json::{Value, json};
+
+use crate::appliers::client::{CONFIG_MAP, DEPLOYMENT, Resource};
+
+const SERVICE: Resource = Resource::new("v1", "Service", "services");
+const STATEFUL_SET: Resource = Resource::new("apps/v1", "StatefulSet", "statefulsets");
+
+/// The ConfigMaps that nobody deletes.
+pub(super) const SETTINGS: [&str; 3] = ["web", "db", "flags"];
+/// The start of the names of the ConfigMaps that come and go.
+pub(super) const NOTE: &str = "note-";
+pub(super) const IMAGE: &str = "spec.template.spec.containers.main.image";
+/// The lines of a text, far enough apart to be merged.
+pub(super) const LINES: [&str; 3] = ["data.text#a", "data.text#d", "data.text#g"];
+
+pub(super) fn resource(name: &str) -> Resource {
+    match name {
+        "server" => DEPLOYMENT,
+        "store" => STATEFUL_SET,
+        "front" => SERVICE,
+        _ => CONFIG_MAP,
+    }
+}
+
+pub(crate) fn rules() -> Value {
+    json!([
+        {"apiGroups": [""], "resources": ["configmaps", "services", "persistentvolumeclaims"]},
+        {"apiGroups": ["apps"], "resources": ["deployments", "statefulsets"]},
+    ])
+}
+
+pub(crate) fn documents(namespace: &str) -> Vec<Value> {
+    let workload = |name| {
+        json!({"spec": {
+            "replicas": 1,
+            "selector": {"matchLabels": {"app": name}},
+            "template": {
+                "metadata": {"labels": {"app": name}},
+                "spec": {"containers": [{"name": "main", "image": "first"}]},
+            },
+        }})
+    };
+    let mut store = workload("store");
+    // Without a kubelet no Pod becomes ready.
+    store["spec"]["podManagementPolicy"] = json!("Parallel");
+    store["spec"]["volumeClaimTemplates"] = json!([{
+        "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+    }]);
+    let front = json!({"spec": {"clusterIP": "None", "selector": {"app": "server"}, "ports": [{"name": "http", "port": 80}]}});
+    let text: String = ('a'..='g').flat_map(|key| [key, '=', key, '\n']).collect();
+    let settings = json!({"data": {"color": "blue", "size": "small", "opt0": "zero", "opt1": "one", "text": text}});
+    let notes = ["note-a", "note-b"].map(|name| (name, json!({"data": {"color": "white"}})));
+    [
+        ("server", workload("server")),
+        ("store", store),
+        ("front", front),
+    ]
+    .into_iter()
+    .chain(SETTINGS.map(|name| (name, settings.clone())))
+    .chain(notes)
+    .map(|(name, fields)| resource(name).object(namespace, name, fields))
+    .collect()
+}
+
+/// Returns a document as people write it, with a comment that must survive.
+pub(super) fn file(document: &Value) -> String {
+    format!(
+        "# Ask the shop team.\n{}",
+        serde_yaml::to_string(document).unwrap()
+    )
+}
+
+/// Sets or removes a field, given in the form of [`Key::field`](super::record::Key::field).
+pub(super) fn set(object: &mut Value, field: &str, value: Option<&str>) {
+    let (step, rest) = field.split_once('.').unwrap_or((field, ""));
+    if let Some(items) = object.as_array_mut() {
+        let item = items.iter_mut().find(|item| item["name"] == step);
+        set(item.unwrap(), rest, value);
+    } else if !rest.is_empty() {
+        set(&mut object[step], rest, value);
+    } else if let Some((key, name)) = step.split_once('#') {
+        let replace = |line: &str| match line.starts_with(name) {
+            true => format!("{name}={}\n", value.unwrap()),
+            false => format!("{line}\n"),
+        };
+        let lines = object[key].as_str().unwrap().lines();
+        object[key] = json!(lines.map(replace).collect::<String>());
+    } else if let Some(value) = value {
+        object[step] = value.parse::<u64>().map_or(json!(value), Value::from);
+    } else {
+        object.as_object_mut().unwrap().remove(step);
+    }
+}
