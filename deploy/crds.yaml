@@ -1416,6 +1416,13 @@ spec:
               branch:
                 description: 'Always refused: the branch is named by the GitBranch in gitBranchRef.'
                 type: string
+              capture:
+                default: Everything
+                description: 'Which changes are written. Everything mirrors the source cluster. Edits is for a folder that people own: it writes only what editors change, and reports other differences. Default: "Everything".'
+                enum:
+                - Everything
+                - Edits
+                type: string
               commit:
                 description: Commit window and commit message settings.
                 properties:
@@ -1458,6 +1465,14 @@ spec:
                       message: idleTimeout may not exceed maxDuration
                       rule: '!(has(self.idleTimeout) && has(self.maxDuration) && self.idleTimeout.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') && self.maxDuration.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'')) || duration(self.idleTimeout) <= duration(self.maxDuration)'
                 type: object
+              editors:
+                description: Usernames and field managers whose changes count as edits, besides people and their tools. * matches any text.
+                items:
+                  maxLength: 253
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                type: array
               encryption:
                 description: Encryption of sensitive resources. If omitted, they are refused.
                 properties:
@@ -1519,6 +1534,65 @@ spec:
                     - name
                     type: object
                 type: object
+              exclude:
+                description: Objects and fields that are not written. Their documents and values in Git stay, in every prune mode.
+                items:
+                  description: Objects or fields to leave alone. An omitted list matches everything, and * matches any text.
+                  properties:
+                    apiGroups:
+                      description: Patterns of API groups; "" is the core group.
+                      items:
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: use a lowercase group without a version, such as apps
+                          rule: self.matches('^[-a-z0-9.*]*$')
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                    fields:
+                      description: JSON pointers, such as /spec/replicas. Each segment is a pattern. If omitted, the whole object is excluded.
+                      items:
+                        maxLength: 512
+                        type: string
+                        x-kubernetes-validations:
+                        - message: use a JSON pointer such as /spec/replicas, with ~1 for / and ~0 for ~ in a key
+                          rule: self.matches('^(/([^/~]|~[01])+)+$')
+                        - message: it identifies the object, so omit fields to exclude the object
+                          rule: '!(self in [''/apiVersion'', ''/kind'', ''/metadata'', ''/metadata/name'', ''/metadata/namespace''])'
+                        - message: name the list or a field of the item; for a numeric key, append *
+                          rule: '!self.matches(''/[0-9]+$'')'
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                    names:
+                      description: Patterns of object names.
+                      items:
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: use a name without a namespace, with * as the only wildcard
+                          rule: self.matches(r'^[^/%?\[\]{}()|^$\\]+$')
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                    resources:
+                      description: Patterns of plural resource names, such as configmaps.
+                      items:
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: use a lowercase plural without a group, such as deployments
+                          rule: self.matches('^[-a-z0-9*]+$')
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                  type: object
+                  x-kubernetes-validations:
+                  - message: set at least one of apiGroups, resources, names and fields
+                    rule: has(self.apiGroups) || has(self.resources) || has(self.names) || has(self.fields)
+                maxItems: 64
+                type: array
               gitBranchRef:
                 description: The GitBranch to write to. Its allowedGitTargets must allow this namespace.
                 properties:
@@ -1623,6 +1697,11 @@ spec:
               prune:
                 description: Which deletions reach Git.
                 properties:
+                  limit:
+                    description: How many documents may be removed within a minute. Beyond it, removals are reported instead of written, until a minute has had none. If omitted, there is no limit.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
                   mode:
                     default: OnEvent
                     description: 'Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes documents whose objects are missing from a complete snapshot. Default: "OnEvent".'

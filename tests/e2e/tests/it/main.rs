@@ -21,6 +21,7 @@ mod adopted_folder;
 mod appliers;
 mod attribution;
 mod bursts;
+mod capture_costs;
 mod chart;
 mod claims;
 mod contention;

@@ -73,6 +73,7 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
         Program("ip", "iproute2"), Program("unshare", "util-linux"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),
         Tests("e2e", "suite_team::beside_flux", &[]), Tests("e2e", "suite_team::beside_argocd", &[]),
+        Tests("e2e", "capture_costs::", &[]),
     ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),

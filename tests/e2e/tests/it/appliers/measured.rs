@@ -1,6 +1,6 @@
 //! The long runs and the benchmarks. They print what they measured, and none asserts a duration.
 
-use std::ops::Range;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -69,18 +69,13 @@ impl Load {
         })
     }
 
-    /// Asserts that Git and the cluster have every change, and returns how many of the `unseen` edits they lack.
-    fn assert_nothing_lost(self, folder: &Folder, unseen: Range<u64>) -> usize {
+    /// Asserts that Git and the cluster have every change.
+    fn assert_nothing_lost(self, folder: &Folder) {
         let git = folder.git();
         let mut expected = json!({
             "web": {"data": {"color": "blue", "size": "small"}}, "db": {"data": {"size": "small"}},
         });
-        let is_missed = |number: &u64| {
-            let name = Self::change("edit", *number).0;
-            unseen.contains(number) && git.get(name)["data"][format!("edit-{number}")].is_null()
-        };
-        let (missed, edits): (Vec<_>, Vec<_>) = (0..self.seconds).partition(is_missed);
-        let edits = edits.into_iter().map(|number| Self::change("edit", number));
+        let edits = (0..self.seconds).map(|number| Self::change("edit", number));
         for (name, patch) in
             edits.chain((0..self.pushes).map(|number| Self::change("push", number)))
         {
@@ -92,7 +87,7 @@ impl Load {
             assert_eq!(lost.collect::<Vec<_>>(), [], "lost from {name}");
             folder.assert_data(name, expected[name]["data"].clone());
         }
-        missed.len()
+        
     }
 
     fn quiet_period(self) -> Duration {
@@ -120,7 +115,7 @@ pub(super) fn minutes_of_edits_pushes_and_kills_lose_nothing(suite: &'static Sui
     folder.wait_applied();
     folder.settle();
 
-    load.assert_nothing_lost(&folder, 0..0);
+    load.assert_nothing_lost(&folder);
     folder.check_quiet(load.quiet_period()).unwrap();
     folder.check_equal().unwrap();
     let reasons = folder.reasons();
@@ -133,8 +128,7 @@ pub(super) fn minutes_of_edits_pushes_and_kills_lose_nothing(suite: &'static Sui
     );
 }
 
-/// The applier fetches after each of the colleague's pushes, and reverts the edits in between. Nobody sees an edit that
-/// is made and reverted while no watch runs, so those of the restart may be missing.
+/// The applier fetches after each of the colleague's pushes, and reverts the edits in between. 
 pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &'static Suite) {
     let load @ Load { seconds, pushes } = Load::new();
     let folder = Folder::committed(suite, Options::alone());
@@ -144,15 +138,15 @@ pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &
 
     let restart = |start: Instant| {
         sleep_until(start + Duration::from_millis(pushes / 2 * 10_000 + 1500));
-        let stopped = start.elapsed().as_secs();
+        
         suite.env().stop_operator().unwrap();
         folder.start_operator(false);
-        stopped + 1..start.elapsed().as_secs() + 1
+        
     };
-    let unseen = load.run(&folder, || suite.applier.refresh(&folder), restart);
+    load.run(&folder, || suite.applier.refresh(&folder), restart);
     folder.converge();
 
-    let missed = load.assert_nothing_lost(&folder, unseen.clone());
+    load.assert_nothing_lost(&folder);
     let tip = folder.tip();
     thread::sleep(load.quiet_period());
     assert_eq!(folder.tip(), tip, "a commit in the quiet period");
@@ -161,10 +155,10 @@ pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &
         .compare(folder.cluster(), &folder.name)
         .unwrap();
     eprintln!(
-        "{} without a claim: {seconds} edits, {pushes} pushes and a restart gave {} commits; {missed} of the {} edits during the restart were reverted unseen",
+        "{} without a claim: {seconds} edits, {pushes} pushes and a restart gave {} commits",
         suite.applier.kinds().applier.kind,
         folder.our_commits().len(),
-        unseen.count(),
+        
     );
 }
 

@@ -231,10 +231,7 @@ fn a_document_that_an_outdated_journal_brings_back_is_recorded() {
 #[test]
 fn a_period_ends_after_a_day() {
     let mut sim = listed();
-    let gap = model::Gap {
-        from: 0,
-        to: sim.now.wall,
-    };
+    let gap = model::Gap::new(0, sim.now.wall);
     let entries = vec![crate::state::unwritten::entries::unobserved_period(
         sim.now, gap,
     )];
