@@ -248,6 +248,19 @@ pub struct Refusal {
     pub remedy: String,
 }
 
+impl RefusalCode {
+    /// Returns whether a deletion with this reason is withheld on purpose, so that no sweep may carry it out.
+    pub fn withholds_deletion(self) -> bool {
+        matches!(
+            self,
+            Self::PruneLimitExceeded
+                | Self::RemovalWithheld
+                | Self::UnknownEditor
+                | Self::DocumentChanged
+        )
+    }
+}
+
 impl fmt::Display for Refusal {
     /// Prints one line: issue, object, place, message and remedy.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -28,8 +28,9 @@ pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
     };
     // Periods come last in the view, and cannot be found by comparing.
     let entries = record.entries.iter().filter(|it| it.must_be_stored());
-    let (periods, objects): (Vec<_>, Vec<_>) =
+    let (periods, mut objects): (Vec<_>, Vec<_>) =
         entries.partition(|it| it.kind == UnwrittenKind::Period);
+    objects.sort_by_key(|it| !it.refusal.code.withholds_deletion());
     let remembered: Vec<_> = periods
         .into_iter()
         .chain(objects)
@@ -50,11 +51,13 @@ pub(super) fn restore(observed: &Observed) -> Option<RecordRequest> {
 }
 
 /// Returns the same request for a target that is about to start, if its first snapshot or recovery could otherwise
-/// carry out a removal that the limit withheld.
+/// carry out a withheld removal.
 pub(super) fn restore_first(observed: &Observed) -> Option<RecordRequest> {
     let target = &observed.subject.object;
     let mut stored = target.status.as_ref()?.unwritten.clone()?;
-    let is_withheld = |it: &UnwrittenChange| it.reason == RefusalCode::PruneLimitExceeded.as_str();
+    let is_withheld = |it: &UnwrittenChange| {
+        from_status(it).is_some_and(|it| it.is_deletion && it.refusal.code.withholds_deletion())
+    };
     if observed.request.is_some() {
         let sweeps = target_config::prune(target) == manifests::PruneMode::Always;
         stored.remembered.retain(|it| sweeps && is_withheld(it));

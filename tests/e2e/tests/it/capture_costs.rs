@@ -27,7 +27,15 @@ fn requests_of_busy_controllers_and_of_restarts() -> Result<()> {
         env.admin.run(&["create", "configmap", "web", "-n", TEAM])?;
         env.wait_file(&file, |_| true)?;
         let spec = json!({"spec": {"capture": capture}}).to_string();
-        env.admin.run(&["patch", "gittarget/demo", "-n", TEAM, "--type=merge", "-p", &spec])?;
+        env.admin.run(&[
+            "patch",
+            "gittarget/demo",
+            "-n",
+            TEAM,
+            "--type=merge",
+            "-p",
+            &spec,
+        ])?;
         thread::sleep(SETTLED);
 
         for is_edited in [false, true] {
@@ -51,7 +59,9 @@ fn requests_of_busy_controllers_and_of_restarts() -> Result<()> {
 
         for (manager, key) in [("cluster-autoscaler", "status"), ("tuner", "tuned")] {
             let (git, status) = measure_writes(&env, |number| write(&api, manager, key, number))?;
-            eprintln!("{capture}: {WRITES} writes of {manager} made {git} Git requests and {status} status updates");
+            eprintln!(
+                "{capture}: {WRITES} writes of {manager} made {git} Git requests and {status} status updates"
+            );
         }
         let document = env.wait_file(&file, |_| true)?;
         assert!(!document.contains("status"), "{document}");
@@ -75,17 +85,28 @@ fn measure_writes(env: &TestEnv, write: impl Fn(usize) -> Result<()>) -> Result<
         thread::sleep(Duration::from_millis(100));
     }
     thread::sleep(SETTLED);
-    let updates = requests(env)?.into_iter().skip(before.1).filter(|it| it["subresource"] == "status");
+    let updates = requests(env)?
+        .into_iter()
+        .skip(before.1)
+        .filter(|it| it["subresource"] == "status");
     Ok((env.git.requests().len() - before.0, updates.count()))
 }
 
 /// Returns the `objectRef` of each request that the operator has made.
 fn requests(env: &TestEnv) -> Result<Vec<Value>> {
     let is_ours = |event: &Value| {
-        let stage = if event["verb"] == "watch" { "ResponseStarted" } else { "ResponseComplete" };
+        let stage = if event["verb"] == "watch" {
+            "ResponseStarted"
+        } else {
+            "ResponseComplete"
+        };
         let user = event["user"]["username"].as_str().unwrap_or_default();
         event["stage"] == stage && user.starts_with("system:serviceaccount:gitops-reverser:")
     };
-    let events = env.control_plane.audit_events()?.into_iter().filter(is_ours);
+    let events = env
+        .control_plane
+        .audit_events()?
+        .into_iter()
+        .filter(is_ours);
     Ok(events.map(|mut it| it["objectRef"].take()).collect())
 }

@@ -123,7 +123,8 @@ impl BranchState {
             limit.withheld = entries.filter_map(|it| it.refusal.object.clone()).collect();
             let mut truncated =
                 record.of_reason(UnwrittenKind::Period, RefusalCode::RecordTruncated);
-            limit.has_unnamed = !limit.withheld.is_empty() && truncated.next().is_some();
+            limit.has_unnamed = (target.config.prune_limit.is_some() || !limit.withheld.is_empty())
+                && truncated.next().is_some();
             Some((key.clone(), limit.clone()))
         });
         limits.collect()

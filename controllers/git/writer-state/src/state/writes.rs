@@ -294,9 +294,11 @@ impl BranchState {
         let live = BTreeSet::from_iter(snapshot.objects.iter().map(|it| it.id()));
         let target = self.targets.get(&snapshot.target).into_iter();
         target
-            .flat_map(|it| {
-                it.record
-                    .of_reason(UnwrittenKind::Deletion, RefusalCode::RemovalWithheld)
+            .flat_map(|it| it.record.of_kind(UnwrittenKind::Deletion))
+            // The prune limit withholds its removals one by one.
+            .filter(|it| {
+                it.refusal.code.withholds_deletion()
+                    && it.refusal.code != RefusalCode::PruneLimitExceeded
             })
             .filter_map(|entry| entry.refusal.object.as_ref())
             .any(|id| snapshot.collection.holds(id) && !live.contains(id))

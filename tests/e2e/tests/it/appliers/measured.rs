@@ -1,6 +1,5 @@
 //! The long runs and the benchmarks. They print what they measured, and none asserts a duration.
 
-
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -87,7 +86,6 @@ impl Load {
             assert_eq!(lost.collect::<Vec<_>>(), [], "lost from {name}");
             folder.assert_data(name, expected[name]["data"].clone());
         }
-        
     }
 
     fn quiet_period(self) -> Duration {
@@ -128,7 +126,7 @@ pub(super) fn minutes_of_edits_pushes_and_kills_lose_nothing(suite: &'static Sui
     );
 }
 
-/// The applier fetches after each of the colleague's pushes, and reverts the edits in between. 
+/// The applier fetches after each of the colleague's pushes, and reverts the edits in between.
 pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &'static Suite) {
     let load @ Load { seconds, pushes } = Load::new();
     let folder = Folder::committed(suite, Options::alone());
@@ -138,10 +136,9 @@ pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &
 
     let restart = |start: Instant| {
         sleep_until(start + Duration::from_millis(pushes / 2 * 10_000 + 1500));
-        
+
         suite.env().stop_operator().unwrap();
         folder.start_operator(false);
-        
     };
     load.run(&folder, || suite.applier.refresh(&folder), restart);
     folder.converge();
@@ -158,7 +155,6 @@ pub(super) fn minutes_of_edits_pushes_and_drift_correction_lose_nothing(suite: &
         "{} without a claim: {seconds} edits, {pushes} pushes and a restart gave {} commits",
         suite.applier.kinds().applier.kind,
         folder.our_commits().len(),
-        
     );
 }
 

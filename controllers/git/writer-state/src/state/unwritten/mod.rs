@@ -201,13 +201,17 @@ impl TargetState {
     pub(super) fn acknowledge(&mut self) {
         // Without its entry, the next sweep would carry a withheld removal out.
         let sweeps = self.config.prune == PruneMode::Always;
-        self.record.resolve_all(|entry| {
-            (entry.is_deletion || entry.must_be_stored())
-                && !(sweeps && entry.refusal.code == RefusalCode::PruneLimitExceeded)
-        });
+        let is_needed =
+            |it: &Unwritten| sweeps && it.is_deletion && it.refusal.code.withholds_deletion();
         self.record
-            .resolve_periods(|it| it.kind == UnwrittenKind::Period);
-        self.record.unnamed = 0;
+            .resolve_all(|it| (it.is_deletion || it.must_be_stored()) && !is_needed(it));
+        // Those that the status only counted may be withheld too.
+        let keeps_unnamed = self.record.of_kind(UnwrittenKind::Deletion).any(is_needed);
+        self.record
+            .resolve_periods(|it| it.kind == UnwrittenKind::Period && !keeps_unnamed);
+        if !keeps_unnamed {
+            self.record.unnamed = 0;
+        }
         self.baselines.accept();
     }
 
