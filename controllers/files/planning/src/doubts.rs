@@ -25,6 +25,8 @@ pub(crate) enum Reason {
     Unlisted(String),
     /// The live value may be that of an earlier commit.
     GitMayBeAhead,
+    /// Somebody has changed the field in Git too.
+    Conflict,
 }
 
 impl Doubt {
@@ -36,6 +38,12 @@ impl Doubt {
                 id,
                 "Git has fields that the object lacks, and their removal was not recorded",
                 "apply the folder, or make the change in Git or with kubectl reverser pull",
+            ),
+            Reason::Conflict => refusal(
+                RefusalCode::DocumentChanged,
+                id,
+                "somebody changed the same fields in Git, and it is not known which change is the later one",
+                "apply the folder, or put the live values into Git yourself",
             ),
             Reason::Unlisted(entry) => unknown_editor(id, entry),
             Reason::GitMayBeAhead => refusal(
@@ -63,6 +71,9 @@ pub(crate) fn report(doubts: &[Doubt], mut trial: Outcome, outcome: &mut Outcome
     let refused = BTreeSet::from_iter(outcome.refusals().filter_map(|it| it.object.clone()));
     for doubt in doubts {
         let id = doubt.object.id();
+        if same.contains(id) {
+            outcome.differences.agreeing.insert(id.clone());
+        }
         if same.contains(id)
             || refused.contains(id)
             || (unproven.contains(id) && doubt.reason != Reason::Missing)

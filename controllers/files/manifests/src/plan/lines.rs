@@ -22,7 +22,7 @@ pub(super) fn merge(document: &Value, wanted: &mut Value, object: &DesiredObject
         if in_git == base || !changed.iter().any(|it| field.starts_with(it)) {
             continue;
         }
-        match merged(base, live, in_git) {
+        match merge_lines(base, live, in_git) {
             Some(text) => put(wanted, field, text.into()),
             None => has_conflict = true,
         }
@@ -30,7 +30,8 @@ pub(super) fn merge(document: &Value, wanted: &mut Value, object: &DesiredObject
     has_conflict
 }
 
-fn merged(base: &str, live: &str, in_git: &str) -> Option<String> {
+/// Returns a text with the changes of both sides, unless they conflict.
+pub fn merge_lines(base: &str, live: &str, in_git: &str) -> Option<String> {
     let merge = TextMerge::from_lines(base, live, in_git);
     (!merge.is_conflicted()).then(|| merge.to_string())
 }

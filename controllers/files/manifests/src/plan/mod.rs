@@ -78,6 +78,7 @@ pub use explain::{
 pub use fields::RenderedFolder;
 pub use generations::{ListLive, LiveGenerations, Rename, with_live_generations};
 pub use intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
+pub use lines::merge_lines;
 pub use omission::Omission;
 pub use outcome::{
     Counts, Decision, EncryptReason, EncryptedObject, FileContent, FileEdit, FolderFacts,

@@ -125,10 +125,11 @@ impl Differences {
             unwritten
                 .iter()
                 .find_map(|(other, evidence)| match evidence {
-                    Evidence::Doubt(reason) if other.starts_with(field) => Some(reason.clone()),
-                    _ => ((self.is_opaque && *evidence == MISSING)
-                        || may_replace(&self.document, &self.live, field, other))
-                    .then_some(Reason::Missing),
+                    Evidence::Doubt(reason) if self.is_opaque || other.starts_with(field) => {
+                        Some(reason.clone())
+                    }
+                    _ => may_replace(&self.document, &self.live, field, other)
+                        .then_some(Reason::Missing),
                 })
         };
         let (mut edits, mut doubted, mut reasons) = (Vec::new(), Vec::new(), Vec::new());

@@ -126,12 +126,32 @@ impl Case {
     }
 
     fn resync(&self, base: &FilesInMemory, tip: &FilesInMemory) -> Planned {
+        self.resync_with(base, tip, |_| ())
+    }
+
+    fn read<T>(
+        &self,
+        commit: &FilesInMemory,
+        read: impl FnOnce(&mut RenderedFolder<'_>) -> Result<T, ReadError>,
+    ) -> T {
+        let mut folder = Folder::new(path().parent());
+        let folder = RenderedFolder::read(&mut folder, commit.tree(), &self.policy);
+        read(&mut folder.unwrap().unwrap()).unwrap()
+    }
+
+    fn resync_with(
+        &self,
+        base: &FilesInMemory,
+        tip: &FilesInMemory,
+        refine: impl FnOnce(&mut Reduction<'_>),
+    ) -> Planned {
         let [mut old, mut new] = [(); 2].map(|()| Folder::new(path().parent()));
         let earlier = RenderedFolder::read(&mut old, base.tree(), &self.policy).unwrap();
         let current = RenderedFolder::read(&mut new, tip.tree(), &self.policy)
             .unwrap()
             .unwrap();
         let mut reduction = Reduction::of(&self.snapshot, &self.base, current, earlier).unwrap();
+        refine(&mut reduction);
         let planner = Planner {
             doubts: reduction.take_doubts(),
             ..Planner::new(&mut new, tip.tree())
@@ -294,4 +314,39 @@ fn a_field_that_takes_the_place_of_a_missing_one_is_not_written_alone() {
         &FieldPath::of_keys(&["probe", "period"]),
         &removed
     ));
+}
+
+#[test]
+fn a_commit_wins_over_an_edit_that_only_a_snapshot_shows() {
+    let case = Case::of(&[("a", "live", "kubectl-edit")]);
+    for (before, after, expected) in [
+        ("base", "base", (Some(json!({"a": "live"})), None)),
+        ("base", "theirs", (None, Some(RefusalCode::DocumentChanged))),
+        ("base", "live", (None, None)),
+        ("live", "theirs", (None, None)),
+    ] {
+        let [base, before, tip] = ["base", before, after].map(|it| commit(&json!({"a": it})));
+        let planned = case.resync_with(&base, &tip, |reduction| {
+            let change =
+                [&before, &tip].map(|commit| case.read(commit, |it| reduction.unseen_edits_in(it)));
+            reduction.yield_to(&[change]);
+        });
+        assert_eq!(planned, expected);
+    }
+}
+
+#[test]
+fn a_snapshot_keeps_the_lines_that_wait_for_an_apply() {
+    let case = Case::of(&[("a", "1\n2\n3\nsecond\n", "kubectl-edit")]);
+    let texts =
+        ["1\n2\n3\n4\n", "first\n2\n3\n4\n", "first\n2\n3\nsecond\n"].map(|it| json!({"a": it}));
+    let [applied, first, both] = texts.each_ref().map(commit);
+    assert_eq!(
+        case.resync(&applied, &first),
+        (Some(texts[2].clone()), None)
+    );
+    let planned = case.resync_with(&both, &both, |reduction| {
+        case.read(&applied, |it| reduction.excuse_merged(it))
+    });
+    assert_eq!(planned, (None, None));
 }

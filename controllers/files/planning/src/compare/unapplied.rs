@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::has_token_at;
-use manifests::plan::RenderedFolder;
+use manifests::plan::{RenderedFolder, as_stored};
 use model::fields::diff;
 use model::{DesiredObject, FieldPath, ReadError, ResourceId, Snapshot};
 use serde_json::{Map, Value};
 
 use super::changed_objects;
 
-/// Returns the objects that differ between two commits, and lack that change. A sensitive one always counts.
+/// Returns the objects that differ between two commits, and lack that change.  A changed secret value counts.
 pub(super) fn unapplied_objects(
     snapshot: &Snapshot,
     earlier: &mut RenderedFolder<'_>,
@@ -24,8 +24,9 @@ pub(super) fn unapplied_objects(
             continue;
         }
         let is_applied = match (live.get(&id), tip.value(&id)?) {
-            (Some(object), Some(new)) if !object.is_sensitive() => {
+            (Some(object), Some(new)) => {
                 let old = earlier.value(&id)?.unwrap_or_else(|| Map::new().into());
+                let [old, new] = [old, new].map(|it| as_stored(&it, object.served()));
                 has_change(object, &tip.matching(&new, object), &old, &new)
             }
             (object, new) => object.is_none() && new.is_none(),
@@ -40,10 +41,11 @@ pub(super) fn unapplied_objects(
 fn has_change(object: &DesiredObject, live: &Value, old: &Value, new: &Value) -> bool {
     let is_encrypted = |field: &FieldPath| {
         field.overlaps(&FieldPath::of_keys(&["sops"]))
-            || field
-                .get(new)
-                .and_then(Value::as_str)
-                .is_some_and(|it| it.starts_with("ENC["))
+            || (!object.is_sensitive()
+                && field
+                    .get(new)
+                    .and_then(Value::as_str)
+                    .is_some_and(|it| it.starts_with("ENC[")))
     };
     diff(old, new, &[&object.ownership()])
         .fields

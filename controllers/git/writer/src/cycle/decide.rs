@@ -80,6 +80,12 @@ impl Cycle<'_> {
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
         }
+        // Only a plan shows that a document was encrypted again with the same values.
+        if draft.types().iter().all(|it| it.sensitive) {
+            findings
+                .unapplied
+                .retain(|id| !outcome.differences.agreeing.contains(id));
+        }
         let mut details = super::details::details(draft, &mut outcome, &kept);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts);

@@ -6,7 +6,7 @@ mod compared;
 mod generated;
 mod omitted;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Refusal, ResourceId};
 
@@ -23,6 +23,8 @@ pub struct Differences {
     pub omitted: BTreeMap<ResourceId, Refusal>,
     /// The objects with values that cannot be compared with Git. Only a change of such a value shows an edit.
     pub opaque: BTreeMap<ResourceId, OpaqueValues>,
+    /// The objects whose doubted fields equal their documents after all.
+    pub agreeing: BTreeSet<ResourceId>,
 }
 
 /// The values of one object that cannot be compared with Git.

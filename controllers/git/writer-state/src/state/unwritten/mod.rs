@@ -32,6 +32,14 @@ fn ends_with_document(entry: &Unwritten) -> bool {
     entry.kind == UnwrittenKind::Deletion || entry.refusal.code == RefusalCode::ControllerOwned
 }
 
+/// Returns `None` for a change of the whole object.
+fn changed_fields(delivery: &Delivery) -> Option<&[model::FieldPath]> {
+    match &delivery.change {
+        Change::Upsert { object, .. } => object.changed_fields(),
+        Change::Remove { .. } => None,
+    }
+}
+
 fn is_leftover(entry: &Unwritten) -> bool {
     entry.refusal.code == RefusalCode::Leftover
 }
@@ -110,8 +118,11 @@ impl TargetState {
     /// Takes a change of such a folder, which may have applied somebody's commit.
     pub(super) fn compare_again(&mut self, delivery: &Delivery) {
         let id = delivery.object_id();
-        if delivery.change.served().sensitive {
-            // No snapshot can tell.
+        let metadata = model::FieldPath::of_keys(&["metadata"]);
+        let changes_data = changed_fields(delivery)
+            .is_none_or(|all| !all.iter().all(|it| it.starts_with(&metadata)));
+        if delivery.change.served().sensitive && changes_data {
+            // Without its private key, no snapshot can tell.
             self.uncompared.remove(id);
         } else if self.uncompared.contains(id) {
             self.request_snapshot_of(id);

@@ -54,7 +54,13 @@ impl<'a> SnapshotReducer<'a> {
             self.limit_sweep(&mut reduction, snapshot);
         }
         self.excuse_removals(&mut reduction)?;
-        self.excuse_reverts(&mut reduction)?;
+        for commit in base.applied.iter().chain(&base.commit) {
+            if reduction.has_texts() {
+                self.history
+                    .read_at(commit, policy, |folder| reduction.excuse_merged(folder))?;
+            }
+        }
+        self.yield_to_others(&mut reduction)?;
         if let Some(applied) = base.next.as_ref().filter(|_| base.finds_leftovers) {
             self.history
                 .read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
@@ -124,8 +130,8 @@ impl<'a> SnapshotReducer<'a> {
         Ok(())
     }
 
-    /// Leaves out what was mirrored after the base commit, and reverted by somebody else.
-    fn excuse_reverts(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
+    /// Leaves out the fields that somebody else has changed in Git since the base commit.
+    fn yield_to_others(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
         let (base, policy) = (self.base, self.policy);
         let (Some(since), Some(tip), true) = (
             &base.commit,
@@ -139,19 +145,20 @@ impl<'a> SnapshotReducer<'a> {
             .foreign_commits(tip, Some(since))?
             .unwrap_or_default();
         foreign.extend(self.history.reviewers_commits());
+        let mut read = |commit| {
+            self.history
+                .read_at(&commit, policy, |it| reduction.unseen_edits_in(it))
+        };
+        let (mut changes, mut repaired) = (Vec::new(), None);
         for (commit, parent) in foreign {
-            if let Some(parent) =
-                parent.filter(|parent| parent != since && reduction.has_unseen_edits())
-                && let Some(before) = self
-                    .history
-                    .read_at(&parent, policy, |folder| reduction.has_live_values(folder))?
-                && let Some(after) = self
-                    .history
-                    .read_at(&commit, policy, |folder| reduction.has_live_values(folder))?
-            {
-                reduction.excuse_reverted(&before, &after);
+            // The commits from a folder's break to its repair count as one.
+            let after = read(commit)?.or(repaired.take());
+            match (parent.map(&mut read).transpose()?.flatten(), after) {
+                (Some(before), Some(after)) => changes.push([before, after]),
+                (_, after) => repaired = after,
             }
         }
+        reduction.yield_to(&changes);
         Ok(())
     }
 }

@@ -280,14 +280,13 @@ impl Git {
                         Ok(())
                     });
                 }
-                for foreign in earlier
-                    .map_or(0..0, |at| at + 2..self.0.len())
-                    .filter(|at| !self.0[*at].1)
-                {
-                    let [before, after] = [foreign - 1, foreign]
-                        .map(|at| read(&self.0[at].0, |mut it| reduction.has_live_values(&mut it)));
-                    reduction.excuse_reverted(&before, &after);
-                }
+                let foreign = earlier
+                    .map_or(0..0, |at| at + 1..self.0.len())
+                    .filter(|at| !self.0[*at].1);
+                let values =
+                    |at: usize| read(&self.0[at].0, |mut it| reduction.unseen_edits_in(&mut it));
+                let changes = Vec::from_iter(foreign.map(|at| [at - 1, at].map(values)));
+                reduction.yield_to(&changes);
                 if let Some(applied) = &base.next {
                     read(&self.0[index(applied)].0, |mut it| {
                         reduction.excuse_leftovers(&mut it)

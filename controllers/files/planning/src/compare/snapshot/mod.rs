@@ -3,6 +3,8 @@
 //! No field is removed. While the branch is not at the commit that the cluster last matched, the
 //! live objects are compared with that commit, so that commits which are not applied yet stay as they are.
 
+mod other_commits;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -20,6 +22,8 @@ use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires};
 use super::unapplied::unapplied_objects;
 use super::{Findings, SnapshotBase};
 use crate::Doubt;
+pub use other_commits::InCommit;
+use other_commits::Text;
 
 /// What to write of a snapshot.
 pub struct Reduction<'s> {
@@ -35,6 +39,7 @@ pub struct Reduction<'s> {
     doubts: Vec<Doubt>,
     /// Objects and fields that would be written, although no user was seen to set them.
     unseen: Vec<(&'s DesiredObject, FieldPath)>,
+    texts: Vec<Text>,
     finds_leftovers: bool,
     findings: Findings,
     new_leftovers: Vec<(ResourceId, FieldPath)>,
@@ -63,7 +68,7 @@ impl<'s> Reduction<'s> {
         };
         let (mut writes, mut unseen) = (BTreeMap::new(), Vec::new());
         let mut findings = Findings::default();
-        let mut at_base = BTreeMap::new();
+        let (mut at_base, mut texts) = (BTreeMap::new(), Vec::new());
         if let Some(earlier) = &mut comparison.earlier {
             findings.unapplied = unapplied_objects(snapshot, earlier, &mut comparison.tip)?;
         }
@@ -77,6 +82,9 @@ impl<'s> Reduction<'s> {
                 && let Some(document) = earlier.value(object.id())?
             {
                 at_base.insert(object.id().clone(), document);
+            }
+            if let Write::Fields(fields) = &write {
+                texts.extend(Text::among(fields, object, &mut comparison.tip)?);
             }
             writes.insert(object.id().clone(), write);
             unseen.extend(comparison.unseen.drain(..).map(|field| (&**object, field)));
@@ -111,6 +119,7 @@ impl<'s> Reduction<'s> {
             unapplied,
             absent,
             doubts: comparison.doubts,
+            texts,
             unseen,
             finds_leftovers: base.finds_leftovers,
             new_leftovers: comparison.new_leftovers,
@@ -149,52 +158,6 @@ impl<'s> Reduction<'s> {
         self.findings
             .unswept
             .extend(self.absent.extract_if(.., |id| !may_sweep(id)));
-    }
-
-    /// Returns whether something would be written that a commit since the base commit may have reverted.
-    pub fn has_unseen_edits(&self) -> bool {
-        !self.unseen.is_empty()
-    }
-
-    /// Returns for each of those whether the folder has its live value.
-    ///
-    /// # Errors
-    /// Fails if file content cannot be read.
-    pub fn has_live_values(&self, folder: &mut RenderedFolder<'_>) -> Result<Vec<bool>, ReadError> {
-        let has = |(object, field): &(&DesiredObject, FieldPath)| {
-            let Some(rendered) = folder.value(object.id())? else {
-                return Ok(false);
-            };
-            let is_opaque = object.is_sensitive() || rendered.get("sops").is_some();
-            Ok(is_opaque || field.get(&folder.matching(&rendered, object)) == field.get(&rendered))
-        };
-        self.unseen.iter().map(has).collect()
-    }
-
-    /// Leaves out what somebody's commit has reverted, given [`has_live_values`](Self::has_live_values) of its parent and
-    /// of itself. It was mirrored once, and the revert is the later intent.
-    pub fn excuse_reverted(&mut self, before: &[bool], after: &[bool]) {
-        let unseen = std::mem::take(&mut self.unseen).into_iter();
-        for ((object, field), is_reverted) in unseen.zip(
-            before
-                .iter()
-                .zip(after)
-                .map(|(before, after)| *before && !after),
-        ) {
-            if !is_reverted {
-                self.unseen.push((object, field));
-                continue;
-            }
-            self.skip(object.id(), &field);
-            self.findings.unapplied.push(object.id().clone());
-            let owners = object.ownership();
-            if self.finds_leftovers {
-                self.findings
-                    .leftovers
-                    .push(leftover(object.id(), &field, &owners));
-                self.new_leftovers.push((object.id().clone(), field));
-            }
-        }
     }
 
     fn skip(&mut self, id: &ResourceId, field: &FieldPath) {
