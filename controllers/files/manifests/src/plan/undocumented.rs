@@ -32,6 +32,10 @@ impl<'a> Planner<'a, '_> {
             return None;
         }
         let bar = self.policy.capture.bars_document(object)?;
+        // A person has asked for this import, and reviews it.
+        if self.policy.is_working_copy && matches!(bar, Bar::Unlisted(_)) {
+            return None;
+        }
         // These may be its document, and have their own remedies.
         let has_template = matches!(
             self.leave_out_unknown(object),

@@ -155,6 +155,21 @@ impl Differences {
     }
 }
 
+/// Returns the edits that no comparison shows, such as that of a substituted value. The planner reports them.
+pub(super) fn hidden_edits(
+    folder: &RenderedFolder<'_>,
+    document: &Value,
+    object: &DesiredObject,
+) -> Vec<FieldPath> {
+    if object.is_sensitive() || document.get("sops").is_some() {
+        return Vec::new();
+    }
+    let (owners, capture) = (object.ownership(), &folder.policy().capture);
+    let mut fields = folder.hidden_edits(document, object, &owners);
+    fields.retain(|it| capture.origin(&Author::Operator, object, &owners, it) == Origin::Editor);
+    fields
+}
+
 /// Returns whether Kubernetes deletes the object of a document by itself.
 pub(super) fn expires(folder: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<bool, ReadError> {
     Ok(&*id.type_id.group == "batch"

@@ -7,7 +7,7 @@ use manifests::plan::RenderedFolder;
 use manifests::{Folder, Intent, Policy};
 use model::{DesiredObject, FieldPath, FileTree, ReadError};
 
-use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires};
+use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidden_edits};
 use crate::{Doubt, Input, Planner};
 
 /// Looks at the files of one commit, and says whether to go on.
@@ -76,6 +76,10 @@ pub(crate) fn keep_edits(
                 .is_some_and(|(guard, it)| !guard.is_verified(it));
             differences.revise(&MISSING, &Evidence::Automatic, |_| may_drop);
             differences.revise(&MISSING, &Evidence::Edit, |_| !is_snapshot);
+            let hidden = hidden_edits(&tip, &document, object).into_iter();
+            differences
+                .fields
+                .extend(hidden.map(|it| (it, Evidence::Edit)));
             if differences.fields.is_empty() {
                 *object = Arc::new(object.restricted_to(is_applied.then(Vec::new)));
             } else {

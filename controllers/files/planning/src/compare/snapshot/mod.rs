@@ -11,14 +11,12 @@ use std::sync::Arc;
 use manifests::Intent;
 use manifests::plan::{RenderedFolder, as_stored};
 use model::applier::Unlisted;
-use model::capture::Origin;
+
 use model::fields::{Ownership, Replaced, diff};
-use model::{
-    ApplierOwner, Author, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot,
-};
+use model::{ApplierOwner, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot};
 use serde_json::{Map, Value};
 
-use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires};
+use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidden_edits};
 use super::unapplied::unapplied_objects;
 use super::{Findings, SnapshotBase};
 use crate::Doubt;
@@ -386,14 +384,7 @@ impl Comparison<'_> {
         Ok(match at_tip {
             None => Write::Restore(fields),
             Some(at_tip) => {
-                // The planner reports these.
-                let capture = &self.tip.policy().capture;
-                let mut hidden = self.tip.hidden_edits(&at_tip, object, &owners);
-                hidden.retain(|it| {
-                    !is_opaque
-                        && capture.origin(&Author::Operator, object, &owners, it) == Origin::Editor
-                });
-                Write::Fields([fields, hidden].concat())
+                Write::Fields([fields, hidden_edits(&self.tip, &at_tip, object)].concat())
             }
         })
     }
