@@ -196,8 +196,10 @@ pub fn image_name(image: &str) -> &str {
 pub struct SubstitutedSecrets {
     /// The current values, and earlier ones that objects may still have.
     pub values: Vec<Secret<String>>,
-    /// The Secrets that may not be read, in their display form.
+    /// The Secrets that cannot be read, in their display form.
     pub unreadable: Vec<String>,
+    /// The namespaces that it deploys to, if it lists its objects. The empty name stands for the cluster scope.
+    pub namespaces: Option<std::collections::BTreeSet<String>>,
 }
 
 /// Who made a change in a shared folder, as far as managed fields show.

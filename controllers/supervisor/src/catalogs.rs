@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use manifests::TypeCatalog;
@@ -12,12 +13,17 @@ use source::{Connection, TypeCatalogView};
 use status_store::Reader;
 use writer::cycle::Catalogs;
 
+/// How long the writes of a target that has left can be checked for secrets, at least.
+const LINGER: Duration = Duration::from_secs(600);
+
 /// Finds the catalog of a target through the source that it is mirrored from.
 #[derive(Clone, Default)]
 pub(crate) struct CatalogsByTarget {
     clusters: Arc<ArcSwap<BTreeMap<TargetKey, Cluster>>>,
     /// Cache of the catalogs derived from each view. A value that is replaced concurrently is derived again.
     read: Arc<ArcSwap<BTreeMap<TargetKey, Known>>>,
+    /// The targets that have left, and when.
+    left: Arc<ArcSwap<BTreeMap<TargetKey, (Instant, source::ReadSecrets)>>>,
 }
 
 /// The cluster that a target is mirrored from.
@@ -62,6 +68,18 @@ impl CatalogsByTarget {
     pub(crate) fn set(&self, clusters: BTreeMap<TargetKey, Cluster>) {
         let mut read = BTreeMap::clone(&self.read.load());
         read.retain(|target, _| clusters.contains_key(target));
+        let mut left = BTreeMap::clone(&self.left.load());
+        left.retain(|_, (at, _)| at.elapsed() < LINGER);
+        for (target, before) in &**self.clusters.load() {
+            if let Some(appliers) = before
+                .appliers
+                .as_ref()
+                .filter(|_| !clusters.contains_key(target))
+            {
+                left.insert(target.clone(), (Instant::now(), appliers.0.secrets()));
+            }
+        }
+        self.left.store(Arc::new(left));
         self.clusters.store(Arc::new(clusters));
         self.read.store(Arc::new(read));
     }
@@ -122,8 +140,11 @@ impl Catalogs for CatalogsByTarget {
         }
         let clusters = self.clusters.load_full();
         let appliers = clusters.get(target).and_then(|it| it.appliers.as_ref());
-        let appliers = appliers.ok_or("the target's source cluster is no longer connected")?;
-        tokio::runtime::Handle::current().block_on(appliers.0.secrets(owner, since))
+        let read = appliers
+            .map(|it| it.0.secrets())
+            .or_else(|| Some(Arc::clone(&self.left.load().get(target)?.1)))
+            .ok_or("the target's source cluster is no longer connected")?;
+        tokio::runtime::Handle::current().block_on(read(owner.clone(), since))
     }
 
     fn is_terminating(&self, target: &TargetKey, namespace: &model::Namespace) -> bool {

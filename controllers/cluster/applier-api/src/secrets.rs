@@ -6,7 +6,7 @@ use model::applier::SubstitutedSecrets;
 use model::{ApplierOwner, Secret};
 use serde_json::{Map, Value};
 
-use crate::client::{Api, ApiError, Reference, SECRET};
+use crate::client::{Api, ApiError, Reference, SECRET, items};
 use crate::inputs::variable_sources;
 use crate::locate::candidates;
 use crate::once::readable;
@@ -27,11 +27,24 @@ pub async fn of_marked(api: &Api, owner: &ApplierOwner) -> Result<SubstitutedSec
 }
 
 pub(crate) async fn of_applier(api: &Api, applier: &Value) -> Result<SubstitutedSecrets, String> {
-    let mut secrets = SubstitutedSecrets::default();
+    let entries = applier["status"]["inventory"]["entries"].as_array();
+    let namespace = |entry: &Value| Some(entry["id"].as_str()?.split_once('_')?.0.to_owned());
+    let mut secrets = SubstitutedSecrets {
+        namespaces: entries.map(|all| all.iter().filter_map(namespace).collect()),
+        ..SubstitutedSecrets::default()
+    };
+    let is_required = |name: &str| {
+        items(&applier["spec"]["postBuild"]["substituteFrom"])
+            .any(|it| it["name"] == name && it["optional"] != true)
+    };
     for source in variable_sources(applier) {
         if source.resource == SECRET {
             match api.get(&source).await {
                 Err(ApiError::Forbidden(name, _)) => secrets.unreadable.push(name),
+                // Objects keep its values, because Flux applies nothing without it.
+                Err(ApiError::NotFound(name)) if is_required(&source.name) => {
+                    secrets.unreadable.push(name)
+                }
                 read => secrets
                     .values
                     .extend(values(&readable(read)?.unwrap_or_default())),

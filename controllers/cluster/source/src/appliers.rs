@@ -17,13 +17,16 @@ pub trait Appliers: Send + Sync + 'static {
     /// Returns the last known role, without a read.
     fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole>;
 
-    /// Returns the values from Secrets that an object may have got from its applier until the wall time `since`.
-    fn secrets<'a>(
-        &'a self,
-        owner: &'a ApplierOwner,
-        since: Millis,
-    ) -> BoxFuture<'a, Result<SubstitutedSecrets, String>>;
+    /// Returns the reader of their Secrets, which keeps nothing else running.
+    fn secrets(&self) -> ReadSecrets;
 }
+
+/// Returns the values from Secrets that an object may have got from its applier until a wall time.
+pub type ReadSecrets = Arc<
+    dyn Fn(ApplierOwner, Millis) -> BoxFuture<'static, Result<SubstitutedSecrets, String>>
+        + Send
+        + Sync,
+>;
 
 /// A shared [`Appliers`] that equals only its clones.
 #[derive(Clone)]

@@ -31,7 +31,7 @@ mod namespace;
 mod watch;
 
 pub use actor::{Clock, Publishers, Source};
-pub use appliers::{ApplierLookup, ApplierSettings, Appliers, Detection};
+pub use appliers::{ApplierLookup, ApplierSettings, Appliers, Detection, ReadSecrets};
 pub use catalog::{Discovery, KindSchema, TypeCatalogView};
 pub use checkpoint::{Checkpoints, TargetCheckpoints};
 pub use connection::Connection;

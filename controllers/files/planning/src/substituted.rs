@@ -81,17 +81,32 @@ pub(crate) fn revealing_writes(
             it.len() >= MIN_SECRET_LENGTH && contains(&after, it) && !contains(&before, it)
         };
         for (owner, secrets) in appliers_of(id).filter_map(|it| Some((it, secrets.get(it)?))) {
+            let namespace = id.namespace.as_ref().map_or("", Namespace::as_str);
             let (verb, cause, remedy) = match secrets {
+                // Anybody can set a mark. An answer that depends on the values would confirm guesses of them.
+                Ok(it)
+                    if !own.contains(&owner)
+                        && it
+                            .namespaces
+                            .as_ref()
+                            .is_some_and(|all| !all.contains(namespace)) =>
+                {
+                    (
+                        "may have",
+                        ", and its inventory lacks the object's namespace".to_owned(),
+                        "remove the labels of that Kustomization, or wait for its apply and set the annotation reconcile.configbutler.ai/requestedAt on the GitTarget",
+                    )
+                }
                 Ok(it) if it.values.iter().any(|it| is_added(it.expose())) => (
                     "has",
                     String::new(),
                     "move the value into a Secret, or list its field or the object in spec.exclude",
                 ),
-                _ if !is_whole || marks.get(id) != Some(&owner) => continue,
+                Ok(_) if !is_whole || marks.get(id) != Some(&owner) => continue,
                 Ok(it) if it.unreadable.is_empty() => continue,
                 Ok(it) => (
                     "may have",
-                    format!(" that may not be read: {}", it.unreadable.join(", ")),
+                    format!(" that cannot be read: {}", it.unreadable.join(", ")),
                     READ_AGAIN,
                 ),
                 Err(error) => (

@@ -232,7 +232,14 @@ fn a_mirror_leaves_out_only_what_may_add_a_substituted_secret() {
             .extend((!is_readable).then(|| "vars".to_owned()));
         let live = [object(&web(note)).with_applier(Some(flux.clone()))];
         let (file, _) = mirror(&old, &live, Some(&mut cluster), None).unwrap();
-        assert_eq!(file, if is_written { new } else { old });
+        assert_eq!(&file, if is_written { &new } else { &old });
+
+        // A forged mark gets the same answer for every guess.
+        cluster.secrets.namespaces = Some(["other".to_owned()].into());
+        assert_eq!(
+            mirror(&old, &live, Some(&mut cluster), None).unwrap().0,
+            old
+        );
     }
 }
 

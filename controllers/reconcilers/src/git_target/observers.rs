@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use applier::Host;
 use applier::observer::{Clients, Findings, Handle, Observer, Subject};
 use futures::future::BoxFuture;
-use model::applier::SubstitutedSecrets;
-use model::{ApplierOwner, ApplierRole, Millis, Sharing, TargetKey};
-use source::{ApplierLookup, Appliers};
+use model::{ApplierOwner, ApplierRole, Sharing, TargetKey};
+use source::{ApplierLookup, Appliers, ReadSecrets};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -36,12 +35,12 @@ impl Appliers for Lookup {
         self.0.known_role(owner)
     }
 
-    fn secrets<'a>(
-        &'a self,
-        owner: &'a ApplierOwner,
-        since: Millis,
-    ) -> BoxFuture<'a, Result<SubstitutedSecrets, String>> {
-        Box::pin(self.0.secrets(owner, since))
+    fn secrets(&self) -> ReadSecrets {
+        let reader = Arc::clone(&self.0.secrets);
+        Arc::new(move |owner, since| {
+            let reader = Arc::clone(&reader);
+            Box::pin(async move { reader.read(&owner, since).await })
+        })
     }
 }
 

@@ -67,8 +67,7 @@ pub struct Handle {
     pub(super) state: watch::Sender<State>,
     /// Unbounded, because each watch waits for its answer.
     pub(super) lookups: mpsc::UnboundedSender<ApplierOwner>,
-    pub(super) claimed: Option<Applier>,
-    pub(super) secrets: super::secrets::SecretCache,
+    pub secrets: std::sync::Arc<super::SecretReader>,
 }
 
 impl State {

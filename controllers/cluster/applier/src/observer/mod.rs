@@ -24,6 +24,7 @@ use self::handle::State;
 pub use self::handle::{Clients, Handle, Subject};
 use self::read::Unread;
 use self::report::Link;
+pub use self::secrets::SecretReader;
 use crate::Host;
 
 /// How often the appliers are read without a request, at most.
@@ -71,7 +72,10 @@ impl Observer {
             ..State::default()
         });
         let (sender, lookups) = mpsc::unbounded_channel();
-        let claimed = subject.claimed.clone();
+        let secrets = Arc::new(SecretReader::new(
+            state.subscribe(),
+            subject.claimed.clone(),
+        ));
         let observer = Self {
             subject,
             host,
@@ -92,8 +96,7 @@ impl Observer {
             Handle {
                 state,
                 lookups: sender,
-                claimed,
-                secrets: secrets::SecretCache::default(),
+                secrets,
             },
         )
     }

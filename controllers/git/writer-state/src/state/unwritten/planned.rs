@@ -165,6 +165,10 @@ impl TargetState {
                 if refusal.code == RefusalCode::MissingField {
                     self.request_snapshot_of(id);
                 }
+                // A failed read of the Secret gets one more try, once the cluster answers a list.
+                if refusal.code == RefusalCode::SubstitutedSecret {
+                    self.to_reconsider.insert(UnwrittenKind::Omitted);
+                }
                 additions.news.push(refusal);
             }
         }
