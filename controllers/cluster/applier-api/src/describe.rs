@@ -157,6 +157,13 @@ pub fn is_terminating(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }
 
+/// Returns whether Argo CD finds neither a branch nor a tag of the name that an Application follows.
+pub fn lacks_revision(applier: &Value) -> bool {
+    let mut errors =
+        items(&applier["status"]["conditions"]).filter(|it| it["type"] == "ComparisonError");
+    errors.any(|it| text(&it["message"]).is_some_and(|it| it.contains("to a commit SHA")))
+}
+
 pub fn substitutes(applier: &Value) -> bool {
     !applier["spec"]["postBuild"].is_null()
 }

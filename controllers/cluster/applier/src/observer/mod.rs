@@ -51,7 +51,8 @@ pub struct Observer {
     /// The appliers of other folders on the branch. One may be pointed at this folder without changing an object.
     neighbours: BTreeSet<ApplierOwner>,
     /// The revisions that may be tags, and how often the branches had been listed when each was first met.
-    revisions: BTreeMap<String, u64>,
+    /// `None` for one that has been a branch.
+    revisions: BTreeMap<String, Option<u64>>,
     link: Option<Link>,
     /// Whether each build reads the folder at a commit.
     builds: (Option<CommitId>, Vec<(AppliedPath, bool)>),

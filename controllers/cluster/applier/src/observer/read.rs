@@ -91,7 +91,9 @@ impl Observer {
             },
             ApplierKind::ArgoCd => describe::argocd_builds(&object),
         };
-        let (state, build) = self.compare(&owner, builds).await?;
+        let (state, build) = self
+            .compare(&owner, builds, describe::lacks_revision(&object))
+            .await?;
         let mut reading = match applier.kind {
             ApplierKind::Flux => describe::flux_reading(&object),
             ApplierKind::ArgoCd => {
@@ -127,13 +129,16 @@ impl Observer {
         &mut self,
         owner: &ApplierOwner,
         builds: Vec<Build>,
+        lacks_revision: bool,
     ) -> Result<(ApplierState, Option<Build>), Unread> {
         let mut has_same_source = false;
+        self.neighbours.remove(owner);
         for build in builds {
             let (repository, branch) = (&self.subject.repository, &self.subject.branch);
             if let Some(source) = &build.source
                 && Source::new(&source.url, branch.as_str()).is(repository, branch)
-                && (self.is_own_branch(&source.branch).await? || self.is_pinned(source).await?)
+                && (self.is_own_branch(&source.branch).await?
+                    || (!lacks_revision && self.is_pinned(owner, source).await?))
             {
                 has_same_source = true;
                 if self.reads_folder(&build.path).await? {
@@ -141,10 +146,9 @@ impl Observer {
                 }
             }
         }
-        match has_same_source {
-            true => self.neighbours.insert(owner.clone()),
-            false => self.neighbours.remove(owner),
-        };
+        if has_same_source {
+            self.neighbours.insert(owner.clone());
+        }
         let is_declared = self.subject.declared == owner.kind() && self.subject.claimed.is_none();
         Ok(match is_declared && !has_same_source {
             true => (ApplierState::OtherSource, None),
@@ -153,7 +157,7 @@ impl Observer {
     }
 
     /// Returns whether a source is a tag or a commit. Argo CD spells a tag like a branch.
-    async fn is_pinned(&mut self, source: &Source) -> Result<bool, Unread> {
+    async fn is_pinned(&mut self, owner: &ApplierOwner, source: &Source) -> Result<bool, Unread> {
         // A claim needs a branch.
         if self.subject.claimed.is_some() {
             return Ok(false);
@@ -168,7 +172,9 @@ impl Observer {
             .await
             .ok_or(Unread::NoCommit)?;
         let (lists, is_branch) = inspection.find_branch(name);
-        let first_met = *self.revisions.entry(name.clone()).or_insert(lists);
+        let Some(first_met) = *self.revisions.entry(name.clone()).or_insert(Some(lists)) else {
+            return Ok(false);
+        };
         if !is_branch && (lists == first_met || lists == 0) {
             // The branch may be newer than the list.
             let writer = self.host.writer_of(target).await.ok_or(Unread::NoCommit)?;
@@ -176,12 +182,21 @@ impl Observer {
             let deadline = Instant::now() + BRANCHES_WAIT;
             while inspection.find_branch(name).0 == lists {
                 if Instant::now() >= deadline {
+                    // After a restart during a Git outage, what was no applier of the folder must not hold up its watches.
+                    if lists == 0 && !self.state.borrow().findings.appliers.contains_key(owner) {
+                        self.neighbours.insert(owner.clone());
+                        return Ok(false);
+                    }
                     return Err(Unread::NoCommit);
                 }
                 tokio::time::sleep(BRANCHES_POLL).await;
             }
         }
-        Ok(!inspection.find_branch(name).1)
+        let is_branch = inspection.find_branch(name).1;
+        if is_branch {
+            self.revisions.insert(name.clone(), None);
+        }
+        Ok(!is_branch)
     }
 
     /// Returns whether this is the target's branch, or the base of its pull requests.
