@@ -154,6 +154,7 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
     // Argo Rollouts: https://github.com/argoproj/argo-rollouts, issues 83, 448 and 4500, and utils/annotations/annotations.go
     Controller {
         managers: &["rollouts-controller"],
+        users: &["system:serviceaccount:*argo-rollouts"],
         annotations: &[
             "argo-rollouts.argoproj.io/managed-by-rollouts",
             "rollout.argoproj.io/revision",
@@ -165,6 +166,7 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
     // Reloader: https://github.com/stakater/Reloader, internal/pkg/constants/constants.go
     Controller {
         managers: &["Reloader"],
+        users: &["system:serviceaccount:*reloader-reloader"],
         fields: &[
             &[
                 "spec",
@@ -215,6 +217,7 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
     // cert-manager's CA injector: https://github.com/chaos-mesh/chaos-mesh/issues/4822
     Controller {
         managers: &["cert-manager-cainjector"],
+        users: &["system:serviceaccount:*cert-manager-cainjector"],
         ca_requests: &[
             "cert-manager.io/inject-ca-from",
             "cert-manager.io/inject-ca-from-secret",
@@ -245,6 +248,7 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
     // pilot/pkg/serviceregistry/kube/controller/namespacecontroller.go
     Controller {
         managers: &["pilot-discovery"],
+        users: &["system:serviceaccount:*:istiod*"],
         managed_fields: &[
             WEBHOOK_CA,
             &["webhooks", "*", "failurePolicy"],
@@ -256,6 +260,7 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
     // Cluster autoscaler: https://github.com/kubernetes/autoscaler, cluster-autoscaler/clusterstate/utils/status.go
     Controller {
         managers: &["cluster-autoscaler*"],
+        users: &["system:serviceaccount:*cluster-autoscaler"],
         annotations: &["cluster-autoscaler.kubernetes.io/last-updated"],
         managed_fields: &[&["data", "status"]],
         config_maps: &["cluster-autoscaler-status"],
@@ -286,7 +291,7 @@ pub(crate) fn matches_any(patterns: &[impl AsRef<str>], name: &str) -> bool {
     patterns.iter().any(|it| matches(it.as_ref(), name))
 }
 
-/// Returns whether a username belongs to a controller of Kubernetes.
+/// Returns whether a username belongs to a controller of the table.
 pub fn is_controller(username: &str) -> bool {
     is_listed(|it| it.users, username)
 }

@@ -167,6 +167,22 @@ impl DesiredObject {
         part.restricted_to(Some(fields))
     }
 
+    /// Returns a creation with the fields of this edit, and without what others wrote in between.
+    #[must_use]
+    pub fn on_top_of(&self, created: &Self) -> Self {
+        let mut value = Value::Object(created.value());
+        copy_fields(
+            &mut value,
+            &self.value().into(),
+            self.changed_fields().unwrap_or_default(),
+        );
+        let mut object = self.following(created);
+        object.content = value.as_object().map(text_of).unwrap_or_default();
+        object
+            .finish()
+            .restricted_to(created.changed_fields().map(<[_]>::to_vec))
+    }
+
     /// Returns this change with what is known about an earlier one that is committed together with it.
     #[must_use]
     pub fn following(&self, first: &Self) -> Self {
@@ -247,10 +263,13 @@ impl Capture {
                 return false;
             }
         }
+        // An object keeps Helm's marks when an applier takes it over.
+        let is_adopted = object.applier().is_some();
         match (origin, &mut object.creation) {
             (Origin::Controller, _) => false,
             (Origin::Unlisted(_), creation) => {
-                !write.is_incidental && creation.as_ref().is_none_or(|it| !it.is_helms)
+                !write.is_incidental
+                    && (is_adopted || creation.as_ref().is_none_or(|it| !it.is_helms))
             }
             (Origin::Editor, Some(creation)) => {
                 creation.is_editors |= *operation == Operation::Create;

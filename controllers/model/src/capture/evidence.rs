@@ -15,8 +15,8 @@ const TOOLS: &[&str] = &[
     "Mozilla",
     "argocd-server",
 ];
-/// Argo CD's UI, which a removal shows only by its account.
-const TOOL_USERS: &[&str] = &["system:serviceaccount:*argocd-server"];
+/// Argo CD's UI, which a removal shows only by its account, and the administrator of k3s and OpenShift.
+const TOOL_USERS: &[&str] = &["system:serviceaccount:*argocd-server", "system:admin"];
 
 /// The writer of a value in a folder that people own.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -115,6 +115,12 @@ fn the_first_matching_row_decides() {
         ("ann", Some("Reloader"), Origin::Editor),
         ("", Some("rollouts-controller"), Origin::Controller),
         (TTL, None, Origin::Controller),
+        ("system:admin", None, Origin::Editor),
+        (
+            "system:serviceaccount:x:argo-rollouts",
+            None,
+            Origin::Controller,
+        ),
         (
             "system:serviceaccount:kube-system:ci",
             Some("kubectl-patch"),
@@ -285,4 +291,16 @@ fn a_controllers_config_map_is_left_out_unless_an_editor_writes_it() {
         (served.type_id, served.kind) = (TypeId::new("", "configmaps"), "ConfigMap".to_owned());
         assert_eq!(capture.sanitize(&live, false).is_ok(), is_mirrored);
     }
+}
+
+#[test]
+fn a_recovered_creation_takes_only_the_fields_of_a_later_edit() {
+    let fields = [("kubectl", "a"), ("tuner", "b"), ("k9s", "c")]
+        .map(|(manager, key)| (manager, key, json!(1)));
+    let [created, tuned, edited] = [1, 2, 3].map(|count| state(&live(&fields[..count])));
+    let (edit, _) = event(Some(&tuned), &edited, "").unwrap();
+    assert_eq!(
+        edit.on_top_of(&created).new_document()["spec"],
+        json!({"a": 1, "c": 1})
+    );
 }

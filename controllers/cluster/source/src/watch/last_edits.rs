@@ -43,6 +43,8 @@ impl LastEdits {
             earlier.source != source
                 || hand_over(&mut earlier.delivery.change, &mut delivery.change)
         });
+        // A creation that includes later edits may have several authors.
+        let query = query.filter(|_| delivery.change.operation() == admitted.change.operation());
         edits.push(Edit {
             delivery,
             query,
@@ -76,11 +78,7 @@ fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
     };
     let Some(fields) = first.changed_fields().filter(|_| !is_created) else {
         *operation = Operation::Create;
-        *object = Arc::new(
-            object
-                .following(first)
-                .restricted_to(first.changed_fields().map(<[_]>::to_vec)),
-        );
+        *object = Arc::new(object.on_top_of(first));
         return false;
     };
     // Texts are merged by line, so an edit that started from the reverted text does not replace the earlier one.
