@@ -236,9 +236,20 @@ fn restore_value(pointer: &[String], at: &[&str], document: Option<&Value>, valu
             restore_map(pointer, at, document.and_then(Value::as_object), map)
         }
         (Value::Array(items), [pattern, rest @ ..]) => {
+            let known = document
+                .and_then(Value::as_array)
+                .map_or(&[][..], Vec::as_slice);
+            let identity = |item: &Value| {
+                item.get("name").cloned().unwrap_or_else(|| {
+                    let mut rest_of_it = item.clone();
+                    restore_value(rest, at, None, &mut rest_of_it);
+                    rest_of_it
+                })
+            };
+            let [old, new] = [known, items].map(|all| Vec::from_iter(all.iter().map(identity)));
             for (index, item) in items.iter_mut().enumerate() {
                 if matches(pattern, &index.to_string()) {
-                    let kept = document.and_then(|list| same_item(list.as_array()?, index, item));
+                    let kept = same_item(&old, &new, index).map(|at| &known[at]);
                     restore_value(rest, at, kept, item);
                 }
             }
@@ -247,16 +258,16 @@ fn restore_value(pointer: &[String], at: &[&str], document: Option<&Value>, valu
     }
 }
 
-/// Finds the document's version of a list item by name or, without one, by position.
-fn same_item<'a>(items: &'a [Value], index: usize, item: &Value) -> Option<&'a Value> {
-    match item.get("name") {
-        Some(name) => items
-            .get(index)
-            .into_iter()
-            .chain(items)
-            .find(|it| it.get("name") == Some(name)),
-        None => items.get(index),
-    }
+/// Finds the document's version of a list item by its name or other fields. An edited one without a name has its position.
+fn same_item(old: &[Value], new: &[Value], index: usize) -> Option<usize> {
+    let equal = [index]
+        .into_iter()
+        .chain(0..old.len())
+        .find(|at| old.get(*at) == new.get(index));
+    let is_edited = old
+        .get(index)
+        .is_some_and(|it| !it.is_string() && !new.contains(it));
+    equal.or(is_edited.then_some(index))
 }
 
 #[cfg(test)]
@@ -301,6 +312,28 @@ mod tests {
                 expected,
                 "{entry:?}"
             );
+        }
+    }
+
+    #[test]
+    fn an_excluded_field_stays_with_its_unnamed_item() {
+        let fields = parse(["", "", "", "/routes/*/weight"])
+            .unwrap()
+            .fields(&web());
+        let document = json!({"routes": [{"host": "a", "weight": 9}]});
+        for (live, expected) in [
+            (
+                json!([{"host": "b", "weight": 1}, {"host": "a"}]),
+                json!([{"host": "b"}, {"host": "a", "weight": 9}]),
+            ),
+            (
+                json!([{"host": "b", "weight": 1}]),
+                json!([{"host": "b", "weight": 9}]),
+            ),
+        ] {
+            let mut live = json!({"routes": live});
+            fields.restore(document.as_object().unwrap(), live.as_object_mut().unwrap());
+            assert_eq!(live["routes"], expected);
         }
     }
 
