@@ -152,7 +152,8 @@ impl BranchState {
         else {
             return;
         };
-        if target.config.coordination.is_some() {
+        // Without an applier nothing is reverted, so the snapshot shows every edit.
+        if target.config.coordination.is_some() && !target.has_no_applier() {
             let applied = self
                 .gaps
                 .applied

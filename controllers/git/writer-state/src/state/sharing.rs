@@ -113,7 +113,7 @@ impl BranchState {
         self.settle_one(*number, &outcome);
         if let Some(target) = self.targets.get_mut(key) {
             // The applier may have reverted a refused edit, or taken its fields over.
-            target.recheck(id);
+            target.recheck(delivery);
             match withheld {
                 Some(entry)
                     if entry.is_deletion && target.config.prune == manifests::PruneMode::Never => {}

@@ -302,13 +302,6 @@ impl TargetState {
         self.reconsider(UnwrittenKind::Omitted);
     }
 
-    /// Asks for a snapshot that shows whether the planner still leaves an object unwritten.
-    pub(super) fn recheck(&mut self, id: &ResourceId) {
-        if self.record.has(id, is_planned) {
-            self.request_snapshot_of(id);
-        }
-    }
-
     pub(super) fn request_snapshot_of(&mut self, id: &ResourceId) {
         self.lost
             .extend(self.collections.keys().filter(|it| it.holds(id)).cloned());

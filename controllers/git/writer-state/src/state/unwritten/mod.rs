@@ -62,6 +62,25 @@ impl TargetState {
         });
     }
 
+    /// Asks for a snapshot that shows whether the planner still leaves the object unwritten, if the change can alter that.
+    pub(super) fn recheck(&mut self, delivery: &Delivery) {
+        let is_untouched = |entry: &Unwritten| {
+            let is_named =
+                |field: &model::FieldPath| entry.fields.iter().any(|it| field.overlaps_text(it));
+            matches!(
+                entry.refusal.code,
+                RefusalCode::UnknownEditor | RefusalCode::MissingField
+            ) && !entry.fields.is_empty()
+                && changed_fields(delivery)
+                    .is_some_and(|all| !all.is_empty() && !all.iter().any(is_named))
+        };
+        if self.record.has(delivery.object_id(), |it| {
+            is_planned(it) && !is_untouched(it)
+        }) {
+            self.request_snapshot_of(delivery.object_id());
+        }
+    }
+
     /// Takes a change that is dropped because the target is suspended. Returns whether the folder must be scanned.
     pub(super) fn note_suspended(&mut self, now: Now, delivery: &Delivery) -> bool {
         self.supersede_unwritten(delivery);

@@ -130,9 +130,9 @@ impl TargetState {
         let is_partial = planned.change.is_some_and(
             |it| matches!(&it.change, Change::Upsert { object, .. } if object.changed_fields().is_some()),
         );
-        if is_partial && entry.is_none() {
+        if let Some(change) = planned.change.filter(|_| is_partial && entry.is_none()) {
             // Writing some fields of an object does not show whether its other ones are still unwritten.
-            return self.recheck(id);
+            return self.recheck(change);
         }
         if let Some(entry) = entry
             .as_ref()
