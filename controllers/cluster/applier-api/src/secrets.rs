@@ -43,7 +43,7 @@ pub(crate) async fn of_applier(api: &Api, applier: &Value) -> Result<Substituted
                 Err(ApiError::Forbidden(name, _)) => secrets.unreadable.push(name),
                 // Objects keep its values, because Flux applies nothing without it.
                 Err(ApiError::NotFound(name)) if is_required(&source.name) => {
-                    secrets.unreadable.push(name)
+                    secrets.unreadable.push(name);
                 }
                 read => secrets
                     .values

@@ -233,7 +233,7 @@ fn restore_map(pointer: &[String], at: &[&str], document: Option<&Object>, objec
 fn restore_value(pointer: &[String], at: &[&str], document: Option<&Value>, value: &mut Value) {
     match (value, pointer) {
         (Value::Object(map), _) => {
-            restore_map(pointer, at, document.and_then(Value::as_object), map)
+            restore_map(pointer, at, document.and_then(Value::as_object), map);
         }
         (Value::Array(items), [pattern, rest @ ..]) => {
             let known = document

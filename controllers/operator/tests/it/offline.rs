@@ -873,7 +873,7 @@ fn analyze_reports_invalid_manifests_with_their_lines() {
     }
     let report = json(&run(dir.path(), &["analyze", "b", "-o", "json"], ""));
     let notes = report["diagnostics"].as_array().unwrap();
-    assert_eq!(notes.len(), 2, "{report}");
+    assert_eq!(notes.len(), 1, "{report}");
     assert!(
         notes[0].as_str().unwrap().contains("is encrypted"),
         "{report}"

@@ -99,7 +99,7 @@ impl Planner<'_, '_> {
                             taken: &is_taken,
                         },
                         subject,
-                    )
+                    );
                 }
                 _ => return Err(Decision::refused(refuse::ambiguous(id, &directories))),
             }

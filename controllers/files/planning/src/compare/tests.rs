@@ -346,7 +346,7 @@ fn a_snapshot_keeps_the_lines_that_wait_for_an_apply() {
         (Some(texts[2].clone()), None)
     );
     let planned = case.resync_with(&both, &both, |reduction| {
-        case.read(&applied, |it| reduction.excuse_merged(it))
+        case.read(&applied, |it| reduction.excuse_merged(it));
     });
     assert_eq!(planned, (None, None));
 }

@@ -24,6 +24,7 @@ const START_WAIT: Millis = 30_000;
 const SNAPSHOT_WAIT: Millis = 10_000;
 
 /// A change or snapshot that has stopped waiting.
+#[expect(clippy::large_enum_variant, reason = "nearly all are changes")]
 pub(in crate::state) enum Released {
     Change(Classified),
     Snapshot {
@@ -53,6 +54,7 @@ pub(super) struct Parked {
 }
 
 #[derive(Debug, Clone)]
+#[expect(clippy::large_enum_variant, reason = "nearly all are changes")]
 pub(super) enum Item {
     Change(Accepted),
     Snapshot(Snapshot),
@@ -119,7 +121,7 @@ impl Parked {
         }
         match &self.item {
             Item::Change(accepted) => {
-                observed.weigh(&accepted.delivery, self.arrived, &mut self.evidence)
+                observed.weigh(&accepted.delivery, self.arrived, &mut self.evidence);
             }
             Item::Snapshot(_) => self.evidence.is_complete = true,
         }

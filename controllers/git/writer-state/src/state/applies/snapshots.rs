@@ -204,7 +204,7 @@ impl Observed {
         let mut skipped = BTreeSet::new();
         match &draft.kind {
             DraftKind::Window { entries, .. } => {
-                self.round_trips.note_verdict(draft.id, entries, verdict)
+                self.round_trips.note_verdict(draft.id, entries, verdict);
             }
             DraftKind::Resync(Snapshot {
                 collection,

@@ -69,16 +69,16 @@ impl Team<'_> {
                 &format!("{NOTE}{}", self.value(editor)),
             ),
             2..4 => self.write(person, Role::Editor, &self.draw_note(rng), |object| {
-                *object = Value::Null
+                *object = Value::Null;
             }),
             4..6 => self.write(person, Role::Editor, pick(rng, &SETTINGS), |object| {
-                shop::set(object, pick(rng, &OPTIONAL), None)
+                shop::set(object, pick(rng, &OPTIONAL), None);
             }),
             6 => {
                 let scales = self.record.edits().filter(|(_, key)| key.object == "store");
                 let replicas = json!(scales.count() + 2);
                 self.write(editor, Role::Editor, "store", |object| {
-                    object["spec"]["replicas"] = replicas
+                    object["spec"]["replicas"] = replicas;
                 });
             }
             7 => {
@@ -108,7 +108,7 @@ impl Team<'_> {
                 let variables =
                     json!([{"name": "STAKATER_WEB_CONFIGMAP", "value": self.value(writer)}]);
                 self.write(writer, Role::Other, "server", |object| {
-                    object["spec"]["template"]["spec"]["containers"][0]["env"] = variables
+                    object["spec"]["template"]["spec"]["containers"][0]["env"] = variables;
                 });
             }
             2 => {
@@ -144,7 +144,7 @@ impl Team<'_> {
                 }
             }
             5 if !self.is_calm => {
-                self.push_field(&Key::new(pick(rng, &SETTINGS), pick(rng, &OPTIONAL)), false)
+                self.push_field(&Key::new(pick(rng, &SETTINGS), pick(rng, &OPTIONAL)), false);
             }
             _ => self.push_field(&self.draw_key(rng), true),
         }
@@ -220,7 +220,7 @@ impl Team<'_> {
     fn set(&mut self, writer: Writer, role: Role, key: &Key) {
         let value = self.value(writer);
         self.write(writer, role, &key.object, |object| {
-            shop::set(object, &key.field, Some(&value))
+            shop::set(object, &key.field, Some(&value));
         });
     }
 

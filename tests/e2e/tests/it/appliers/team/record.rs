@@ -158,7 +158,7 @@ pub(super) fn fields(object: &Value) -> Fields {
         };
         match value {
             Value::Object(map) => {
-                open.extend(map.iter().map(|(key, one)| (format!("{path}.{key}"), one)))
+                open.extend(map.iter().map(|(key, one)| (format!("{path}.{key}"), one)));
             }
             Value::Array(items) => open.extend(items.iter().enumerate().map(|(index, item)| {
                 let index = index.to_string();
