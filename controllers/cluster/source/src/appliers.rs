@@ -2,11 +2,15 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use model::applier::SubstitutedSecrets;
 use model::{ApplierOwner, ApplierRole, DesiredObject, Millis};
 use tokio::sync::watch;
+
+/// How long a type that does not answer holds up snapshots that show no sign of an applier.
+const UNMARKED_WAIT: Duration = Duration::from_secs(10);
 
 /// Knows the appliers of one target.
 pub trait Appliers: Send + Sync + 'static {
@@ -90,12 +94,14 @@ impl Detection {
 }
 
 impl Detecting {
-    /// Waits for the other watches, unless sharing would make no difference to this one's snapshot.
+    /// Waits for the other watches. A shared folder also treats objects without marks differently, such as a controller's.
     pub(crate) async fn finish(self, has_marks: bool) {
         let Self(detection, own) = self;
         drop(own);
         if has_marks || detection.sweeps {
             detection.watches.closed().await;
+        } else {
+            let _late = tokio::time::timeout(UNMARKED_WAIT, detection.watches.closed()).await;
         }
     }
 }
@@ -106,13 +112,15 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn a_snapshot_with_marks_or_a_sweep_waits_for_the_other_watches() {
+    #[tokio::test(start_paused = true)]
+    async fn a_first_snapshot_waits_for_the_other_watches() {
         for (sweeps, has_marks) in [(false, false), (true, false), (false, true)] {
             let detection = Detection::new(sweeps);
             let other = detection.join();
             let finish = || detection.join().finish(has_marks).now_or_never();
-            assert_eq!(finish().is_none(), sweeps || has_marks);
+            assert!(finish().is_none());
+            let late = tokio::time::timeout(2 * UNMARKED_WAIT, detection.join().finish(has_marks));
+            assert_eq!(late.await.is_err(), sweeps || has_marks);
             drop(other);
             assert!(finish().is_some());
         }
