@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use attribution::admission::Write;
-use model::capture::Origin;
-use model::{ApplierOwner, ApplierRole, Author, DesiredObject, LiveObject, Namespace, ServedType};
+use model::capture::{Bar, Origin};
+use model::{
+    ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject, Namespace, ServedType,
+};
 use supervisor::{Mirror, Mirrors};
 
 /// Returns a warning if a target with `capture: Edits` watches the object, and no target takes it.
@@ -28,14 +30,17 @@ pub(crate) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
         served: Arc::new(served.pop()?),
         value: write.object,
     };
-    let object = model::sanitize::sanitize(&live).ok()?;
+    let object = Capture::default().sanitize(&live, true).ok()?;
     watchers.retain(|it| !it.config.capture.exclude.excludes_object(object.id()));
     if !watchers.iter().any(|it| warns(it)) || watchers.iter().any(|it| may_take(it, &object)) {
         return None;
     }
     // Targets and appliers are not named, because they may be in namespaces that the user cannot read.
-    let cause = match object.applier()? {
-        ApplierOwner::HelmRelease { .. } => {
+    let cause = match object.applier() {
+        None => {
+            "Helm manages the object; change its values instead, unless Git has a copy of the object"
+        }
+        Some(ApplierOwner::HelmRelease { .. }) => {
             "a HelmRelease manages the object; change its values instead"
         }
         _ => "the object is deployed from a source that no GitTarget writes; change it there",
@@ -69,6 +74,9 @@ fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
 
 /// A folder that is a plain mirror takes the objects of every applier.
 fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
+    if object.applier().is_none() {
+        return mirror.config.capture.bars_document(object) != Some(Bar::Helm);
+    }
     let lookup = mirror
         .appliers
         .as_ref()

@@ -21,9 +21,11 @@ fn only_an_editor_of_a_charts_object_is_warned() {
         .alice
         .config_map_with(json!({"name": "chart", "labels": labels}));
     fixture.alice.config_map("plain");
+    fixture.alice.config_map_with(json!({"name": "release", "labels": {"app.kubernetes.io/managed-by": "Helm"}, "annotations": {"meta.helm.sh/release-name": "shop"}}));
 
     for (name, user, manager, is_warned) in [
         ("chart", "alice", "kubectl-label", true),
+        ("release", "alice", "kubectl-label", true),
         ("plain", "alice", "kubectl-label", false),
         ("chart", "alice", "helm-controller", false),
         ("chart", "system:serviceaccount:tools:robot", "robot", false),
