@@ -235,6 +235,7 @@ fn a_mirror_leaves_out_only_what_may_add_a_substituted_secret() {
         assert_eq!(&file, if is_written { &new } else { &old });
 
         // A forged mark gets the same answer for every guess.
+        cluster.converted = Some(object(&new));
         cluster.secrets.namespaces = Some(["other".to_owned()].into());
         assert_eq!(
             mirror(&old, &live, Some(&mut cluster), None).unwrap().0,

@@ -58,6 +58,8 @@ super::tests! { ignore = "suite argocd";
     tracking::a_claim_repairs_a_rollback_with_kubectls_field_manager,
     tracking::an_object_with_a_copied_tracking_annotation_is_mirrored,
     tracking::applications_of_one_name_in_two_namespaces_keep_their_own_objects,
+    tracking::a_new_target_keeps_the_commits_after_a_pinned_tag,
+    tracking::a_child_that_is_deleted_without_cascade_keeps_its_document,
     pull::pull_takes_a_removal_but_does_not_revert_an_unapplied_commit,
 }
 

@@ -143,3 +143,47 @@ fn assert_edit_survived(folder: &Folder) {
     folder.assert_data("web", json!({"color": "red", "size": "small"}));
     assert_eq!(folder.our_commits(), [USER]);
 }
+
+pub(super) fn a_new_target_keeps_the_commits_after_a_pinned_tag(suite: &'static Suite) {
+    let folder = Folder::committed(suite, Options::default());
+    folder.repository.git(&["tag", "v1", "main"]).unwrap();
+    let (mut spec, kinds) = (application(&folder), suite.applier.kinds());
+    spec["source"]["targetRevision"] = json!("v1");
+    suite.client.create(
+        kinds.applier,
+        kinds.namespace,
+        &folder.name,
+        json!({"spec": spec}),
+    );
+    folder.wait_applied();
+    folder.push_unnoticed(|documents| documents["web"]["data"]["color"] = json!("red"));
+    folder.observe();
+    folder.assert_no_commits();
+}
+
+pub(super) fn a_child_that_is_deleted_without_cascade_keeps_its_document(suite: &'static Suite) {
+    let folder = Folder::committed(suite, Options::default());
+    let (mut spec, resource) = (application(&folder), suite.applier.kinds().applier);
+    (spec["source"]["path"], spec["syncPolicy"]) = (json!("mail"), json!({}));
+    let metadata = json!({"finalizers": ["resources-finalizer.argocd.argoproj.io"]});
+    let child = resource.object(
+        &folder.name,
+        "mail",
+        json!({"metadata": metadata, "spec": spec}),
+    );
+    folder.push_files(&[
+        ("mail/mail.yaml", folder.small("mail")),
+        (&format!("{PATH}/mail.yaml"), child),
+    ]);
+    folder.apply(PATH, &[]);
+    folder.observe_with(json!([{"apiGroups": ["argoproj.io"], "resources": ["applications"]}]));
+    folder.correct_drift(false);
+
+    let path = resource.path(&folder.name, "mail");
+    suite
+        .client
+        .patch(&path, json!({"metadata": {"finalizers": null}}));
+    suite.client.delete(&path).unwrap();
+    folder.wait_warning("RemovalWithheld", &["without cascade"]);
+    folder.assert_no_commits();
+}

@@ -180,6 +180,27 @@ fn target_view(sim: &Simulation) -> status_store::TargetView {
 }
 
 #[test]
+fn a_resync_on_request_does_not_carry_out_a_withheld_deletion() {
+    let mut sim = start_simulation();
+    let first = sim.git.tip();
+    sim.applier.is_new = true;
+    sim.cluster.delete("app");
+    catch_up(&mut sim);
+    sim.applier.is_new = false;
+    let (target, _) = sim.state.view().targets.pop_first().unwrap();
+    sim.send(BranchMessage::Record(
+        target,
+        crate::message::RecordRequest::Acknowledge,
+    ));
+    sim.list();
+    catch_up(&mut sim);
+    assert_eq!(
+        (sim.git.tip(), target_view(&sim).unwritten.total()),
+        (first, 1)
+    );
+}
+
+#[test]
 fn an_editor_removes_what_a_running_apply_has_added() {
     let mut sim = start_simulation();
     sim.git
