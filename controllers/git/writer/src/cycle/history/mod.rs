@@ -89,7 +89,7 @@ impl<'a> History<'a> {
             .map_or(Ok(Vec::new()), |tip| self.commits_between(base, &tip))
     }
 
-    /// Returns the commits after `base` up to `end`, newest first. There are none unless both are on the branch.
+    /// Returns the commits after `base` up to `end`, newest first. There are none unless both are on the branch, in that order.
     pub(super) fn commits_between(
         &mut self,
         base: &CommitId,
@@ -98,11 +98,21 @@ impl<'a> History<'a> {
         if !self.is_on_branch(base)? || !self.is_on_branch(end)? {
             return Ok(Vec::new());
         }
-        let history = self
-            .git
-            .opened_store()?
-            .history_between(end, Some(base), MAX_COMMITS);
-        Ok(history.map_err(|error| from_store(&error))?.commits)
+        let tip = self.tip_after(Some(base));
+        let store = self.git.opened_store()?;
+        let up_to = |end| {
+            store
+                .history_between(end, Some(base), MAX_COMMITS)
+                .map_err(|error| from_store(&error))
+        };
+        // After a rollback, the walk from `end` would never meet `base`.
+        if let Some(tip) = tip.as_ref().filter(|tip| *tip != end) {
+            let later = up_to(tip)?;
+            if later.end == HistoryEnd::Complete && !later.contains(end) {
+                return Ok(Vec::new());
+            }
+        }
+        Ok(up_to(end)?.commits)
     }
 
     /// Returns the commits of other committers between `since` and `root`.

@@ -4,7 +4,9 @@ use model::fields::Ownership;
 use model::observation::Inventory;
 use model::{Applier, ApplierKind, ClaimKey, DesiredObject, FieldPath, Snapshot};
 use serde_json::{Value, json};
-use writer::applier::{Coordination, HistoryQueries, RecordedState, SharedFolder, SnapshotBase};
+use writer::applier::{
+    Coordination, HistoryQueries, RecordedState, RemovalAnswer, SharedFolder, SnapshotBase,
+};
 
 use super::*;
 
@@ -257,12 +259,14 @@ fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
     }
 }
 
-#[test]
-fn deleting_an_earlier_output_of_a_generator_is_a_prune() {
-    let (mut fixture, apps) = (Fixture::new(None), shared());
-    let generator = "namespace: team-a\nconfigMapGenerator:\n- name: g\n  literals: [v=two]\n";
-    let applied = fixture.server(|server| server.commit("apps/kustomization.yaml", generator));
-    let window = draft(1, &apps, remove("g-2bc4fg5hk6"));
+fn answer_deletion(
+    fixture: &mut Fixture,
+    name: &str,
+    applied: CommitId,
+    since: Vec<CommitId>,
+) -> RemovalAnswer {
+    let apps = shared();
+    let window = draft(1, &apps, remove(name));
     let DraftKind::Window { entries, .. } = &window.kind else {
         unreachable!("a window was asked for");
     };
@@ -276,11 +280,26 @@ fn deleting_an_earlier_output_of_a_generator_is_a_prune() {
             target: apps,
             delivery: entries[0].clone(),
             commits: vec![applied],
-            since: Vec::new(),
+            since,
         });
-    let answers = fixture.run(request).history.removals.into_values();
-    assert_eq!(
-        Vec::from_iter(answers),
-        [writer::applier::RemovalAnswer::NotInGit]
-    );
+    fixture.run(request).history.removals.pop_first().unwrap().1
+}
+
+#[test]
+fn deleting_an_earlier_output_of_a_generator_is_a_prune() {
+    let mut fixture = Fixture::new(None);
+    let generator = "namespace: team-a\nconfigMapGenerator:\n- name: g\n  literals: [v=two]\n";
+    let applied = fixture.server(|server| server.commit("apps/kustomization.yaml", generator));
+    let answer = answer_deletion(&mut fixture, "g-2bc4fg5hk6", applied, Vec::new());
+    assert_eq!(answer, RemovalAnswer::NotInGit);
+}
+
+#[test]
+fn commits_before_a_rollback_explain_no_deletion() {
+    let mut fixture = Fixture::new(None);
+    fixture.server(|server| server.commit("apps/y.yaml", &document("y", "1", "")));
+    let [older, newer] =
+        ["1", "2"].map(|it| fixture.server(|server| server.commit(X, &document("x", it, ""))));
+    let answer = answer_deletion(&mut fixture, "x", older, vec![newer]);
+    assert_eq!(answer, RemovalAnswer::Unexplained);
 }
