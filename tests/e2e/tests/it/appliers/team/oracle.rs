@@ -59,7 +59,7 @@ pub(super) fn traced(record: &Record) -> Vec<String> {
 
 /// Rule 2: each editor's action is in Git, was superseded, or is reported.
 pub(super) fn accounted(record: &Record) -> Vec<String> {
-    let lost = edits_with(record, |outcome| outcome == Outcome::Lost);
+    let lost = edits_with(record, |outcome, _| outcome == Outcome::Lost);
     lost.chain(status(record))
         .map(|what| format!("rule 2: {what}"))
         .collect()
@@ -67,7 +67,11 @@ pub(super) fn accounted(record: &Record) -> Vec<String> {
 
 /// Rule 3: without faults or conflicts, each editor's action is in Git and nothing is reported.
 pub(super) fn calm(record: &Record) -> Vec<String> {
-    let missing = edits_with(record, |outcome| outcome != Outcome::InGit);
+    // A rollback to a commit without the object could have caused its deletion too.
+    let is_held = |key: &Key| key.field == EXISTS && record.held.contains_key(&key.object);
+    let missing = edits_with(record, |outcome, key| {
+        outcome != Outcome::InGit && !(outcome == Outcome::Reported && is_held(key))
+    });
     let reports = record
         .reports
         .iter()
@@ -144,11 +148,14 @@ pub(super) fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
     }
 }
 
-fn edits_with(record: &Record, wanted: fn(Outcome) -> bool) -> impl Iterator<Item = String> {
+fn edits_with(
+    record: &Record,
+    wanted: impl Fn(Outcome, &Key) -> bool,
+) -> impl Iterator<Item = String> {
     record.edits().filter_map(move |(number, key)| {
         let outcome = outcome(record, number, key);
         let write = describe(record.actions[number].writes.get_key_value(key));
-        wanted(outcome).then(|| format!("#{number} is {outcome:?}: {write}"))
+        wanted(outcome, key).then(|| format!("#{number} is {outcome:?}: {write}"))
     })
 }
 
