@@ -276,6 +276,7 @@ impl Observed {
                 .flat_map(|window| &window.since);
             base.applied.extend(seen.commits().chain(later).cloned());
         }
+        base.overwritten.extend(self.round_trips.reverted());
         base.refused.extend(self.refused_fields.iter().cloned());
         base.unlisted = self.overflow.missing(&snapshot.collection);
         base.applied.sort();

@@ -121,6 +121,14 @@ impl RoundTrips {
         }
     }
 
+    /// Returns the edited fields that an applier has reverted, and that wait for the apply of their commits.
+    pub(super) fn reverted(&self) -> impl Iterator<Item = (ResourceId, FieldPath)> {
+        self.trips.iter().flat_map(|(id, trips)| {
+            let reverted = trips.iter().filter(|it| it.is_reverted);
+            reverted.map(|it| (id.clone(), it.edited.field.clone()))
+        })
+    }
+
     pub(super) fn forget(&mut self, id: &ResourceId) {
         self.trips.remove(id);
     }
