@@ -223,7 +223,7 @@ pub struct UnpublishedEdits {
     pub oldest: Option<u64>,
     /// The oldest of those that the branch writer still has.
     pub oldest_waiting: Option<u64>,
-    /// The latest edits that got their outcome while an earlier change had none.
+    /// The latest edits and deletions that got their outcome while an earlier change had none.
     pub settled: BTreeSet<u64>,
 }
 

@@ -266,7 +266,11 @@ impl Capture {
         // An object keeps Helm's marks when an applier takes it over.
         let is_adopted = object.applier().is_some();
         match (origin, &mut object.creation) {
-            (Origin::Controller, _) => false,
+            // Only its author shows who made a removal, so the checkpoint has to know that it is settled.
+            (Origin::Controller, _) => {
+                delivery.writer = Writer::Applier;
+                write.manager.is_none() && !write.is_incidental
+            }
             (Origin::Unlisted(_), creation) => {
                 !write.is_incidental
                     && (is_adopted || creation.as_ref().is_none_or(|it| !it.is_helms))

@@ -45,7 +45,7 @@ pub(crate) struct Checkpoint {
     /// Behind the oldest edit that is not in Git. Without one, edits are read from `published`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) edits: Option<Position>,
-    /// The resourceVersions of later edits that have their outcome, and must not be replayed.
+    /// The resourceVersions of later changes that have their outcome, and must not be replayed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) settled: BTreeSet<u64>,
 }
@@ -136,6 +136,7 @@ impl Checkpoint {
         let mut settled = edits.settled;
         settled.extend(before.into_iter().flat_map(|it| &it.settled));
         let after = self.edit_position().map_or(version, |it| it.version);
+        let after = after.min(self.published.unwrap_or(after));
         self.settled = settled
             .into_iter()
             .filter(|it| *it > after)

@@ -367,6 +367,11 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
         }
         deletions.retain(|id, it| !listed.contains(id) || it.delivery.objection.is_some());
+        // Without its author, a deletion that was refused would now be written.
+        deletions.retain(|_, it| {
+            let version = it.delivery.change.resource_version().parse();
+            !version.is_ok_and(|it| point.checkpoint.settled.contains(&it))
+        });
         Ok(!history.is_unavailable)
     }
 

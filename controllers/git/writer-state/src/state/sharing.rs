@@ -6,7 +6,8 @@ use status_store::IntakeState;
 use super::applies::{BranchFacts, Classified, Decision, Released, Requests};
 use super::changes::Outcome;
 use super::unwritten::entries;
-use super::{BranchState, CycleState, WriteId};
+use super::{BranchState, CycleState, TargetState, WriteId};
+use crate::effect::Occurrence;
 use crate::message::{Accepted, TargetConfig};
 
 impl BranchState {
@@ -130,11 +131,20 @@ impl BranchState {
     fn take_edit(&mut self, now: Now, change: Classified) {
         let Accepted { number, delivery } = change.accepted.clone();
         if let Some(target) = self.targets.get_mut(&delivery.target)
-            && let Some(editor) = target.config.capture.unlisted(&delivery)
+            && let Some(refusal) = target.refusal_of_writer(&delivery)
         {
-            let refusal = model::capture::unknown_editor(delivery.object_id(), &editor);
-            let outcome = Outcome::refused(&refusal);
-            self.ls_remote_wanted |= target.note_unlisted(now, &delivery, refusal);
+            let (outcome, id) = (Outcome::refused(&refusal), delivery.object_id());
+            let is_reported =
+                |target: &TargetState| target.record.has(id, |it| it.refusal.code == refusal.code);
+            let was_reported = is_reported(target);
+            self.ls_remote_wanted |= target.note_unlisted(now, &delivery, refusal.clone());
+            // The entry ends when the applier reverts the change. The Event stays.
+            if !was_reported && is_reported(target) {
+                self.applies.announce(Occurrence::Refused {
+                    target: delivery.target.clone(),
+                    refusal,
+                });
+            }
             self.close_window_of(now, &delivery);
             return self.settle_one(number, &outcome);
         }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Change, Collection, Delivery, Operation, TargetKey, Writer};
+use model::{Author, Change, Collection, Delivery, Operation, TargetKey, Writer};
 use status_store::UnpublishedEdits;
 
 use crate::journal::DeliveryNumber;
@@ -20,7 +20,7 @@ pub(crate) struct Unpublished {
 struct Holds {
     deletions: Versions,
     edits: Versions,
-    /// The edits that have overtaken one of those.
+    /// The changes that have overtaken one of those.
     settled: BTreeSet<u64>,
 }
 
@@ -58,8 +58,9 @@ impl Unpublished {
     fn insert(&mut self, number: DeliveryNumber, delivery: &Delivery) {
         let is_edit = match &delivery.change {
             Change::Remove { .. } => false,
+            // A controller's removal passes for an applier's, and has an author that the history lacks.
             Change::Upsert { object, operation }
-                if delivery.writer != Writer::Applier
+                if (delivery.writer != Writer::Applier || delivery.author != Author::Operator)
                     && (object.changed_fields().is_some() || *operation == Operation::Create) =>
             {
                 true
@@ -85,13 +86,12 @@ impl Unpublished {
     pub(super) fn settle(&mut self, number: DeliveryNumber) {
         if let Some((target, collection, version)) = self.by_number.remove(&number) {
             self.update(&target, &collection, |it| {
-                it.deletions.unsettled.remove(&(version, number));
-                let is_edit = it.edits.unsettled.remove(&(version, number));
                 let repeats = (version, DeliveryNumber(0))..=(version, DeliveryNumber(u64::MAX));
-                if is_edit
-                    && it.edits.unsettled.range(repeats).next().is_none()
-                    && it.oldest().is_some_and(|oldest| oldest < version)
-                {
+                let is_last = [&mut it.deletions, &mut it.edits].into_iter().any(|it| {
+                    it.unsettled.remove(&(version, number))
+                        && it.unsettled.range(repeats.clone()).next().is_none()
+                });
+                if is_last && it.oldest().is_some_and(|oldest| oldest < version) {
                     it.settled.insert(version);
                 }
                 if it.settled.len() > UnpublishedEdits::MAX_SETTLED {

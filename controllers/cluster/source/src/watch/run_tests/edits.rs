@@ -117,3 +117,12 @@ async fn a_deletion_with_its_namespace_is_objected_to() {
         assert_eq!(fixture.delivered().await, [expected, "snapshot [] at 11"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_deletion_that_has_its_outcome_is_not_recovered() {
+    let mut point = from(10);
+    point.checkpoint.settled.insert(11);
+    let history = Answer::History(vec![WatchEvent::Deleted(state(11, GIT))]);
+    let mut fixture = start([Answer::Stream(vec![end(11)]), history], point);
+    assert_eq!(fixture.delivered().await, ["snapshot [] at 11"]);
+}

@@ -354,6 +354,10 @@ impl Applies {
         self.appliers.keys().cloned().collect()
     }
 
+    pub(super) fn announce(&mut self, occurrence: Occurrence) {
+        self.occurrences.push(occurrence);
+    }
+
     pub(super) fn take_occurrences(&mut self) -> impl Iterator<Item = Occurrence> {
         self.occurrences.drain(..)
     }

@@ -92,6 +92,23 @@ impl TargetState {
                 .insert(entries::suspended_deletion(now, delivery))
     }
 
+    /// Returns why the writer of a change is no editor. The history repeats a refused deletion without its author.
+    pub(super) fn refusal_of_writer(&self, delivery: &Delivery) -> Option<Refusal> {
+        let id = delivery.object_id();
+        if delivery.recovered.is_some() && matches!(delivery.change, Change::Remove { .. }) {
+            let mut refused = self
+                .record
+                .of_reason(UnwrittenKind::Deletion, RefusalCode::UnknownEditor);
+            if let Some(entry) = refused.find(|it| it.refusal.object.as_ref() == Some(id)) {
+                return Some(entry.refusal.clone());
+            }
+        }
+        Some(model::capture::unknown_editor(
+            id,
+            &self.config.capture.unlisted(delivery)?,
+        ))
+    }
+
     /// Takes a change whose writer is not known to be an editor. Returns whether the folder must be scanned.
     pub(super) fn note_unlisted(
         &mut self,
@@ -112,6 +129,12 @@ impl TargetState {
                 ));
                 // A pipeline that applies a commit has changed nothing that Git lacks.
                 self.compare_again(delivery);
+            } else if let Some(changed) = object.changed_fields() {
+                // It may have taken back what it had added.
+                let live = object.value_with_withheld();
+                if changed.iter().all(|it| it.get(&live).is_none()) {
+                    self.recheck(delivery);
+                }
             }
             return false;
         }
@@ -123,7 +146,9 @@ impl TargetState {
             entries::acknowledgeable(refusal),
             delivery,
         );
-        self.config.prune != PruneMode::Never && self.record.insert(entry)
+        self.config.prune != PruneMode::Never
+            && !self.record.has(id, is_unlisted)
+            && self.record.insert(entry)
     }
 
     /// Returns whether people own the folder, and only its objects show which commits are applied.

@@ -130,7 +130,17 @@ impl TargetState {
         let is_partial = planned.change.is_some_and(
             |it| matches!(&it.change, Change::Upsert { object, .. } if object.changed_fields().is_some()),
         );
-        if let Some(change) = planned.change.filter(|_| is_partial && entry.is_none()) {
+        // A program may have written to an object while its creation waited.
+        let lacks_later_writes = |it: &Delivery| {
+            it.change.operation() != Operation::Delete
+                && self
+                    .record
+                    .has(id, |known| known.refusal.code == RefusalCode::UnknownEditor)
+        };
+        if let Some(change) = planned
+            .change
+            .filter(|it| entry.is_none() && (is_partial || lacks_later_writes(it)))
+        {
             // Writing some fields of an object does not show whether its other ones are still unwritten.
             return self.recheck(change);
         }
