@@ -66,7 +66,14 @@ impl OpenWindow {
                 if let (Change::Upsert { object: first, .. }, Change::Upsert { object, .. }) =
                     (&before, &mut entry.change)
                 {
-                    *object = Arc::new(object.following(first));
+                    let edits_creation = first.changed_fields().is_none()
+                        && object.changed_fields().is_some()
+                        && first.uid() == object.uid();
+                    *object = Arc::new(if edits_creation {
+                        object.on_top_of(first)
+                    } else {
+                        object.following(first)
+                    });
                 }
                 accumulate_fields(&before, &mut entry.change);
             }
