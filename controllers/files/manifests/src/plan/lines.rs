@@ -33,7 +33,20 @@ pub(super) fn merge(document: &Value, wanted: &mut Value, object: &DesiredObject
 /// Returns a text with the changes of both sides, unless they conflict.
 pub fn merge_lines(base: &str, live: &str, in_git: &str) -> Option<String> {
     let merge = TextMerge::from_lines(base, live, in_git);
-    (!merge.is_conflicted()).then(|| merge.to_string())
+    if !merge.is_conflicted() {
+        return Some(merge.to_string());
+    }
+    // Changes of adjacent lines count as a conflict there, although settings often have a line each.
+    let [base, live, in_git] =
+        [base, live, in_git].map(|it| Vec::from_iter(it.split_inclusive('\n')));
+    if base.len() != live.len() || base.len() != in_git.len() {
+        return None;
+    }
+    let line = |at: usize| match (live[at], in_git[at]) {
+        (ours, theirs) if theirs == base[at] || theirs == ours => Some(ours),
+        (ours, theirs) => (ours == base[at]).then_some(theirs),
+    };
+    (0..base.len()).map(line).collect()
 }
 
 /// Records the written objects that have a conflict.

@@ -123,8 +123,11 @@ fn a_manifest_that_no_build_reads_is_not_pruned_and_needs_no_namespace() {
 #[test]
 fn a_text_is_merged_by_line_and_the_live_one_wins_a_conflict() {
     let text = |lines: &str| config("a", &format!("k: {lines:?}"));
-    for (live, merged, conflicts) in [("a\nb\nC\n", "A\nb\nC\n", 0), ("x\nb\nc\n", "x\nb\nc\n", 1)]
-    {
+    for (live, merged, conflicts) in [
+        ("a\nB\nc\n", "A\nB\nc\n", 0),
+        ("a\nb\nC\n", "A\nb\nC\n", 0),
+        ("x\nb\nc\n", "x\nb\nc\n", 1),
+    ] {
         let mut repo = edits_only().with("apps/a.yaml", &text("A\nb\nc\n"));
         let change = event(edit(&repo, &text("a\nb\nc\n"), &text(live)));
         assert_eq!(repo.apply(&change).text_conflicts.len(), conflicts);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use manifests::Outcome;
-use model::Files;
+use model::{CommitId, Files};
 
 use super::fields::Fields;
 use super::{Fetch, FileHistory, read};
@@ -19,13 +19,34 @@ impl Cycle<'_> {
         files: &Files,
         outcome: &Outcome,
     ) -> Vec<OverwrittenCommit> {
+        let shared = self
+            .request
+            .shared
+            .get(&target.key)
+            .filter(|_| !outcome.text_conflicts.is_empty());
+        // The base commit follows our own commits, so the editor's text may come from an earlier one.
+        let applied = shared
+            .map(|it| [&it.applied[..], &it.earlier].concat())
+            .unwrap_or_default();
+        let mut found = applied
+            .into_iter()
+            .map(|from| self.overwritten_texts_since(from, target, files, outcome));
+        found.find(|it| !it.is_empty()).unwrap_or_default()
+    }
+
+    fn overwritten_texts_since(
+        &mut self,
+        from: CommitId,
+        target: &TargetConfig,
+        files: &Files,
+        outcome: &Outcome,
+    ) -> Vec<OverwrittenCommit> {
         let mut found = Vec::new();
-        let applied = self.applied_commits(&target.key);
         let git = &mut *self.git;
         let (Some(store), Some(projection)) = (&mut git.store, &git.projection) else {
             return found;
         };
-        let (Some(from), Some(to)) = (applied.first().cloned(), projection.root.clone()) else {
+        let Some(to) = projection.root.clone() else {
             return found;
         };
         let fetch = Fetch {
