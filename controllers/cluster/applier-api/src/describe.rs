@@ -285,6 +285,10 @@ pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
             .into_iter()
             .chain(synced.clone()),
     );
+    // The history lacks partial syncs, after which the other objects are still rolled back.
+    let mut history = Vec::from_iter(items(&status["history"]).filter_map(revision));
+    history.dedup();
+    commits.extend(history.pop().filter(|last| history.contains(last)));
     commits.dedup();
     let is_whole = matches!(
         argocd::outcome(application, false),
