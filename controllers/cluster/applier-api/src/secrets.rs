@@ -59,6 +59,28 @@ fn values(secret: &Value) -> impl Iterator<Item = Secret<String>> {
         |value: &Value| String::from_utf8(BASE64_STANDARD.decode(value.as_str()?).ok()?).ok();
     let data = secret["data"].as_object().into_iter().flat_map(Map::values);
     // Flux removes the line breaks of a variable.
-    data.filter_map(decode)
-        .map(|value| Secret::new(value.replace('\n', "")))
+    let texts = data.filter_map(decode).map(|it| it.replace('\n', ""));
+    texts
+        .flat_map(|it| as_scalar(&it).into_iter().chain([it]))
+        .map(Secret::new)
+}
+
+/// Returns what is left of a value once it is read as YAML, which takes off quotes, spaces and comments.
+fn as_scalar(text: &str) -> Option<String> {
+    let parsed = manifests::yaml::values(&format!("value: {text}\n")).unwrap_or_default();
+    let scalar = parsed
+        .first()
+        .and_then(|it| it["value"].as_str())
+        .unwrap_or(text.trim());
+    (scalar != text).then(|| scalar.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_value_is_also_known_as_yaml_reads_it() {
+        for text in ["\"hunter22\"", "hunter22 ", "hunter22 #old"] {
+            assert_eq!(super::as_scalar(text).unwrap(), "hunter22");
+        }
+    }
 }
