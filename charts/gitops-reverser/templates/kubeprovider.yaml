@@ -1,5 +1,7 @@
 {{- if .Values.kubeProvider.create }}
 {{- $quickstart := .Values.quickstart }}
+{{- $hasGrants := not (kindIs "invalid" .Values.kubeProvider.allowedGitTargets) }}
+{{- $grantsQuickstart := and $quickstart.enabled (ne $quickstart.namespace .Release.Namespace) }}
 apiVersion: configbutler.ai/v1alpha3
 kind: KubeProvider
 metadata:
@@ -7,6 +9,10 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "gitops-reverser.labels" . | nindent 4 }}
+  {{- if or $hasGrants $grantsQuickstart }}
+  annotations:
+    configbutler.ai/grants-from-values: "true"
+  {{- end }}
 spec:
   {{- if .Values.kubeProvider.secretRef.name }}
   secretRef:
@@ -15,9 +21,9 @@ spec:
   inCluster: {}
   {{- end }}
   {{- /* Absent, [] and a list mean three different things, so an absent value stays absent. */}}
-  {{- if not (kindIs "invalid" .Values.kubeProvider.allowedGitTargets) }}
+  {{- if $hasGrants }}
   allowedGitTargets: {{ toYaml .Values.kubeProvider.allowedGitTargets | nindent 4 }}
-  {{- else if and $quickstart.enabled (ne $quickstart.namespace .Release.Namespace) }}
+  {{- else if $grantsQuickstart }}
   {{- /* A written list replaces the API's default, so the default is repeated beside the quickstart's grant. */}}
   allowedGitTargets:
     - consumerNamespaces: {from: Same}

@@ -27,7 +27,7 @@ const DIFF_CODES: &str = "Exit codes:
   2  invalid input or kubeconfig
   3  the folder is refused
   4  failed
-  5  a type could not be listed, or with --strict a document was skipped; the rest is compared";
+  5  a type or a build was not read, no build is deployed, or --strict found a skipped document; the rest is compared";
 
 /// The exit codes in `pull --help`.
 const PULL_CODES: &str = "Exit codes:
@@ -35,7 +35,7 @@ const PULL_CODES: &str = "Exit codes:
   2  invalid input or kubeconfig
   3  something is refused, or a file has uncommitted changes
   4  failed
-  5  a type could not be listed, or with --strict a document was skipped; the rest is written";
+  5  a type or a build was not read, no build is deployed, or --strict found a skipped document; the rest is written";
 
 /// Arguments of `diff`.
 #[derive(Debug, Clone, Args)]
@@ -59,11 +59,14 @@ pub struct Pull {
 /// The arguments that `diff` and `pull` share.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ComparisonFlags {
-    /// The folder of manifests. An empty one gets the whole namespace.
-    #[arg(value_name = "PATH", default_value = ".", value_hint = clap::ValueHint::DirPath)]
+    /// A file, a folder, or a directory above several builds. An empty folder gets the whole namespace.
+    #[arg(value_name = "PATH", default_value = ".", value_hint = clap::ValueHint::AnyPath)]
     pub(crate) path: PathBuf,
     #[command(flatten)]
     pub(crate) cluster: ClusterFlags,
+    /// With an empty folder or --new: every namespace and the cluster-scoped objects, except what Kubernetes installs.
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    pub(crate) all_namespaces: bool,
     /// Add objects that have no document: those of the folder's kinds or, with --namespace, of every kind.
     #[arg(long)]
     pub(crate) new: bool,
@@ -92,6 +95,9 @@ pub(crate) struct ComparisonFlags {
     /// Private keys for comparing encrypted files. Defaults to the age keys that sops uses.
     #[arg(long, value_name = "FILE")]
     pub(crate) age_identity: Vec<PathBuf>,
+    /// The sops program, for PGP, KMS, Vault, SSH keys and key groups. Defaults to the one on PATH.
+    #[arg(long, value_name = "PROGRAM")]
+    pub(crate) sops: Option<PathBuf>,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = ComparisonOutput::Text)]
     pub(crate) output: ComparisonOutput,
@@ -190,6 +196,9 @@ pub struct Plan {
     /// Private keys that decrypt existing files, so that only changed values are re-encrypted; - reads standard input.
     #[arg(long, value_name = "FILE")]
     pub age_identity: Vec<PathBuf>,
+    /// The sops program, for PGP, KMS, Vault, SSH keys and key groups. It may use the network; by default none is run.
+    #[arg(long, value_name = "PROGRAM")]
+    pub sops: Option<PathBuf>,
     /// Change the files instead of only printing what would change.
     #[arg(long)]
     pub write: bool,

@@ -11,6 +11,7 @@ use super::Problem;
 use super::disk::check_folder;
 
 /// A folder and its working copy.
+#[derive(Clone)]
 pub(crate) struct Checkout {
     /// The root of the working copy or, outside of one, the folder itself.
     pub(crate) root: PathBuf,

@@ -16,6 +16,7 @@ mod completion;
 mod disk;
 mod explained;
 mod init;
+mod key_service;
 mod objects;
 pub mod panic_hook;
 mod plan;

@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
             question.without_managers
         ));
     }
-    report_recipients(&mut report, stale, &outcome.edits);
+    report_recipients(&mut report, stale, &outcome.edits, arguments.sops.is_some());
     report
         .diagnostics
         .extend(folder.unreadable_file().map(|it| it.to_string()));
@@ -96,12 +96,16 @@ fn report_recipients(
     report: &mut PlanReport,
     mut stale: BTreeMap<RepoPath, RecipientSource>,
     edits: &[FileEdit],
+    has_sops: bool,
 ) {
     /// How many files a note names.
     const MAX_NAMED: usize = 5;
     for FileEdit { path, content, .. } in edits {
-        match (content, stale.get(path)) {
-            (FileContent::Encrypted(_), Some(RecipientSource::Rule(config))) => {
+        match (
+            content,
+            stale.get(path).and_then(|it| it.followed(has_sops)),
+        ) {
+            (FileContent::Encrypted(_), Some(config)) => {
                 report.diagnostics.push(format!(
                     "{path} is now encrypted for the recipients of its creation rule in {config}, with a new data key"
                 ));
@@ -306,7 +310,7 @@ pub(super) fn print_json(report: &impl serde::Serialize) -> Result<(), Problem> 
 }
 
 /// Prints everything but the edits, on standard error.
-pub(super) fn print_remarks(report: &PlanReport) {
+fn print_remarks(report: &PlanReport) {
     for issue in &report.folder.issues {
         issue.lines().iter().for_each(|line| complain(line));
     }

@@ -79,6 +79,9 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
         )?,
         types,
     };
+    if let Some(program) = &arguments.sops {
+        crate::key_service::attach(question.encryption.get_or_insert_default(), Some(program))?;
+    }
     let before = question.before(&arguments.before)?;
     let mut protected = BTreeSet::new();
     for file in &arguments.upsert {

@@ -72,11 +72,11 @@ pub(super) struct BuiltReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub(super) struct Issue {
     /// What exactly is wrong.
-    issue: &'static str,
+    pub(super) issue: &'static str,
     /// The condition reason.
     code: &'static str,
     /// The file, from the root.
-    file: Option<String>,
+    pub(super) file: Option<String>,
     /// The line, counted from 1.
     line: Option<u32>,
     /// The field.
@@ -223,6 +223,71 @@ pub(super) struct DiffReport {
     /// The appliers that share the folder.
     pub(super) appliers: Vec<String>,
     pub(super) unlisted: Vec<UnlistedReport>,
+    /// The builds below the path. Empty if the path is one folder.
+    pub(super) builds: Vec<ComparedBuild>,
+    /// The objects that differ.
+    pub(super) changes: Vec<ChangeReport>,
+}
+
+/// A build below the path of `diff` or `pull`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct ComparedBuild {
+    pub(super) path: String,
+    pub(super) state: BuildState,
+    pub(super) appliers: Vec<String>,
+    /// Why it is not compared, unless the state says it all.
+    pub(super) message: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum BuildState {
+    Compared,
+    NotDeployed,
+    Ambiguous,
+    Unreadable,
+    Skipped,
+}
+
+impl ComparedBuild {
+    pub(super) fn new(path: &FolderPath, state: BuildState, message: &str) -> Self {
+        Self {
+            path: path.to_string(),
+            state,
+            appliers: Vec::new(),
+            message: message.to_owned(),
+        }
+    }
+}
+
+/// An object that differs between Git and the cluster.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct ChangeReport {
+    pub(super) object: ObjectReport,
+    pub(super) kind: String,
+    pub(super) change: Change,
+    pub(super) file: Option<String>,
+    /// The fields that differ, where they are known.
+    pub(super) fields: Vec<String>,
+    /// The field managers of the changed values.
+    pub(super) writers: Vec<WriterReport>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Change {
+    Edited,
+    Created,
+    Deleted,
+    OnlyInCluster,
+    OnlyInGit,
+    GitAhead,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct WriterReport {
+    pub(super) manager: String,
+    pub(super) time: Option<String>,
 }
 
 /// A type that could not be listed. Its documents are neither compared nor removed.

@@ -38,7 +38,7 @@ struct Arguments {
     /// Measure what the admission webhook adds to a patch, and to the operator at 100 edits a second, instead.
     #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "documents", "part", "in_process"])]
     admission: bool,
-    /// Measure `diff` of 5,000 objects instead, beside `kubectl get -o yaml` and `kubectl diff`.
+    /// Measure `diff` of 5,000 objects instead, beside `kubectl get -o yaml` and `kubectl diff`, and above 30 and 300 builds.
     #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "admission", "part", "in_process"])]
     diff: bool,
     /// The rate of edits in the large installation.

@@ -3,12 +3,16 @@
 use std::collections::BTreeSet;
 
 use crds::KubeProvider;
+use kube::ResourceExt as _;
 use model::Namespace;
 use policy::Consumer;
 use serde_json::{Value, json};
 
 use super::mirror::Reference;
 use super::script::Script;
+
+/// The chart sets this annotation if it renders the grants. An upgrade would undo a patch of them, or conflict with it.
+const FROM_VALUES: &str = "configbutler.ai/grants-from-values";
 
 /// Removes the source namespaces that a KubeProvider grants.
 pub(super) fn remove_granted(
@@ -25,6 +29,26 @@ pub(super) fn remove_granted(
     });
 }
 
+/// Returns the chart's value with a grant for `sources`, if one is needed and the chart renders the grants.
+pub(super) fn chart_value(
+    consumer: &Consumer,
+    sources: &BTreeSet<&str>,
+    provider: &KubeProvider,
+) -> Option<String> {
+    if sources.is_empty() || !provider.annotations().contains_key(FROM_VALUES) {
+        return None;
+    }
+    let mut grants = json!(provider.spec.allowed_git_targets);
+    grants
+        .as_array_mut()?
+        .push(json!({"consumerNamespaces": only(consumer), "sourceNamespaces": sources}));
+    Some(format!("kubeProvider.allowedGitTargets={grants}"))
+}
+
+fn only(consumer: &Consumer) -> Value {
+    json!({"from": "Names", "names": [consumer.namespace.as_str()]})
+}
+
 /// Adds the command that appends `grant`, for this consumer, to an object's `allowedGitTargets`.
 pub(super) fn add_grant(
     consumer: &Consumer,
@@ -33,7 +57,7 @@ pub(super) fn add_grant(
     mut grant: Value,
     script: &mut Script,
 ) {
-    grant["consumerNamespaces"] = json!({"from": "Names", "names": [consumer.namespace.as_str()]});
+    grant["consumerNamespaces"] = only(consumer);
     let patch =
         json!([{"op": "add", "path": "/spec/allowedGitTargets/-", "value": grant}]).to_string();
     let object = format!("{resource}.{}/{}", crds::GROUP, holder.name);
@@ -68,11 +92,14 @@ mod tests {
             let mut sources = BTreeSet::from(["shop", "web"]);
             let provider = json!({
                 "apiVersion": "configbutler.ai/v1alpha3", "kind": "KubeProvider",
-                "metadata": {"name": "local", "namespace": "operator"},
+                "metadata": {"name": "local", "namespace": "operator", "annotations": {FROM_VALUES: "true"}},
                 "spec": {"inCluster": {}, "allowedGitTargets": [grant]},
             });
             let provider = serde_json::from_value(provider).unwrap();
             remove_granted(&consumer, &mut sources, &provider);
+            let value = chart_value(&consumer, &sources, &provider);
+            let grants = value.map(|it| it.matches("consumerNamespaces").count());
+            assert_eq!(grants, (!missing.is_empty()).then_some(2));
             assert_eq!(Vec::from_iter(sources).join(" "), missing, "{consumers}");
         }
     }

@@ -11,9 +11,9 @@ use policy::Consumer;
 use serde_json::json;
 
 use super::credential::Credential;
-use super::grants::{add_grant, remove_granted};
+use super::grants::{add_grant, chart_value, remove_granted};
 use super::mirror::{Mirror, Reference};
-use super::script::Script;
+use super::script::{Script, quote};
 use crate::Problem;
 
 pub(super) enum Lookup<T> {
@@ -65,7 +65,15 @@ pub(super) async fn add_steps(
     add_source_grant(client, mirror, &consumer, script).await?;
 
     // These are comments, so that running the script skips no review.
-    script.note("The target starts suspended. Once it is applied, see what it would write, and then resume it:");
+    script.note("The target starts suspended. Once it is applied, wait for its preview, read that, and resume it:");
+    let wait = [
+        "wait",
+        "gittarget",
+        mirror.name.as_str(),
+        "--for=condition=Ready",
+        "--timeout=2m",
+    ];
+    script.comment(&format!("  {}", script.kubectl(namespace, &wait)));
     script.comment(&format!("  {}", script.kubectl(namespace, &["get", "pp"])));
     let resume = [
         "patch",
@@ -174,6 +182,12 @@ async fn add_source_grant(
     let note = match lookup(&title, providers.get(&holder.name).await)? {
         Lookup::Found(provider) => {
             remove_granted(consumer, &mut sources, &provider);
+            if let Some(value) = chart_value(consumer, &sources, &provider) {
+                script.note(&format!("{title} lacks a grant for this target, and takes its grants from the chart's values."));
+                script.comment("An administrator adds it there, for example with these flags of `helm upgrade`:");
+                script.comment(&format!("  --reuse-values --set-json {}", quote(&value)));
+                return Ok(());
+            }
             format!("{title} lacks a grant for this target. An administrator adds it:")
         }
         Lookup::Forbidden => format!(
@@ -193,7 +207,7 @@ async fn add_source_grant(
             script,
         );
         script.comment(
-            "If the chart's value kubeProvider.allowedGitTargets is set, add the grant there too.",
+            "Upgrades keep it, unless you set the chart's value kubeProvider.allowedGitTargets. Then add it only there.",
         );
     }
     Ok(())

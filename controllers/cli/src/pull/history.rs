@@ -1,5 +1,6 @@
 //! Reads the recent commits of the folder with the user's `git`.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use model::{
@@ -17,6 +18,8 @@ pub(super) struct Commits<'a> {
     pub(super) checkout: &'a Checkout,
     /// The directory that has all the files which the folder reads.
     pub(super) inputs: FolderPath,
+    /// Whether a file belongs to another build.
+    pub(super) is_hidden: &'a dyn Fn(&RepoPath) -> bool,
 }
 
 impl History for Commits<'_> {
@@ -32,12 +35,13 @@ impl History for Commits<'_> {
             checkout,
             ids: BTreeMap::new(),
             names: BTreeMap::new(),
+            read: RefCell::default(),
         };
         for commit in own
             .lines()
             .chain(around.lines().filter(|it| !own.contains(it)))
         {
-            let files = blobs.list(commit);
+            let files = blobs.list(commit, &[], self.is_hidden);
             if visit(FileTree {
                 files: &files,
                 contents: &blobs,
@@ -51,23 +55,52 @@ impl History for Commits<'_> {
     }
 }
 
+/// Visits the last few committed states of some directories.
+pub(super) fn visit_recent(
+    checkout: &Checkout,
+    directories: &[&str],
+    mut visit: impl FnMut(FileTree<'_>),
+) {
+    let log = checkout.git(&[&["rev-list", "--max-count=10", "HEAD", "--"], directories].concat());
+    let mut blobs = Blobs {
+        checkout,
+        ids: BTreeMap::new(),
+        names: BTreeMap::new(),
+        read: RefCell::default(),
+    };
+    for commit in log.unwrap_or_default().lines() {
+        let files = blobs.list(commit, directories, &|_| false);
+        visit(FileTree {
+            files: &files,
+            contents: &blobs,
+        });
+    }
+}
+
 /// A blob has the same id in every commit, so that only changed files are read again.
 struct Blobs<'a> {
     checkout: &'a Checkout,
     ids: BTreeMap<String, ContentId>,
     names: BTreeMap<ContentId, String>,
+    read: RefCell<BTreeMap<ContentId, Content>>,
 }
 
 impl Blobs<'_> {
-    fn list(&mut self, commit: &str) -> Files {
+    fn list(
+        &mut self,
+        commit: &str,
+        below: &[&str],
+        is_hidden: &dyn Fn(&RepoPath) -> bool,
+    ) -> Files {
         let mut files = Files::default();
         let listing = self
             .checkout
-            .git(&["ls-tree", "-r", "-z", commit])
+            .git(&[&["ls-tree", "-r", "-z", commit, "--"], below].concat())
             .unwrap_or_default();
         for (entry, path) in listing.split('\0').filter_map(|it| it.split_once('\t')) {
             if let Some(("100644" | "100755", name)) = entry.split_once(" blob ")
                 && let Ok(path) = RepoPath::new(path)
+                && !is_hidden(&path)
             {
                 let next = ContentId::new(&self.ids.len().to_be_bytes());
                 let content = *self.ids.entry(name.to_owned()).or_insert(next);
@@ -87,6 +120,9 @@ impl Blobs<'_> {
 
 impl Contents for Blobs<'_> {
     fn read(&self, id: &ContentId) -> Result<Content, ReadError> {
+        if let Some(content) = self.read.borrow().get(id) {
+            return Ok(content.clone());
+        }
         let name = self.names.get(id).map_or("", String::as_str);
         let bytes = self
             .checkout
@@ -96,10 +132,12 @@ impl Contents for Blobs<'_> {
                 source: format!("a file of an earlier commit: {error}").into(),
             })?;
         let size = bytes.len() as u64;
-        Ok(if size > LARGEST_FILE {
+        let content = if size > LARGEST_FILE {
             Content::TooLarge { size }
         } else {
             Content::Bytes(bytes.into())
-        })
+        };
+        self.read.borrow_mut().insert(*id, content.clone());
+        Ok(content)
     }
 }

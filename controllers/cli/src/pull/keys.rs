@@ -1,4 +1,4 @@
-//! Finds the age recipients and private keys.
+//! Finds the age recipients, the private keys and the `sops` program.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -10,10 +10,10 @@ use manifests::Encryption;
 use sops::sops_config::{bootstrapped_for, config_paths};
 use sops::{Identities, Recipient};
 
-use crate::Problem;
 use crate::arguments::ComparisonFlags;
 use crate::checkout::Checkout;
 use crate::question::encryption;
+use crate::{Problem, key_service};
 
 /// Reads the keys. A private key never becomes a recipient, because the cluster may not have it.
 pub(super) fn read(
@@ -26,15 +26,32 @@ pub(super) fn read(
         Some(given) => given.recipients,
         None => operators_recipients(checkout).unwrap_or_default(),
     };
+    let mut unused = Vec::new();
     let identities = match encryption(&[], &flags.age_identity, None)? {
         Some(given) => given.identities,
-        None => Arc::new(identities_of_sops(notes)),
+        None => Arc::new(identities_of_sops(&mut unused)),
     };
-    Ok(Encryption {
+    let mut encryption = Encryption {
         recipients,
         identities,
         fingerprint_key: None,
-    })
+        key_service: None,
+    };
+    key_service::attach(&mut encryption, flags.sops.as_deref())?;
+    if encryption.key_service.is_none() {
+        // Otherwise sops reads these keys itself.
+        notes.extend(unused);
+    }
+    Ok(encryption)
+}
+
+/// Returns the keys for one build of a run.
+pub(super) fn for_folder(run: &super::Run<'_>, checkout: &Checkout) -> Result<Encryption, Problem> {
+    let mut keys = run.encryption.clone();
+    if encryption(&run.flags.age_recipient, &[], run.target)?.is_none() {
+        keys.recipients = operators_recipients(checkout).unwrap_or_default();
+    }
+    Ok(keys)
 }
 
 /// Reads a `.sops.yaml` that the operator wrote. The planner follows every other one by itself.

@@ -1,30 +1,26 @@
-//! Lists and sanitizes the selected objects.
+//! Selects and sanitizes the live objects of one build.
 
-use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use anyhow::Result;
-use futures::{StreamExt as _, stream};
 use manifests::Intent;
 use manifests::plan::RenderedFolder;
 use model::fields::Ownership;
-use model::sanitize::{identity, left_out_by_wildcard, sanitize};
-use model::{
-    ApplierOwner, Collection, DesiredObject, LeftOut, LiveObject, ResourceId, Scope, Selector,
-};
+use model::sanitize::left_out_by_wildcard;
+use model::{ApplierOwner, Collection, DesiredObject, LeftOut, ResourceId, Scope};
 
+use super::Run;
+use super::builds::{Build, Neighbours, stable};
+use super::lists::Listed;
+use super::output::listed;
 use super::planning::Planning;
-use super::progress::Progress;
 use super::scope::Selection;
+use super::unwanted::{self, label};
 use crate::disk::unread;
-use crate::init::CREDENTIAL_LABEL;
 use crate::question::reason;
 use crate::report::{LeftOutReport, ObjectReport, UnlistedReport};
-
-const MAX_CONCURRENT_LISTS: usize = 8;
-/// How many new objects a note names.
-const MAX_NAMED: usize = 5;
 
 /// The state of the cluster, as far as it is selected.
 #[derive(Default)]
@@ -39,62 +35,79 @@ pub(super) struct Live {
     complete: Vec<Collection>,
     pub(super) unlisted: Vec<UnlistedReport>,
     pub(super) left_out: Vec<LeftOutReport>,
-    /// Excluded objects, and generated and new ones without a document, which the text output only counts.
+    /// Excluded objects, and generated and new ones without a document, which the text output omits.
     pub(super) undocumented: Vec<LeftOutReport>,
-    /// The names of the new ones.
-    new: Vec<String>,
+    /// The objects that `--new` would add.
+    pub(super) new: Vec<ResourceId>,
+    /// The planned objects as the server sent them.
+    pub(super) listed: BTreeMap<ResourceId, Rc<Listed>>,
+    /// The folder's objects that are outside the path, or another build's.
+    uncompared: Vec<ResourceId>,
+    /// Whether a change is left out because several builds could take it.
+    pub(super) is_ambiguous: bool,
+}
+
+/// What decides about a listed object.
+struct Filter<'a> {
+    run: &'a Run<'a>,
+    build: &'a Build,
+    neighbours: &'a Neighbours,
+    selection: &'a Selection,
+    /// Whether the folder has objects.
+    is_owned: bool,
 }
 
 impl Live {
     /// Lists the selection, and adds the defaults of its custom kinds to the policy.
     pub(super) fn read(
-        selection: Selection,
+        mut selection: Selection,
         planning: &mut Planning<'_>,
-        progress: &Progress,
+        neighbours: &Neighbours,
     ) -> Result<Self> {
-        let Selection {
-            collections,
-            namespace,
-            adds_new,
-            undiscovered,
-            ..
-        } = selection;
-        let (cluster, mut live) = (
-            planning.cluster,
-            Self {
-                unlisted: undiscovered,
-                ..Self::default()
-            },
-        );
+        let (run, build) = (planning.run, planning.build);
+        let mut live = Self {
+            unlisted: std::mem::take(&mut selection.undiscovered),
+            ..Self::default()
+        };
         let folder = RenderedFolder::read(&mut planning.folder, planning.tree, &planning.policy);
         let Some(folder) = folder.map_err(unread)? else {
             return Ok(live);
         };
-        let is_owned = !folder.objects().is_empty();
-        let (documents, count) = (&folder, &Cell::new(0_usize));
-        let lists = collections.iter().map(|(collection, served)| async move {
-            progress.set(format!("listing {}", collection.type_id));
-            let mut part = Self::default();
-            let take = |object: LiveObject| {
-                part.add(&object, collection, documents, adds_new, is_owned);
-                count.set(count.get() + 1);
-                if count.get().is_multiple_of(100) {
-                    progress.set(format!("read {} objects", count.get()));
-                }
-                Ok(())
-            };
-            // Only the unselected objects may show whose secrets a selected one can repeat.
-            let mut requested = collection.clone();
-            requested.selector = Selector::everything();
-            let listed = cluster
-                .connection
-                .list(&requested, served, None, &cluster.settings, take)
-                .await;
-            (collection, listed.map(|()| part))
-        });
-        let lists = stream::iter(lists).buffered(MAX_CONCURRENT_LISTS);
-        for (collection, listed) in cluster.block_on(lists.collect::<Vec<_>>()) {
-            live.merge(collection, listed);
+        let Selection {
+            collections,
+            namespace,
+            ..
+        } = &selection;
+        let objects = BTreeSet::from_iter(folder.objects());
+        let filter = Filter {
+            run,
+            build,
+            neighbours,
+            selection: &selection,
+            is_owned: !objects.is_empty(),
+        };
+        for id in objects {
+            if !build.compares(&id) {
+                live.uncompared.push(id);
+            } else if namespace.is_some() && id.namespace.is_none() {
+                let reason = "-n excludes cluster-scoped objects".to_owned();
+                live.left_out.push(left_out(
+                    &id,
+                    run.types.kind(&id.type_id).unwrap_or_default(),
+                    reason,
+                ));
+            }
+        }
+        let lists = run.lists.get(
+            collections
+                .iter()
+                .map(|(it, served)| (&**served, it.scope.clone())),
+        );
+        for ((collection, _), list) in collections.iter().zip(lists) {
+            for (id, object) in list.iter().flat_map(|it| it.iter()) {
+                live.add(id, object, collection, folder.contains(id), &filter);
+            }
+            live.finish(collection, list.map(drop));
         }
         drop(folder);
         for (kind, name) in planning.folder.unidentified(namespace.as_ref()) {
@@ -113,59 +126,68 @@ impl Live {
             .map(|it| &*it.id().type_id.group)
             .collect();
         groups.dedup();
-        for kind in cluster.block_on(cluster.connection.schemas(
-            &cluster.discovery,
-            &groups,
-            &cluster.settings,
-        )) {
-            planning
-                .policy
-                .defaults
-                .add_schema(&kind.type_id, &kind.version, &kind.schema);
-        }
+        planning.policy.defaults = run.lists.defaults(groups);
         Ok(live)
     }
 
     fn add(
         &mut self,
-        live: &LiveObject,
+        id: &ResourceId,
+        entry: &Rc<Listed>,
         collection: &Collection,
-        folder: &RenderedFolder<'_>,
-        adds_new: bool,
-        is_owned: bool,
+        has_document: bool,
+        filter: &Filter<'_>,
     ) {
-        let Ok(id) = identity(live) else {
+        let Filter {
+            run,
+            build,
+            neighbours,
+            selection,
+            is_owned,
+        } = *filter;
+        let Selection {
+            adds_new,
+            reads_cluster,
+            ..
+        } = *selection;
+        // One ClusterRole in a folder does not ask for all the others.
+        if !has_document
+            && id.namespace.is_none()
+            && collection.selector.selects_all()
+            && !reads_cluster
+        {
+            return;
+        }
+        let homes = || neighbours.homes(id).filter(|_| !has_document);
+        let is_ours = match has_document {
+            true => build.compares(id),
+            // Of several builds that could take it, the first reports it.
+            false => {
+                run.file.is_none()
+                    && !neighbours.documented.contains(&stable(id))
+                    && homes().is_none_or(|it| it.first() == Some(&build.folder))
+            }
+        };
+        let live = is_ours.then(|| entry.object());
+        let Some(live) = &live.filter(|it| collection.selector.matches(|key| label(it, key)))
+        else {
+            self.unselected_appliers
+                .extend(entry.applier().map(|owner| (owner.clone(), has_document)));
+            self.documented.extend(has_document.then(|| id.clone()));
             return;
         };
-        let (kind, has_document) = (&live.served.kind, folder.contains(&id));
-        // One ClusterRole in a folder does not ask for all the others.
-        if !has_document && id.namespace.is_none() && collection.selector.selects_all() {
+        let (id, kind) = (id.clone(), &live.served.kind);
+        let skips_helm = (is_owned || run.flags.new) && !run.flags.ignore_appliers;
+        if !has_document && let Some(reason) = unwanted::reason(live, skips_helm, reads_cluster) {
+            self.undocumented
+                .push(left_out(&id, kind, reason.to_owned()));
             return;
         }
-        if !collection.selector.matches(|key| label(live, key)) {
-            let owner = sanitize(live).ok().and_then(|it| it.applier().cloned());
-            self.unselected_appliers
-                .extend(owner.map(|owner| (owner, has_document)));
-            self.documented.extend(has_document.then_some(id));
-            return;
-        }
-        if !has_document && label(live, CREDENTIAL_LABEL).is_some() {
-            let reason = "it is the operator's Git credential".to_owned();
-            self.undocumented.push(left_out(&id, kind, reason));
-            return;
-        }
-        if !has_document
-            && kind == "Service"
-            && label(live, "component") == Some("apiserver")
-            && id.name.as_str() == "kubernetes"
-        {
-            let reason = "the API server creates it".to_owned();
-            self.undocumented.push(left_out(&id, kind, reason));
-            return;
-        }
+        let rivals = homes().filter(|it| adds_new && it.len() > 1);
         let generated = left_out_by_wildcard(live).filter(|_| !has_document);
-        match generated.map_or_else(|| folder.policy().capture.sanitize(live, is_owned), Err) {
-            Ok(mut object) if has_document || adds_new => {
+        match generated.map_or_else(|| run.policy.capture.sanitize(live, is_owned), Err) {
+            Ok(mut object) if has_document || (adds_new && rivals.is_none()) => {
+                self.listed.insert(id.clone(), Rc::clone(entry));
                 let ownership = Ownership::of(&live.value);
                 if has_document || ownership.has_applier() {
                     object = object.with_ownership(&ownership);
@@ -176,14 +198,19 @@ impl Live {
             Ok(object) => {
                 self.unselected_appliers
                     .extend(object.applier().map(|owner| (owner.clone(), false)));
-                let reason = match (
-                    object.applier(),
-                    folder.policy().capture.bars_document(&object),
-                ) {
+                let reason = match (object.applier(), run.policy.capture.bars_document(&object)) {
                     (None, Some(bar)) => format!("it has no document, and {bar}"),
                     (Some(owner), _) => format!("it has no document, and {owner} applies it"),
                     (None, None) => {
-                        self.new.push(format!("{kind} {}", id.name));
+                        if let Some(rivals) = rivals {
+                            self.is_ambiguous = true;
+                            let reason = format!(
+                                "it could go into any of {}; pass the path of one",
+                                listed(rivals)
+                            );
+                            return self.left_out.push(left_out(&id, kind, reason));
+                        }
+                        self.new.push(id.clone());
                         "it has no document; --new adds one".to_owned()
                     }
                 };
@@ -202,15 +229,9 @@ impl Live {
         }
     }
 
-    fn merge(&mut self, collection: &Collection, listed: Result<Self, String>) {
+    fn finish(&mut self, collection: &Collection, listed: Result<(), String>) {
         match listed {
-            Ok(part) => {
-                self.objects.extend(part.objects);
-                self.documented.extend(part.documented);
-                self.unselected_appliers.extend(part.unselected_appliers);
-                self.left_out.extend(part.left_out);
-                self.undocumented.extend(part.undocumented);
-                self.new.extend(part.new);
+            Ok(()) => {
                 self.complete.extend(
                     collection
                         .selector
@@ -252,6 +273,7 @@ impl Live {
         let unplanned: Vec<_> = self
             .documented
             .iter()
+            .chain(&self.uncompared)
             .filter(|id| !planned.contains(id))
             .cloned()
             .collect();
@@ -266,19 +288,6 @@ impl Live {
         };
         self.complete.iter().map(sweep).collect()
     }
-
-    /// Names the objects that `--new` would add.
-    pub(super) fn note(&self) -> Option<String> {
-        let count = self.new.len();
-        let named = self.new[..count.min(MAX_NAMED)].join(", ");
-        let more = if count > MAX_NAMED { " and others" } else { "" };
-        (count > 0)
-            .then(|| format!("{count} object(s) have no document: {named}{more}; --new adds them"))
-    }
-}
-
-fn label<'a>(live: &'a LiveObject, key: &str) -> Option<&'a str> {
-    live.value.get("metadata")?["labels"][key].as_str()
 }
 
 pub(super) fn left_out(id: &ResourceId, kind: &str, reason: String) -> LeftOutReport {

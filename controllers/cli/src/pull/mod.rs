@@ -1,49 +1,96 @@
 //! `diff` and `pull`: plan the live objects into a folder, then show or write the edits.
 //!
-//! `scope` chooses the collections, `live` lists them, `sharing` finds the appliers, `keys` reads the age keys,
-//! `history` the earlier commits, and `planning` runs the planner. `output`, `progress` and `interrupt` deal with the terminal.
+//! `builds` finds what to compare, and `compare` plans each build: `scope` chooses the collections, `lists` reads them,
+//! `live` and `unwanted` select the objects, `sharing` finds the appliers, `keys` the keys, `history` the earlier commits,
+//! `planning` runs the planner, and `changes` names the results. `output`, `progress` and `interrupt` deal with the terminal.
 
+mod builds;
+mod changes;
+mod compare;
 mod history;
 mod interrupt;
 mod keys;
+mod lists;
 mod live;
 mod output;
 mod planning;
 mod progress;
 mod scope;
 mod sharing;
+mod unwanted;
 
+use std::path::Path;
 use std::sync::Arc;
 
+use applier_api::Deployment;
+use applier_api::source::Source;
+use crds::GitTarget;
 use manifests::folder::Joining;
 use manifests::kustomize::PatchMode;
-use manifests::plan::{Counts, ObjectDecision, Omission};
-use manifests::{Decision, FileEdit, FolderVerdict, Outcome, Policy, PruneMode, redacted_diff};
-use model::Files;
+use manifests::{Encryption, Folder, Policy};
+use model::{FileTree, FolderPath, RepoPath, RepositoryUrl};
 
-use self::live::Live;
-use self::planning::Planning;
+use self::compare::Comparison;
+use self::lists::Lists;
 use self::progress::Progress;
-use self::scope::{Guess, Selection};
-use self::sharing::Appliers;
 use crate::analyze::read_folder;
 use crate::arguments::{ComparisonFlags, ComparisonOutput, Diff, Pull};
 use crate::checkout::Checkout;
+use crate::cluster::Cluster;
 use crate::disk::{Disk, check_folder, unread};
 use crate::objects::{Types, parse_sensitivity, read_standard_input_once};
-use crate::plan::{print_json, report};
-use crate::report::{DiffReport, PullReport};
+use crate::plan::print_json;
+use crate::report::{Change, PullReport};
 use crate::write::write_all;
 use crate::{Problem, Verdict, question};
 
-/// The result of comparing a folder with the cluster.
-struct Comparison {
-    checkout: Checkout,
-    files: Files,
-    edits: Vec<FileEdit>,
-    counts: Counts,
-    is_complete: bool,
-    report: DiffReport,
+/// What the builds of one command share.
+struct Run<'a> {
+    flags: &'a ComparisonFlags,
+    target: Option<&'a GitTarget>,
+    checkout: &'a Checkout,
+    /// The path, if it is a file.
+    file: Option<RepoPath>,
+    remotes: Vec<RepositoryUrl>,
+    disk: &'a Disk,
+    tree: FileTree<'a>,
+    cluster: &'a Cluster,
+    types: &'a Types,
+    lists: Lists<'a>,
+    deployments: Vec<Deployment>,
+    policy: Policy,
+    encryption: Encryption,
+    progress: &'a Progress,
+}
+
+impl Run<'_> {
+    fn has_remote(&self, url: Option<&str>) -> bool {
+        url.and_then(repository)
+            .is_some_and(|url| self.remotes.iter().any(|it| url.reaches(&it.id())))
+    }
+
+    /// Whether an applier is known to apply this repository to this cluster.
+    fn is_ours(&self, deployment: &Deployment) -> bool {
+        deployment.is_local && self.has_remote(deployment.url.as_deref())
+    }
+
+    fn read_folder(&self, tree: FileTree<'_>, path: &FolderPath) -> anyhow::Result<Folder> {
+        let joining = Joining {
+            catalog: self.policy.catalog.clone(),
+            namespace: None,
+        };
+        let mut folder = match tree.files == self.tree.files {
+            true => read_folder(self.disk, path, &joining).map_err(unread)?,
+            false => Folder::new(path.clone()),
+        };
+        folder.set_usage(self.policy.usage());
+        folder.update(tree, &joining).map_err(unread)?;
+        Ok(folder)
+    }
+}
+
+fn repository(url: &str) -> Option<RepositoryUrl> {
+    RepositoryUrl::new(&Source::new(url, "").url).ok()
 }
 
 pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
@@ -61,7 +108,13 @@ pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
         Verdict::Refused
     } else if !is_complete {
         Verdict::Incomplete
-    } else if report.plan.edits.is_empty() && report.plan.refusals.is_empty() {
+    } else if report.plan.edits.is_empty()
+        && report.plan.refusals.is_empty()
+        && report
+            .changes
+            .iter()
+            .all(|it| it.change != Change::GitAhead)
+    {
         Verdict::Fine
     } else {
         Verdict::Different
@@ -108,15 +161,26 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     )
 }
 
-/// Whether a document or a wanted object was not compared, or a difference is left out.
-fn has_skipped(live: &Live, outcome: &Outcome) -> bool {
-    let is_skipped = |one: &ObjectDecision| match &one.decision {
-        Decision::LeftOut { why } => !matches!(why, Omission::OtherGeneration { .. }),
-        decision => matches!(decision, Decision::Retained { .. }),
-    };
-    !live.left_out.is_empty()
-        || !outcome.differences.omitted.is_empty()
-        || outcome.decisions.iter().any(is_skipped)
+/// Returns the directory of the path, and the path if it is a file.
+fn locate(flags: &ComparisonFlags) -> Result<(Checkout, Option<RepoPath>), Problem> {
+    let path = &flags.path;
+    if !path.is_file() {
+        if flags.cluster.namespace.is_none() && !flags.all_namespaces && !path.exists() {
+            check_folder(path)
+                .map_err(|problem| format!("{problem}; pass -n or -A to export into a new one"))?;
+        }
+        return Ok((Checkout::find(path)?, None));
+    }
+    let invalid = |problem: &dyn std::fmt::Display| format!("{}: {problem}", path.display());
+    if flags.new {
+        return Err(invalid(&"--new needs a folder, not a file").into());
+    }
+    let path = path.canonicalize().map_err(|error| invalid(&error))?;
+    let checkout = Checkout::find(path.parent().unwrap_or(Path::new(".")))?;
+    let file = checkout
+        .folder
+        .join(&path.file_name().unwrap_or_default().to_string_lossy());
+    Ok((checkout, Some(file.map_err(|error| invalid(&error))?)))
 }
 
 fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
@@ -125,12 +189,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         ("--target", flags.target.as_slice()),
         ("--age-identity", &flags.age_identity[..]),
     ])?;
-    if flags.cluster.namespace.is_none() && !flags.path.exists() {
-        check_folder(&flags.path).map_err(|problem| {
-            format!("{problem}; pass -n to export a namespace into a new one")
-        })?;
-    }
-    let checkout = Checkout::find(&flags.path)?;
+    let (checkout, file) = locate(flags)?;
     let mut target = flags
         .target
         .as_deref()
@@ -154,91 +213,39 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
     policy.is_working_copy = true;
     // `--new` imports objects of any age.
     Arc::make_mut(&mut policy.capture).since = None;
-    policy.prune = if flags.prune {
-        PruneMode::Always
-    } else {
-        PruneMode::Never
-    };
 
     let progress = Progress::start("reading the folder".to_owned());
     let disk = match checkout.root.exists() {
         true => Disk::read_around(&checkout.root, &checkout.folder)?,
         false => Disk::default(),
     };
-    let tree = disk.tree();
-    let joining = Joining {
-        catalog: policy.catalog.clone(),
-        namespace: None,
-    };
-    let mut folder = read_folder(&disk, &checkout.folder, &joining).map_err(unread)?;
-    folder.set_usage(policy.usage());
-    folder.update(tree, &joining).map_err(unread)?;
-    notes.extend(folder.unreadable_file().map(|it| it.to_string()));
-    let guess = scope::assume_namespace(&mut folder, tree, &mut policy, flags, &cluster)?;
-    notes.extend(guess.iter().map(Guess::note));
-    let selection = Selection::of(&folder, &policy, flags, &cluster, &mut notes)?;
-    let skips_kinds = selection.skips_kinds;
-    let mut planning = Planning {
-        cluster: &cluster,
+    // A placement and an export of the cluster are relative to one folder.
+    let is_one_folder = file.is_some()
+        || (flags.all_namespaces && flags.new)
+        || target
+            .as_ref()
+            .is_some_and(|it| it.spec.placement.is_some());
+    let run = Run {
+        flags,
+        target: target.as_ref(),
         checkout: &checkout,
-        tree,
-        folder,
+        file,
+        remotes: checkout
+            .remote_urls()
+            .iter()
+            .filter_map(|it| repository(it))
+            .collect(),
+        disk: &disk,
+        tree: disk.tree(),
+        cluster: &cluster,
+        types: &types,
+        lists: Lists::new(&cluster, &progress),
+        deployments: cluster
+            .block_on(applier_api::deployments(&cluster.client))
+            .map_err(anyhow::Error::msg)?,
         policy,
         encryption,
+        progress: &progress,
     };
-    let mut live = Live::read(selection, &mut planning, &progress)?;
-    if let Some(guess) = &guess {
-        guess.check(&live, flags)?;
-    }
-
-    progress.set("reading the appliers".to_owned());
-    let applied_by = match flags.ignore_appliers {
-        true => Some(crds::git_target::AppliedBy::None),
-        false => target.and_then(|target| target.spec.applied_by),
-    };
-    let appliers = Appliers::find(&live, &planning, &checkout, applied_by)?;
-    progress.set(format!("comparing {} objects", live.objects.len()));
-    let mut outcome = planning.run(&mut live, &appliers)?;
-
-    if let FolderVerdict::Accepted(facts) = &mut outcome.folder {
-        // The selection's notes name these kinds.
-        facts.unknown_kinds = 0;
-    }
-    let mut plan = report(&planning.policy, &types, tree, &outcome)?;
-    for (reported, edit) in plan.edits.iter_mut().zip(&outcome.edits) {
-        let redacted = redacted_diff::diff_file(tree, edit, &planning.policy.catalog);
-        if let Some(diff) = redacted.map_err(unread)? {
-            reported.diff = diff;
-        }
-    }
-    plan.diagnostics
-        .extend([notes, appliers.notes(), Vec::from_iter(live.note())].concat());
-    if live.documented.is_empty() && !outcome.retained.is_empty() {
-        let note = "the cluster has none of the folder's objects; check --context and -n";
-        plan.diagnostics.push(note.to_owned());
-    }
-    let is_complete = live.unlisted.is_empty()
-        && !(flags.strict && (skips_kinds || has_skipped(&live, &outcome)));
-    plan.left_out.extend(live.left_out);
-    let counts = Counts {
-        left_out: plan.left_out.len() + live.undocumented.len(),
-        ..outcome.counts()
-    };
-    plan.counts = counts.into();
-    if flags.output == ComparisonOutput::Json {
-        plan.left_out.extend(live.undocumented);
-    }
-    let report = DiffReport {
-        plan,
-        appliers: appliers.names(),
-        unlisted: live.unlisted,
-    };
-    Ok(Comparison {
-        checkout,
-        files: tree.files.clone(),
-        edits: outcome.edits,
-        counts,
-        is_complete,
-        report,
-    })
+    compare::compare(&run, is_one_folder, notes)
 }

@@ -1,24 +1,221 @@
 //! The text output: edits on standard output, then remarks and a summary on standard error.
 
+use std::collections::BTreeMap;
 use std::env;
+use std::fmt::Display;
 use std::io::{self, IsTerminal as _};
 
 use manifests::plan::Counts;
 
-use crate::plan::print_remarks;
-use crate::report::{DiffReport, PullReport};
+use crate::report::{BuildState, Change, ChangeReport, DiffReport, ObjectReport, PullReport};
 use crate::{Problem, complain, print};
+
+/// How many names a line has.
+const MAX_NAMED: usize = 10;
+
+/// The planner's advice for a GitTarget, and what it means for a command.
+const FLAG_ADVICE: [(&str, &str); 8] = [
+    ("point spec.path or spec.placement at", "pass the path of"),
+    ("point spec.path at", "pass the path of"),
+    ("point a target at", "pass the path of"),
+    (", and give each of the others a target of its own", ""),
+    (
+        "set spec.serializeNamespace: false on the GitTarget",
+        "pass -n",
+    ),
+    (
+        "add the private key to spec.encryption.secretRef",
+        "pass --age-identity",
+    ),
+    (
+        "give the target a recipient in spec.encryption",
+        "pass --age-recipient",
+    ),
+    (
+        "name the age recipients in spec.encryption.age.recipients of the target, and turn encryption on",
+        "pass --age-recipient",
+    ),
+];
+/// The settings that have no flag of their own.
+const TARGET_SETTINGS: [&str; 6] = [
+    "kustomize",
+    "substitutions",
+    "placement",
+    "editors",
+    "exclude",
+    "serializeNamespace",
+];
+
+fn with_flags(line: String) -> String {
+    let line = FLAG_ADVICE
+        .iter()
+        .fold(line, |line, (field, flag)| line.replace(field, flag));
+    match TARGET_SETTINGS
+        .iter()
+        .any(|it| line.contains(&format!(" spec.{it}")))
+    {
+        true => line + " (in a GitTarget that you pass with --target)",
+        false => line,
+    }
+}
+
+/// Joins the first names, and counts the rest.
+pub(super) fn listed(names: impl IntoIterator<Item = impl Display>) -> String {
+    let mut names = names.into_iter().fuse();
+    let first = Vec::from_iter(names.by_ref().take(MAX_NAMED).map(|it| it.to_string())).join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+fn title(kind: &str, object: &ObjectReport) -> String {
+    match &object.namespace {
+        Some(namespace) => format!("{kind} {namespace}/{}", object.name),
+        None => format!("{kind} {}", object.name),
+    }
+}
+
+/// Describes a change that is written.
+fn heading(change: &ChangeReport) -> Option<String> {
+    let verb = match change.change {
+        Change::Edited => "edited",
+        Change::Created => "created",
+        Change::Deleted => "deleted",
+        Change::OnlyInCluster | Change::OnlyInGit | Change::GitAhead => return None,
+    };
+    let writers = change.writers.iter().map(|it| match &it.time {
+        Some(time) => format!("{} at {time}", it.manager),
+        None => it.manager.clone(),
+    });
+    let by = if change.writers.is_empty() {
+        ""
+    } else {
+        " by "
+    };
+    Some(format!(
+        "{}: {verb}{by}{}",
+        title(&change.kind, &change.object),
+        listed(writers)
+    ))
+}
+
+/// Returns everything but the edits. Names with the same message share a line.
+fn remarks(report: &DiffReport) -> Vec<String> {
+    let plan = &report.plan;
+    let mut groups = BTreeMap::<(&str, &str), Vec<String>>::new();
+    let mut add = |label, name, message| groups.entry((label, message)).or_default().push(name);
+    for build in &report.builds {
+        let label = match build.state {
+            BuildState::Compared => "compared",
+            BuildState::NotDeployed => "not deployed",
+            BuildState::Ambiguous => "ambiguous",
+            BuildState::Unreadable => "not read",
+            BuildState::Skipped => "not compared",
+        };
+        add(label, build.path.clone(), &*build.message);
+    }
+    for it in &report.changes {
+        let (label, message) = match it.change {
+            Change::OnlyInCluster => (
+                "no document here",
+                "--new adds what no other deployed folder has",
+            ),
+            Change::OnlyInGit => ("only in Git", "--prune removes the documents"),
+            Change::GitAhead => (
+                "Git is ahead",
+                "the cluster has values of an earlier commit; apply the folder",
+            ),
+            Change::Edited | Change::Created | Change::Deleted => continue,
+        };
+        let fields = if it.fields.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", listed(&it.fields))
+        };
+        add(label, title(&it.kind, &it.object) + &fields, message);
+    }
+    let ahead: Vec<_> = report
+        .changes
+        .iter()
+        .filter(|it| it.change == Change::GitAhead)
+        .map(|it| Some(&it.object))
+        .collect();
+    for it in plan
+        .left_out
+        .iter()
+        .filter(|it| !ahead.contains(&it.object.as_ref()))
+    {
+        // A reason that begins with its object would not share a line.
+        let mut words = it.reason.splitn(3, ' ').skip(1);
+        let is_named = words
+            .next()
+            .is_some_and(|word| word.ends_with(&format!("/{}", it.name)));
+        let is_subject = it
+            .object
+            .as_ref()
+            .is_some_and(|object| it.reason.starts_with(&object.resource));
+        add(
+            "left out",
+            format!("{} {}", it.kind, it.name),
+            words
+                .next()
+                .filter(|_| is_named && is_subject)
+                .unwrap_or(&it.reason),
+        );
+    }
+    let grouped = groups.into_iter().map(|((label, message), names)| {
+        let colon = if message.is_empty() { "" } else { ": " };
+        format!("{label}: {}{colon}{message}", listed(names))
+    });
+    let mut issues = BTreeMap::<_, Vec<_>>::new();
+    for issue in &plan.folder.issues {
+        issues.entry(issue.issue).or_default().push(issue);
+    }
+    let issues = issues.into_values().flat_map(|alike| {
+        let files = alike[1..]
+            .iter()
+            .map(|it| it.file.as_deref().unwrap_or("."));
+        alike[0]
+            .lines()
+            .into_iter()
+            .chain((alike.len() > 1).then(|| format!("  also in: {}", listed(files))))
+    });
+    issues
+        .chain(plan.refusals.iter().flat_map(|it| it.lines()))
+        .chain(grouped)
+        .chain(
+            plan.retained
+                .iter()
+                .filter(|it| it.field.is_some())
+                .map(|it| it.line()),
+        )
+        .chain(plan.diagnostics.iter().map(|it| format!("note: {it}")))
+        .map(with_flags)
+        .collect()
+}
 
 pub(super) fn diff(report: &DiffReport, counts: Counts) -> Result<(), Problem> {
     let has_colour = io::stdout().is_terminal()
         && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && env::var_os("TERM").is_none_or(|name| name != "dumb");
-    let diffs = report.plan.edits.iter().map(|edit| edit.diff.as_str());
-    let text: String = match has_colour {
-        true => diffs.map(coloured).collect(),
-        false => diffs.collect(),
-    };
-    print(&text)?;
+    let mut headings = BTreeMap::<_, String>::new();
+    for change in &report.changes {
+        headings
+            .entry(change.file.as_deref())
+            .or_default()
+            .extend(heading(change).map(|it| format!("# {it}\n")));
+    }
+    let mut text = String::new();
+    for edit in &report.plan.edits {
+        text.extend(headings.remove(&Some(&*edit.path)));
+        text += &if has_colour {
+            coloured(&edit.diff)
+        } else {
+            edit.diff.clone()
+        };
+    }
+    print(&headings.into_values().chain([text]).collect::<String>())?;
     summarize(report, counts, "would change");
     Ok(())
 }
@@ -32,6 +229,13 @@ pub(super) fn pull(report: &PullReport, counts: Counts) -> Result<(), Problem> {
         complain("nothing was written; commit or stash the changes, or pass --force");
         return Ok(());
     }
+    // The path of a new file names its object already.
+    let changes = report
+        .diff
+        .changes
+        .iter()
+        .filter(|it| it.change != Change::Created);
+    changes.filter_map(heading).for_each(|it| complain(&it));
     for edit in &report.diff.plan.edits {
         print(&format!("{} {}\n", edit.action, edit.path))?;
     }
@@ -40,7 +244,7 @@ pub(super) fn pull(report: &PullReport, counts: Counts) -> Result<(), Problem> {
 }
 
 fn summarize(report: &DiffReport, counts: Counts, verb: &str) {
-    print_remarks(&report.plan);
+    remarks(report).iter().for_each(|it| complain(it));
     if !report.plan.folder.accepted {
         complain(&format!(
             "the folder is refused; {} analyze lists the subfolders that can be used",
@@ -60,7 +264,7 @@ fn summarize(report: &DiffReport, counts: Counts, verb: &str) {
         (counts.edited, "edited"),
         (counts.created, "new"),
         (counts.removed, "removed"),
-        (counts.retained, "not in the cluster (see --prune)"),
+        (counts.retained, "only in Git"),
         (counts.left_out, "left out"),
         (report.plan.refusals.len(), "refused"),
         (report.unlisted.len(), "type(s) not read"),
@@ -89,6 +293,16 @@ fn coloured(diff: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn advice_names_flags() {
+        let advice = |text: &str| super::with_flags(text.to_owned());
+        assert_eq!(
+            advice("point spec.path at a directory"),
+            "pass the path of a directory"
+        );
+        assert!(advice("set spec.substitutions: Keep").ends_with("--target)"));
+    }
+
     #[test]
     fn a_removed_document_separator_is_not_coloured_as_a_header() {
         assert_eq!(

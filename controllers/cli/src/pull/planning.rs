@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use manifests::plan::EncryptReason;
-use manifests::{Encryption, Folder, Intent, Outcome, Policy};
+use manifests::{Decision, Encryption, Folder, Intent, Outcome, Policy};
 use model::{DesiredObject, FileTree, FolderPath, Layout, Namespace, RefusalCode, ServedType};
 use planning::{Plan, Planner, SecretGuard, Withheld, WithheldReason};
 
+use super::Run;
+use super::builds::{Build, stable};
 use super::history::Commits;
 use super::live::{Live, left_out};
 use super::sharing::Appliers;
@@ -18,6 +20,8 @@ use crate::report::LeftOutReport;
 
 /// The inputs of a plan, apart from the objects.
 pub(super) struct Planning<'a> {
+    pub(super) run: &'a Run<'a>,
+    pub(super) build: &'a Build,
     pub(super) cluster: &'a Cluster,
     pub(super) checkout: &'a Checkout,
     pub(super) tree: FileTree<'a>,
@@ -34,10 +38,32 @@ impl Planning<'_> {
         let (mut outcome, withheld) = self.plan_all(live, guard)?;
         live.left_out
             .splice(listed..listed, withheld.iter().map(report));
-        if self.keep_unapplied(&outcome, live, appliers) {
+        if self.keep_unapplied(&outcome, live, appliers) | self.leave_out_contested(&outcome, live)
+        {
             (outcome, _) = self.plan_all(live, guard)?;
         }
         Ok(outcome)
+    }
+
+    /// Leaves out the changed objects that may be another build's. Returns whether there are any.
+    fn leave_out_contested(&self, outcome: &Outcome, live: &mut Live) -> bool {
+        let changed = outcome.decisions.iter().filter(|it| {
+            matches!(
+                it.decision,
+                Decision::Edited { .. } | Decision::Created { .. }
+            )
+        });
+        let builds: BTreeMap<_, _> = changed
+            .filter_map(|it| Some((&it.id, self.build.contested.get(&stable(&it.id))?)))
+            .collect();
+        live.leave_out(|it| {
+            Some(format!(
+                "it differs, and may come from any of {}; pass the path of one",
+                builds.get(it.id())?
+            ))
+        });
+        live.is_ambiguous |= !builds.is_empty();
+        !builds.is_empty()
     }
 
     /// Returns the directory that has all the files which the folder reads.
@@ -55,12 +81,17 @@ impl Planning<'_> {
         &mut self,
         intents: &[Intent],
         guard: &SecretGuard,
-        cluster: Option<&Cluster>,
+        asks_cluster: bool,
     ) -> Result<Plan<'_>> {
-        let mut lookups = cluster.map(|cluster| Lookups { cluster, guard });
+        let (run, build) = (self.run, self.build);
+        let mut lookups = asks_cluster.then_some(Lookups { run, guard });
+        let is_hidden = |path: &model::RepoPath| {
+            build.folder.contains(path) && build.files.get(path) != run.tree.files.get(path)
+        };
         let commits = Commits {
             checkout: self.checkout,
             inputs: self.inputs(),
+            is_hidden: &is_hidden,
         };
         let planner = Planner {
             cluster: lookups.as_mut().map(|it| it as _),
@@ -75,7 +106,7 @@ impl Planning<'_> {
     fn skip_secrets_without_keys(&mut self, live: &mut Live, guard: &SecretGuard) -> Result<()> {
         let sensitive = live.objects.iter().filter(|object| object.is_sensitive());
         let intents: Vec<_> = sensitive.cloned().map(Intent::Upsert).collect();
-        let outcome = self.plan(&intents, guard, None)?.outcome;
+        let outcome = self.plan(&intents, guard, false)?.outcome;
         let mut reasons = BTreeMap::new();
         let unproven = outcome
             .encrypted
@@ -110,7 +141,7 @@ impl Planning<'_> {
             outcome,
             policy,
             withheld,
-        } = self.plan(&intents, guard, Some(self.cluster))?;
+        } = self.plan(&intents, guard, true)?;
         self.policy = policy.into_owned();
         Ok((outcome, withheld))
     }
@@ -144,7 +175,7 @@ impl Planning<'_> {
 
 /// Answers the planner's questions with the user's credentials.
 struct Lookups<'a> {
-    cluster: &'a Cluster,
+    run: &'a Run<'a>,
     guard: &'a SecretGuard,
 }
 
@@ -155,11 +186,8 @@ impl planning::Cluster for Lookups<'_> {
         namespace: Option<&Namespace>,
         name: Option<&str>,
     ) -> Result<Vec<DesiredObject>, String> {
-        let Self { cluster, guard } = self;
-        let listing = cluster
-            .connection
-            .look_up(served, namespace, name, &cluster.settings);
-        let mut objects = cluster.block_on(listing)?;
+        let Self { run, guard } = self;
+        let mut objects = run.lists.look_up(served, namespace, name)?;
         // An autoscaler counts whoever applied it.
         objects.retain(|it| &*served.type_id.group == "autoscaling" || !guard.is_of_other(it));
         Ok(objects)
@@ -170,7 +198,7 @@ impl planning::Cluster for Lookups<'_> {
         object: &DesiredObject,
         version: &str,
     ) -> Result<Option<DesiredObject>, String> {
-        let cluster = self.cluster;
+        let cluster = self.run.cluster;
         cluster.block_on(
             cluster
                 .connection

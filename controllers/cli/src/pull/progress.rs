@@ -43,6 +43,10 @@ fn show(mut step: String, steps: &Receiver<String>) -> io::Result<()> {
     loop {
         match steps.recv_timeout(interval.saturating_sub(shown_at.elapsed())) {
             Ok(next) => step = next,
+            // sops may be asking for a passphrase.
+            Err(RecvTimeoutError::Timeout) if crate::key_service::is_running() => {
+                shown_at = Instant::now()
+            }
             Err(RecvTimeoutError::Timeout) => {
                 write!(io::stderr(), "{erase}{step}…{end}")?;
                 shown_at = Instant::now();

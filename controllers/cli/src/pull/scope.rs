@@ -5,14 +5,18 @@ use std::sync::Arc;
 
 use manifests::folder::Joining;
 use manifests::{Folder, Policy};
-use model::{Collection, FileTree, Namespace, ResourceId, Scope, Selector, ServedType};
+use model::{Collection, FileTree, Namespace, RepoPath, ResourceId, Scope, Selector, ServedType};
 use source::catalog::exclusion::is_excluded_from_wildcard;
 
+use super::Run;
+use super::builds::{Build, documents, stable};
 use super::live::Live;
+use super::output::listed;
 use crate::Problem;
 use crate::arguments::ComparisonFlags;
 use crate::cluster::Cluster;
 use crate::disk::unread;
+use crate::objects::Types;
 use crate::report::UnlistedReport;
 
 /// The collections to list.
@@ -23,6 +27,8 @@ pub(super) struct Selection {
     pub(super) namespace: Option<Namespace>,
     /// Whether objects without a document get one.
     pub(super) adds_new: bool,
+    /// Whether that includes every namespace and the cluster-scoped objects.
+    pub(super) reads_cluster: bool,
     /// Whether the folder has kinds that are not served, or never mirrored.
     pub(super) skips_kinds: bool,
     /// The wanted groups whose types are unknown.
@@ -40,14 +46,14 @@ pub(super) fn assume_namespace(
     folder: &mut Folder,
     tree: FileTree<'_>,
     policy: &mut Policy,
-    flags: &ComparisonFlags,
+    given: Option<&Namespace>,
     cluster: &Cluster,
 ) -> Result<Option<Guess>, Problem> {
     let is_bare = policy.serialize_namespace == Some(false);
     if !is_bare && !folder.lacks_namespace() {
         return Ok(None);
     }
-    let (given, named) = (flags.cluster.namespace.as_ref(), namespaces(folder));
+    let named = namespaces(folder);
     let only = named.first().filter(|_| named.len() == 1);
     let namespace = given.or(only).unwrap_or(&cluster.default_namespace).clone();
     if is_bare || (named.is_empty() && policy.serialize_namespace.is_none()) {
@@ -96,6 +102,49 @@ fn objects(folder: &Folder) -> BTreeSet<ResourceId> {
         .unwrap_or_default()
 }
 
+/// Returns the objects that a file holds or patches. Any other input of a build stands for all of them.
+pub(super) fn objects_of_file(
+    folder: &Folder,
+    tree: FileTree<'_>,
+    file: &RepoPath,
+    types: &Types,
+) -> Result<Option<BTreeSet<ResourceId>>, Problem> {
+    let named = documents(tree, file)?;
+    let held = folder
+        .documents()
+        .filter(|it| it.path == *file)
+        .map(|it| it.id());
+    let held: Vec<_> = held.collect();
+    if !held.is_empty() {
+        return Ok(Some(held.into_iter().flatten().map(stable).collect()));
+    }
+    if folder.layout() == model::Layout::Plain {
+        return Err(format!(
+            "{file} has no Kubernetes object, or is ignored; pass a manifest or a folder"
+        )
+        .into());
+    }
+    let is_named = |id: &manifests::kustomize::Id| {
+        named
+            .iter()
+            .any(|it| it["kind"] == id.kind && it["metadata"]["name"] == id.name)
+    };
+    let rendered = folder.renders().flat_map(|(_, render)| &render.objects);
+    let patched = rendered.filter(|it| it.previous.iter().chain([&it.id]).any(is_named));
+    let patched: BTreeSet<_> = patched
+        .map(|it| (Some(it.id.kind.as_str()), it.id.name.as_str()))
+        .collect();
+    let is_patched =
+        |id: &&ResourceId| patched.contains(&(types.kind(&id.type_id), id.name.as_str()));
+    Ok((!patched.is_empty()).then(|| {
+        objects(folder)
+            .iter()
+            .filter(is_patched)
+            .map(stable)
+            .collect()
+    }))
+}
+
 fn namespaces(folder: &Folder) -> BTreeSet<Namespace> {
     objects(folder)
         .into_iter()
@@ -119,23 +168,33 @@ impl Selection {
     /// Selects nothing for a refused folder.
     pub(super) fn of(
         folder: &Folder,
-        policy: &Policy,
-        flags: &ComparisonFlags,
-        cluster: &Cluster,
+        build: &Build,
+        run: &Run<'_>,
         notes: &mut Vec<String>,
     ) -> Result<Self, Problem> {
+        let Run {
+            policy,
+            flags,
+            cluster,
+            ..
+        } = run;
         let Ok(accepted) = folder.accept() else {
             return Ok(Self::default());
         };
         let (kinds, only) = (kinds(folder), flags.cluster.namespace.as_ref());
         let held: BTreeSet<_> = accepted
             .objects()
+            .filter(|id| build.compares(id))
             .map(|id| (&id.type_id, id.namespace.as_ref()))
             .collect();
-        let reads_all_types = kinds.is_empty() || (flags.new && only.is_some());
+        let is_export = kinds.is_empty() && build.only.is_none();
+        let reads_all_types = is_export || (flags.new && (only.is_some() || flags.all_namespaces));
+        let reads_cluster = reads_all_types && flags.all_namespaces;
         let namespaces = match only {
             Some(only) => BTreeSet::from([only.clone()]),
-            None if kinds.is_empty() => BTreeSet::from([cluster.default_namespace.clone()]),
+            None if is_export && !reads_cluster => {
+                BTreeSet::from([cluster.default_namespace.clone()])
+            }
             None => namespaces(folder),
         };
         let selector = flags
@@ -160,7 +219,13 @@ impl Selection {
             };
             let is_everywhere = (flags.new && is_held)
                 || (reads_all_types && !is_excluded_from_wildcard(type_id, &[]));
-            let scopes = if served.namespaced {
+            let scopes = if reads_cluster && is_everywhere {
+                vec![if served.namespaced {
+                    Scope::AllNamespaces
+                } else {
+                    Scope::Cluster
+                }]
+            } else if served.namespaced {
                 let wanted = namespaces
                     .iter()
                     .filter(|it| is_everywhere || held.contains(&(type_id, Some(*it))));
@@ -180,8 +245,12 @@ impl Selection {
 
         let mut unknown = kinds.clone();
         unknown.retain(|(group, kind, _)| policy.catalog.find(group, kind).is_none());
-        notes.extend(unknown.iter().map(|(_, kind, _)| {
-            format!("the cluster does not serve the kind {kind}, which is not compared")
+        let names: BTreeSet<_> = unknown.iter().map(|it| it.1).collect();
+        notes.extend((!names.is_empty()).then(|| {
+            format!(
+                "the cluster does not serve these kinds, which are not compared: {}",
+                listed(names)
+            )
         }));
         let mut stale: BTreeSet<_> = cluster.discovery.stale_groups().collect();
         stale.retain(|group| {
@@ -210,7 +279,7 @@ impl Selection {
                 "cannot discover the types of {group}: its API server does not answer"
             ),
         });
-        if reads_all_types {
+        if reads_all_types && !reads_cluster {
             for namespace in &namespaces {
                 if cluster.block_on(cluster.connection.is_terminating(namespace)) == Ok(true) {
                     return Err(format!(
@@ -223,7 +292,8 @@ impl Selection {
         Ok(Self {
             collections,
             namespace: only.cloned(),
-            adds_new: flags.new || kinds.is_empty(),
+            adds_new: flags.new || is_export,
+            reads_cluster,
             skips_kinds: skips_kinds || !unknown.is_empty(),
             undiscovered: undiscovered.collect(),
         })

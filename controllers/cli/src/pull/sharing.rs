@@ -1,17 +1,17 @@
 //! Finds out which appliers share the folder, and which of them may fill in secrets.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use anyhow::Result;
-use applier_api::source::Source;
-use applier_api::{Described, describe_marked};
+use applier_api::Described;
 use crds::git_target::AppliedBy;
-use model::{ApplierKind, ApplierOwner, RepositoryUrl, ResourceId, Sharing};
+use model::{ApplierKind, ApplierOwner, ResourceId, Sharing};
 use planning::{ApplierFacts, SecretGuard};
 
 use super::live::Live;
+use super::output::listed;
 use super::planning::Planning;
-use crate::checkout::Checkout;
 use crate::disk::unread;
 
 /// The appliers that the live objects name.
@@ -24,7 +24,7 @@ pub(super) struct Appliers {
 
 struct Found {
     /// Its build that reads the folder.
-    build: Option<Described>,
+    build: Option<Rc<Described>>,
     /// Whether it substitutes `${…}` tokens, or cannot be shown not to.
     substitutes: bool,
     /// Why a field that the cluster lacks need not be a user's removal.
@@ -32,13 +32,10 @@ struct Found {
 }
 
 impl Appliers {
-    pub(super) fn find(
-        live: &Live,
-        planning: &Planning<'_>,
-        checkout: &Checkout,
-        applied_by: Option<AppliedBy>,
-    ) -> Result<Self> {
-        let mut marks: BTreeMap<&ApplierOwner, bool> = BTreeMap::new();
+    pub(super) fn find(live: &Live, planning: &Planning<'_>) -> Result<Self> {
+        let (run, named) = (planning.run, &planning.build.appliers);
+        let applied_by = run.target.and_then(|it| it.spec.applied_by.as_ref());
+        let mut marks: BTreeMap<_, _> = named.keys().map(|it| (it, true)).collect();
         for object in &live.objects {
             if let Some(owner) = object.applier() {
                 *marks.entry(owner).or_default() |= live.documented.contains(object.id());
@@ -47,17 +44,15 @@ impl Appliers {
         for (owner, has_document) in &live.unselected_appliers {
             *marks.entry(owner).or_default() |= *has_document;
         }
-        let (cluster, mut appliers) = (planning.cluster, Self::default());
-        let is_ignored = matches!(applied_by, Some(AppliedBy::None));
+        let mut appliers = Self::default();
+        let is_ignored = run.flags.ignore_appliers || matches!(applied_by, Some(AppliedBy::None));
         let declared = match applied_by {
             Some(AppliedBy::Flux) => Some(ApplierKind::Flux),
             Some(AppliedBy::ArgoCd) => Some(ApplierKind::ArgoCd),
             _ => None,
         };
         for (owner, has_documents) in marks {
-            let builds = cluster
-                .block_on(describe_marked(&cluster.client, owner))
-                .map_err(anyhow::Error::msg)?;
+            let builds = run.lists.describe(owner)?;
             let secrets = builds.iter().flat_map(|build| &build.secret_values);
             let secrets = secrets.cloned().collect();
 
@@ -70,8 +65,12 @@ impl Appliers {
             let is_assumed = has_documents
                 && !matches!(owner, ApplierOwner::HelmRelease { .. })
                 && (is_unread || (declared.is_some() && declared == owner.kind()));
-            let build = own_build(builds, has_documents, planning, checkout)?;
-            let doubt = doubt(build.as_ref(), planning, checkout);
+            let build = match named.contains_key(owner) {
+                true if builds.len() == 1 => builds.into_iter().next(),
+                false if !named.is_empty() => None,
+                _ => own_build(builds, has_documents, planning)?,
+            };
+            let doubt = doubt(build.as_deref(), planning, named.get(owner) == Some(&true));
             let facts = ApplierFacts {
                 is_own: !is_ignored && (is_assumed || build.is_some()),
                 is_verified: doubt.is_none(),
@@ -92,7 +91,7 @@ impl Appliers {
     }
 
     fn builds(&self) -> impl Iterator<Item = &Described> {
-        self.own.values().filter_map(|found| found.build.as_ref())
+        self.own.values().filter_map(|found| found.build.as_deref())
     }
 
     /// Returns the planner's settings, if the folder is shared.
@@ -123,47 +122,50 @@ impl Appliers {
         self.own.keys().map(ToString::to_string).collect()
     }
 
+    /// Adds those of another build, for the report.
+    pub(super) fn extend(&mut self, other: Self) {
+        for (owner, found) in other.own {
+            let doubt = found.doubt;
+            let known = self.own.entry(owner).or_insert(found);
+            known.doubt = known.doubt.or(doubt);
+        }
+    }
+
     pub(super) fn notes(&self) -> Vec<String> {
-        let note = |(owner, found): (&ApplierOwner, &Found)| {
-            let doubt = found
-                .doubt
-                .map(|doubt| format!("; removed fields do not, because {doubt}"));
+        let mut owners = BTreeMap::<_, Vec<_>>::new();
+        for (owner, found) in &self.own {
+            owners.entry(found.doubt).or_default().push(owner);
+        }
+        let note = |(doubt, owners): (Option<&str>, Vec<_>)| {
+            let doubt = doubt.map(|doubt| format!("; removed fields do not, because {doubt}"));
             format!(
-                "{owner} applies the folder, so only changes by others count{}",
+                "applied by {}, so only changes by others count{}",
+                listed(owners),
                 doubt.unwrap_or_default()
             )
         };
-        self.own.iter().map(note).collect()
+        owners.into_iter().map(note).collect()
     }
 }
 
 /// Finds the build that reads the folder. A working copy may be on any branch, and a fork or an SSH alias has another
 /// URL, so it is enough that the path exists and the folder has some of the applier's objects.
 fn own_build(
-    builds: Vec<Described>,
+    builds: Vec<Rc<Described>>,
     has_documents: bool,
     planning: &Planning<'_>,
-    checkout: &Checkout,
-) -> Result<Option<Described>> {
-    let parse = |url: &str| RepositoryUrl::new(&Source::new(url, "").url).ok();
-    let is_remote = |url: RepositoryUrl| {
-        let remotes = checkout.remote_urls();
-        remotes
-            .iter()
-            .filter_map(|remote| parse(remote))
-            .any(|remote| url.reaches(&remote.id()))
-    };
+) -> Result<Option<Rc<Described>>> {
+    let Planning { run, checkout, .. } = planning;
     for build in builds {
         let exists = build
             .path
             .folder()
-            .is_some_and(|at| planning.tree.files.folder(&at).is_some());
+            .is_some_and(|at| run.tree.files.folder(&at).is_some());
         if build
             .path
-            .reads(planning.tree, &checkout.folder)
+            .reads(run.tree, &checkout.folder)
             .map_err(unread)?
-            && ((exists && has_documents)
-                || build.url.as_deref().and_then(parse).is_some_and(is_remote))
+            && ((exists && has_documents) || run.has_remote(build.url.as_deref()))
         {
             return Ok(Some(build));
         }
@@ -174,8 +176,9 @@ fn own_build(
 fn doubt(
     build: Option<&Described>,
     planning: &Planning<'_>,
-    checkout: &Checkout,
+    is_direct: bool,
 ) -> Option<&'static str> {
+    let checkout = planning.checkout;
     let Some(Described { path, reading, .. }) = build else {
         return Some("its build cannot be read");
     };
@@ -183,7 +186,7 @@ fn doubt(
     let is_inside = path
         .folder()
         .is_some_and(|at| at == *folder || at.as_repo_path().is_some_and(|at| folder.contains(at)));
-    if reading.may_drop_fields || !is_inside {
+    if reading.may_drop_fields || !(is_inside || is_direct) {
         return Some("its build may drop them");
     }
     let inputs = planning.inputs();

@@ -6,6 +6,7 @@
 
 pub mod argocd;
 pub mod client;
+mod deployments;
 pub mod describe;
 pub mod flux;
 pub mod hold;
@@ -17,4 +18,5 @@ pub mod operation;
 pub mod secrets;
 pub mod source;
 
+pub use deployments::{Deployment, deployments};
 pub use once::{Described, describe_marked};

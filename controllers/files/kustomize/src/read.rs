@@ -380,12 +380,16 @@ impl Reader<'_> {
             let key = self.key(entry.key)?;
             let value = self.value(entry.value, place.below(&key, is_list))?;
             match fields.entry(key) {
-                Slot::Vacant(slot) => slot.insert(value),
-                Slot::Occupied(slot) => {
-                    let message = format!("duplicate key {:?} in a mapping", slot.key());
-                    return Err(self.error(at, message));
+                Slot::Vacant(slot) => drop(slot.insert(value)),
+                Slot::Occupied(mut slot) => {
+                    let place = place.below(slot.key(), is_list);
+                    let may_repeat = self.purpose == Purpose::Objects && !self.rewrites;
+                    if !may_repeat || repeat(slot.get_mut(), value, place).is_none() {
+                        let message = format!("duplicate key {:?} in a mapping", slot.key());
+                        return Err(self.error(at, message));
+                    }
                 }
-            };
+            }
         }
         if let Some((at, merged)) = merged {
             let merged = merge_into(&mut fields, merged);
@@ -403,7 +407,7 @@ impl Reader<'_> {
         })
     }
 
-    fn key(&self, key: yaml::Node) -> Result<String, Unreadable> {
+    fn key(&mut self, key: yaml::Node) -> Result<String, Unreadable> {
         let at = key.start;
         match key.kind {
             Kind::Scalar { style, text, .. } => {
@@ -414,6 +418,11 @@ impl Reader<'_> {
                         "kustomize drops a key \"<<\" even in quotes: give it another name";
                     Err(self.error(at, message))
                 } else if is_text {
+                    if let Some(anchor) = key.anchor {
+                        let (supplier, content) =
+                            (self.supplier(at), Content::Scalar(text.as_str().into()));
+                        self.anchors.insert(anchor, Node { supplier, content });
+                    }
                     Ok(text)
                 } else {
                     Err(self.error(
@@ -422,11 +431,31 @@ impl Reader<'_> {
                     ))
                 }
             }
-            Kind::Mapping { .. } | Kind::Sequence { .. } | Kind::Alias { .. } => {
+            Kind::Alias { name, .. } => match self.anchors.get(&name).and_then(Node::as_str) {
+                Some(text) if text != "<<" => Ok(text.to_owned()),
+                _ => Err(self.error(
+                    at,
+                    format!("the key *{name} is not a string: put it in quotes at its anchor"),
+                )),
+            },
+            Kind::Mapping { .. } | Kind::Sequence { .. } => {
                 Err(self.error(at, "a key is not a scalar"))
             }
         }
     }
+}
+
+/// Takes in the value of a repeated key. Kustomize rewrites an object's annotations before it looks for duplicates, so only those
+/// may have any.
+fn repeat(first: &mut Node, next: Node, place: ValuePosition) -> Option<()> {
+    match (place, &mut first.content) {
+        (ValuePosition::Annotations, _) if next.is_null() => {}
+        (ValuePosition::Annotations, Content::Mapping(fields)) => merge_into(fields, next)?,
+        (ValuePosition::Annotations, Content::Scalar(Value::Null))
+        | (ValuePosition::Annotation, _) => *first = next,
+        _ => return None,
+    }
+    Some(())
 }
 
 /// Converts a value for its position: an annotation value becomes a string.

@@ -9,6 +9,8 @@ use sha2::{Digest, Sha256, Sha512};
 use crate::age_keys::{Identities, Unwrap, unwrap};
 use crate::ciphertext::{DataKey, decrypt, is_ciphertext, is_comment};
 use crate::fingerprint::{self, Covered, FingerprintKey, FingerprintMatch};
+use crate::key_service::{FileKey, KeyRequest};
+use crate::keys::entries;
 use crate::metadata::{BLOCK, Metadata, MetadataError};
 use crate::plaintext::{Plaintext, same};
 use crate::reader::{Anchors, SyntaxError, read};
@@ -75,9 +77,6 @@ impl ReadError {
             Self::Metadata(MetadataError::Missing | MetadataError::Field { .. }) => {
                 "encrypt the file with sops, or restore it from the history"
             }
-            Self::Metadata(MetadataError::OtherKeeper { .. } | MetadataError::Shamir) => {
-                "encrypt the file again with sops, for age recipients in one key group"
-            }
             Self::Metadata(MetadataError::Rule(rule)) => rule.remedy(),
         }
     }
@@ -131,6 +130,24 @@ impl EncryptedDocument {
             Unwrap::Broken => OpenError::KeyDamaged,
         })?;
         self.open_with(key)
+    }
+
+    /// Names a key type of the document other than age.
+    pub fn other_key_type(&self) -> Option<&'static str> {
+        self.metadata.other_type
+    }
+
+    /// Returns the request for the document's data key.
+    pub fn key_request(&self) -> KeyRequest {
+        KeyRequest::Unwrap(entries(&self.metadata.fields))
+    }
+
+    /// Like [`open`](Self::open), with the answer to [`key_request`](Self::key_request).
+    ///
+    /// # Errors
+    /// Returns the part that is damaged.
+    pub fn open_with_key(&self, answer: FileKey) -> Result<OpenDocument<'_>, OpenError> {
+        self.open_with(answer.key)
     }
 
     pub(crate) fn open_with(&self, key: DataKey) -> Result<OpenDocument<'_>, OpenError> {

@@ -3,16 +3,19 @@
 //! Every path ends in [`Encryptor::finish`], which formats the encrypted tree, computes the MAC in the resulting
 //! key order, and verifies the final text by parsing and decrypting it.
 
+use std::collections::BTreeSet;
+
 use model::{Millis, ResourceId};
 use serde_json::{Map, Value};
 
-use crate::age_keys::{InvalidRecipient, Recipient, wrap};
+use crate::age_keys::{InvalidRecipient, Recipient};
 use crate::ciphertext::{DataKey, encrypt};
 use crate::comments;
 use crate::document::{Encrypted, EncryptedDocument, OpenDocument};
 use crate::encrypted_bytes::EncryptedBytes;
 use crate::encryption::{Encryption, OutOfRange};
 use crate::fingerprint::{self, Covered, FingerprintKey};
+use crate::key_service::FileKey;
 use crate::layout::Layout;
 use crate::metadata::{BLOCK, Metadata};
 use crate::plaintext::same_objects;
@@ -43,6 +46,9 @@ pub enum EncryptError {
     /// The file has an unsupported recipient, and without a private key it needs a new data key for all recipients.
     #[error(transparent)]
     Recipient(#[from] InvalidRecipient),
+    /// A new data key would lock out the file's other keys.
+    #[error("the file is encrypted with {0}, and no available age key opens it")]
+    OtherKeys(&'static str),
     /// There are no recipients.
     #[error("there is no recipient to encrypt for")]
     NoRecipients,
@@ -65,6 +71,9 @@ impl EncryptError {
             Self::Recipient(_) => {
                 "replace the recipient, or give the target a private key that decrypts the file"
             }
+            Self::OtherKeys(_) => {
+                "give the target a private age key that opens the file alone, or use `kubectl reverser pull` or `plan --sops`"
+            }
             Self::NoRecipients => "give the target a recipient in spec.encryption",
             Self::Number { .. } => "write the number as a string",
             Self::NotExpressible => "write the file once with sops itself",
@@ -83,16 +92,36 @@ impl Encryptor<'_> {
         object: &Map<String, Value>,
         creation: &Creation,
     ) -> Result<EncryptedBytes, EncryptError> {
-        let mut rule = Rule::for_object(&id.type_id, object)?;
-        rule.mac_only_encrypted = creation.mac_only_encrypted;
-        rule.check(&id.type_id, object)?;
-        let recipients = creation.recipients.iter();
-        if recipients.len() == 0 {
+        let key = self.new_key(&creation.recipients)?;
+        self.new_document_for(id, object, key, creation.mac_only_encrypted)
+    }
+
+    /// Makes a data key for age recipients.
+    ///
+    /// # Errors
+    /// Fails if there are none.
+    pub fn new_key(&mut self, recipients: &BTreeSet<Recipient>) -> Result<FileKey, EncryptError> {
+        if recipients.is_empty() {
             return Err(EncryptError::NoRecipients);
         }
-        let key = DataKey::generate(self.random);
-        let keys = recipients.map(|recipient| wrap(&key, recipient)).collect();
-        let metadata = Metadata::new(keys, rule, self.now);
+        Ok(FileKey::generate(self.random, recipients))
+    }
+
+    /// Like [`new_document`](Self::new_document), with a given data key.
+    ///
+    /// # Errors
+    /// Fails if the object cannot be encrypted. The error contains none of its values.
+    pub fn new_document_for(
+        &mut self,
+        id: &ResourceId,
+        object: &Map<String, Value>,
+        FileKey { key, entries }: FileKey,
+        mac_only_encrypted: bool,
+    ) -> Result<EncryptedBytes, EncryptError> {
+        let mut rule = Rule::for_object(&id.type_id, object)?;
+        rule.mac_only_encrypted = mac_only_encrypted;
+        rule.check(&id.type_id, object)?;
+        let metadata = Metadata::new(entries, rule, self.now);
         let unproved = self.encrypt(id, object, metadata, key, Vec::new())?;
         self.finish(unproved, None)
     }
@@ -132,11 +161,15 @@ impl Encryptor<'_> {
         object: &Map<String, Value>,
     ) -> Result<EncryptedBytes, EncryptError> {
         document.metadata.rule.check(&id.type_id, object)?;
+        if let Some(other) = document.other_key_type() {
+            return Err(EncryptError::OtherKeys(other));
+        }
         let recipients = document
             .recipients()
             .map(str::parse)
             .collect::<Result<Vec<Recipient>, _>>()?;
-        self.rewrite_for(id, document, object, &recipients)
+        let key = FileKey::generate(self.random, &recipients);
+        self.rewrite_for(id, document, object, key)
     }
 
     /// Like [`rewrite`](Self::rewrite), for other recipients. The new data key keeps a removed recipient from reading
@@ -149,9 +182,9 @@ impl Encryptor<'_> {
         id: &ResourceId,
         document: &EncryptedDocument,
         object: &Map<String, Value>,
-        recipients: &[Recipient],
+        key: FileKey,
     ) -> Result<EncryptedBytes, EncryptError> {
-        let unproved = self.encrypt_for(id, document, object, recipients)?;
+        let unproved = self.encrypt_for(id, document, object, key)?;
         self.finish(unproved, Some(&without_encrypted_comments(&document.text)))
     }
 
@@ -164,9 +197,9 @@ impl Encryptor<'_> {
         id: &ResourceId,
         open: &OpenDocument<'_>,
         object: &Map<String, Value>,
-        recipients: &[Recipient],
+        key: FileKey,
     ) -> Result<EncryptedBytes, EncryptError> {
-        let mut unproved = self.encrypt_for(id, open.document, object, recipients)?;
+        let mut unproved = self.encrypt_for(id, open.document, object, key)?;
         let text = comments::for_key(open, &unproved.key, self.random);
         comments::restore_items(&text, &mut unproved.values);
         self.finish(unproved, Some(&text))
@@ -177,19 +210,12 @@ impl Encryptor<'_> {
         id: &'o ResourceId,
         document: &EncryptedDocument,
         object: &'o Map<String, Value>,
-        recipients: &[Recipient],
+        FileKey { key, entries }: FileKey,
     ) -> Result<Unproved<'o>, EncryptError> {
-        if recipients.is_empty() {
-            return Err(EncryptError::NoRecipients);
-        }
         let mut metadata = document.metadata.clone();
         metadata.rule.check(&id.type_id, object)?;
         metadata.touch(self.now);
-        let key = DataKey::generate(self.random);
-        metadata.keys = recipients
-            .iter()
-            .map(|recipient| wrap(&key, recipient))
-            .collect();
+        metadata.set_entries(entries);
         self.encrypt(id, object, metadata, key, Vec::new())
     }
 

@@ -1,4 +1,4 @@
-//! Reads and writes SOPS files with age recipients, without the `sops` program.
+//! Reads and writes SOPS files. Only keys other than age need the `sops` program, which the caller runs.
 //!
 //! Only this crate can create [`EncryptedBytes`]. It is pure: time and randomness are arguments. The caller's
 //! [`Layout`] formats the YAML and sees only encrypted values; the result is verified here.
@@ -6,7 +6,7 @@
 //! Start with [`document`] (parse and decrypt) and [`encrypt`] (create and update). They use:
 //!
 //! - `encryption`, `rule`, `metadata` and `ciphertext` for the SOPS format;
-//! - [`age_keys`] and [`sops_config`] for recipients;
+//! - [`age_keys`] and [`sops_config`] for recipients, `keys` and [`key_service`] for the other key types;
 //! - [`fingerprint`] to detect changes without a private key;
 //! - `reader`, `tree`, `scalar` and `timestamp` to read YAML as sops does.
 //!
@@ -21,6 +21,8 @@ mod encrypted_bytes;
 mod encryption;
 pub mod fingerprint;
 mod journal_key;
+pub mod key_service;
+mod keys;
 mod layout;
 mod metadata;
 mod plaintext;
@@ -38,6 +40,7 @@ pub use encrypt::{EncryptError, Encryptor};
 pub use encrypted_bytes::EncryptedBytes;
 pub use fingerprint::{FingerprintKey, FingerprintMatch};
 pub use journal_key::JournalKey;
+pub use keys::{is_age_name, key_names};
 pub use layout::Layout;
 pub use metadata::MetadataError;
 pub use plaintext::Plaintext;

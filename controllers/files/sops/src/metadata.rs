@@ -1,8 +1,9 @@
 //! The `sops` block of a document.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::age_keys::WrappedKey;
+use crate::keys::{groups, is_entry, other_type};
 use crate::rule::{Rule, RuleError};
 use crate::timestamp;
 
@@ -13,17 +14,7 @@ pub(crate) const BLOCK: &str = "sops";
 pub(crate) const FINGERPRINT: &str = "gitops_reverser";
 
 /// The release of sops whose format a new block states.
-const FORMAT_VERSION: &str = "3.13.3";
-
-/// The fields and display names of the unsupported key providers.
-pub(crate) const OTHER_KEEPERS: [(&str, &str); 6] = [
-    ("kms", "AWS KMS"),
-    ("gcp_kms", "Google Cloud KMS"),
-    ("hckms", "Huawei Cloud KMS"),
-    ("azure_kv", "Azure Key Vault"),
-    ("hc_vault", "HashiCorp Vault"),
-    ("pgp", "PGP"),
-];
+pub(crate) const FORMAT_VERSION: &str = "3.13.3";
 
 /// A block that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -37,15 +28,6 @@ pub enum MetadataError {
         /// The field.
         field: &'static str,
     },
-    /// The data key uses a provider other than age.
-    #[error("the file is encrypted with {keeper}, and only age is supported")]
-    OtherKeeper {
-        /// The name of the provider.
-        keeper: &'static str,
-    },
-    /// The data key is split between several groups of keys.
-    #[error("the data key is split between key groups (Shamir), which is not supported")]
-    Shamir,
     /// The encryption rule is invalid or unsupported.
     #[error(transparent)]
     Rule(#[from] RuleError),
@@ -54,8 +36,11 @@ pub enum MetadataError {
 /// A parsed `sops` block.
 #[derive(Clone)]
 pub(crate) struct Metadata {
-    fields: Map<String, Value>,
+    pub(crate) fields: Map<String, Value>,
+    /// The age entries that the block was read with.
     pub(crate) keys: Vec<WrappedKey>,
+    /// What else it was read with.
+    pub(crate) other_type: Option<&'static str>,
     pub(crate) rule: Rule,
     pub(crate) mac: String,
     /// The time of the last change as sops authenticates it.
@@ -65,9 +50,9 @@ pub(crate) struct Metadata {
 
 impl Metadata {
     /// Makes the block of a new document. What depends on the content is set later.
-    pub(crate) fn new(keys: Vec<WrappedKey>, rule: Rule, now: model::Millis) -> Self {
+    pub(crate) fn new(entries: Map<String, Value>, rule: Rule, now: model::Millis) -> Self {
         let (field, value) = rule.field();
-        let mut fields = Map::new();
+        let mut fields = entries;
         fields.insert(field.to_owned(), Value::String(value));
         if rule.mac_only_encrypted {
             fields.insert("mac_only_encrypted".to_owned(), Value::Bool(true));
@@ -75,7 +60,8 @@ impl Metadata {
         fields.insert("version".to_owned(), Value::from(FORMAT_VERSION));
         Self {
             fields,
-            keys,
+            keys: Vec::new(),
+            other_type: None,
             rule,
             mac: String::new(),
             last_modified: timestamp::format(now),
@@ -91,22 +77,18 @@ impl Metadata {
         let Value::Object(fields) = block else {
             return Err(MetadataError::Field { field: "" });
         };
-        for (field, keeper) in OTHER_KEEPERS {
-            if fields.get(field).is_some_and(says_something) {
-                return Err(MetadataError::OtherKeeper { keeper });
-            }
-        }
-        let threshold = fields.get("shamir_threshold").and_then(Value::as_i64);
-        if fields.get("key_groups").is_some_and(says_something) || threshold.is_some_and(|n| n > 1)
-        {
-            return Err(MetadataError::Shamir);
+        let groups = groups(block).map_err(|field| MetadataError::Field { field })?;
+        let (keys, other_type) = (read_keys(fields)?, other_type(&groups));
+        if keys.is_empty() && other_type.is_none() {
+            return Err(MetadataError::Field { field: "age" });
         }
         let text = |field| {
             let text = fields.get(field).and_then(Value::as_str);
             text.ok_or(MetadataError::Field { field })
         };
         Ok(Self {
-            keys: read_keys(fields)?,
+            keys,
+            other_type,
             rule: Rule::of_file(fields)?,
             mac: text("mac")?.to_owned(),
             last_modified: timestamp::whole_seconds(text("lastmodified")?).ok_or(
@@ -125,12 +107,6 @@ impl Metadata {
     /// Returns the block as it goes into a document.
     pub(crate) fn block(&self) -> Value {
         let mut fields = self.fields.clone();
-        let keys = self
-            .keys
-            .iter()
-            .map(|key| json!({"recipient": key.recipient, "enc": key.encrypted}))
-            .collect();
-        fields.insert("age".to_owned(), keys);
         fields.insert("mac".to_owned(), Value::from(self.mac.as_str()));
         fields.insert(
             "lastmodified".to_owned(),
@@ -147,6 +123,12 @@ impl Metadata {
         Value::Object(fields)
     }
 
+    /// Replaces the entries of the data key.
+    pub(crate) fn set_entries(&mut self, entries: Map<String, Value>) {
+        self.fields.retain(|field, value| !is_entry(field, value));
+        self.fields.extend(entries);
+    }
+
     /// Notes that the document changes at this time.
     pub(crate) fn touch(&mut self, now: model::Millis) {
         self.last_modified = timestamp::format(now);
@@ -155,14 +137,12 @@ impl Metadata {
     }
 }
 
-fn read_keys(fields: &Map<String, Value>) -> Result<Vec<WrappedKey>, MetadataError> {
+pub(crate) fn read_keys(fields: &Map<String, Value>) -> Result<Vec<WrappedKey>, MetadataError> {
     let wrong = || MetadataError::Field { field: "age" };
     let listed = fields.get("age").and_then(Value::as_array);
-    let keys = listed.ok_or_else(wrong)?;
-    if keys.is_empty() {
-        return Err(wrong());
-    }
-    keys.iter()
+    listed
+        .into_iter()
+        .flatten()
         .map(|key| {
             let text = |field| key.get(field).and_then(Value::as_str).map(str::to_owned);
             Ok(WrappedKey {
@@ -186,6 +166,8 @@ pub(crate) fn says_something(value: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn block(extra: Value) -> Value {
@@ -209,27 +191,11 @@ mod tests {
     }
 
     #[test]
-    fn an_unsupported_or_malformed_sops_block_is_rejected() {
+    fn a_malformed_sops_block_is_rejected() {
         for (extra, message) in [
             (
-                json!({"kms": [{"arn": "x"}]}),
-                "the file is encrypted with AWS KMS, and only age is supported",
-            ),
-            (
-                json!({"pgp": [{"fp": "x"}]}),
-                "the file is encrypted with PGP, and only age is supported",
-            ),
-            (
                 json!({"hc_vault": [{}]}),
-                "the file is encrypted with HashiCorp Vault, and only age is supported",
-            ),
-            (
-                json!({"key_groups": [{}, {}]}),
-                "the data key is split between key groups (Shamir), which is not supported",
-            ),
-            (
-                json!({"shamir_threshold": 2}),
-                "the data key is split between key groups (Shamir), which is not supported",
+                "sops.hc_vault is missing or is not in the format that sops writes",
             ),
             (
                 json!({"age": []}),

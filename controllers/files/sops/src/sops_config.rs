@@ -10,7 +10,7 @@ use regex::Regex;
 use serde_json::Value;
 
 use crate::age_keys::{InvalidRecipient, Recipient};
-use crate::metadata::says_something;
+use crate::keys::{AGE, groups, is_age_name, key_names, other_type};
 use crate::reader::{Anchors, SyntaxError, read};
 
 /// The name of the configuration file.
@@ -23,6 +23,8 @@ pub struct Creation {
     pub recipients: BTreeSet<Recipient>,
     /// Whether the message authentication code covers encrypted values only.
     pub mac_only_encrypted: bool,
+    /// The rule without its pattern, if it has keys that need the `sops` program.
+    pub rule_for_sops: Option<Value>,
 }
 
 impl Creation {
@@ -31,6 +33,7 @@ impl Creation {
         Self {
             recipients,
             mac_only_encrypted: false,
+            rule_for_sops: None,
         }
     }
 }
@@ -70,8 +73,8 @@ pub enum ConfigError {
         /// The field.
         field: &'static str,
     },
-    /// The rule asks for keys that are not supported.
-    #[error("{path}: creation rule {rule} encrypts with {keeper}, and only age is supported")]
+    /// The rule has keys that need the `sops` program.
+    #[error("{path}: creation rule {rule} encrypts with {keeper}, which needs the sops program")]
     OtherKeeper {
         /// The path of the configuration file.
         path: RepoPath,
@@ -79,16 +82,6 @@ pub enum ConfigError {
         rule: usize,
         /// The name of the key provider.
         keeper: &'static str,
-    },
-    /// The rule splits the data key.
-    #[error(
-        "{path}: creation rule {rule} splits the data key between key groups (Shamir), which is not supported"
-    )]
-    Shamir {
-        /// The path of the configuration file.
-        path: RepoPath,
-        /// The number of the rule, counted from 1.
-        rule: usize,
     },
     /// A recipient of the rule cannot be used.
     #[error("{path}: creation rule {rule}: {source}")]
@@ -120,7 +113,6 @@ impl ConfigError {
             | Self::Rules { path }
             | Self::Form { path, .. }
             | Self::OtherKeeper { path, .. }
-            | Self::Shamir { path, .. }
             | Self::Recipient { path, .. }
             | Self::LacksRecipient { path, .. } => path,
         }
@@ -130,7 +122,10 @@ impl ConfigError {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Syntax { .. } | Self::Rules { .. } | Self::Form { .. } => "repair the file",
-            Self::OtherKeeper { .. } | Self::Shamir { .. } | Self::Recipient { .. } => {
+            Self::OtherKeeper { .. } => {
+                "install sops and use `kubectl reverser pull` or `plan --sops`, or add an age rule before it"
+            }
+            Self::Recipient { .. } => {
                 "add a rule before it that matches the document and names X25519 recipients in one key group"
             }
             Self::LacksRecipient { .. } => {
@@ -139,19 +134,6 @@ impl ConfigError {
         }
     }
 }
-
-/// Other keepers of data keys, as the fields of a rule or of a key group name them.
-const OTHER_KEEPERS: [(&str, &str); 9] = [
-    ("kms", "AWS KMS"),
-    ("gcp_kms", "Google Cloud KMS"),
-    ("hckms", "Huawei Cloud KMS"),
-    ("azure_keyvault", "Azure Key Vault"),
-    ("azure_kv", "Azure Key Vault"),
-    ("hc_vault", "HashiCorp Vault"),
-    ("hc_vault_transit_uri", "HashiCorp Vault"),
-    ("vault", "HashiCorp Vault"),
-    ("pgp", "PGP"),
-];
 
 impl SopsConfig {
     /// Parses the configuration at this path. It applies to its directory and below, unless a nearer one exists.
@@ -184,6 +166,7 @@ impl SopsConfig {
         &self,
         document: &RepoPath,
         target: &BTreeSet<Recipient>,
+        has_sops: bool,
     ) -> Result<Creation, ConfigError> {
         let Some((index, rule)) = self.first_match(document)? else {
             return Ok(Creation::for_recipients(target.clone()));
@@ -192,18 +175,35 @@ impl SopsConfig {
             return Ok(Creation::for_recipients(target.clone()));
         }
         let number = index + 1;
-        let recipients = self.recipients(number, rule)?;
-        if let Some(missing) = target.difference(&recipients).next() {
+        let creation = self.follow(number, rule, has_sops)?;
+        if let Some(missing) = target.difference(&creation.recipients).next() {
             return Err(ConfigError::LacksRecipient {
                 path: self.path.clone(),
                 rule: number,
                 recipient: missing.clone(),
             });
         }
-        Ok(Creation {
-            recipients,
-            mac_only_encrypted: rule.get("mac_only_encrypted") == Some(&Value::Bool(true)),
-        })
+        Ok(creation)
+    }
+
+    /// Returns the [`key_names`] that a file with the keys `current` should have, or `None` if no rule that can be
+    /// followed names any. Our own file says nothing about a file with other keys than age.
+    pub fn expected_keys(
+        &self,
+        document: &RepoPath,
+        current: &BTreeSet<String>,
+        target: &BTreeSet<Recipient>,
+        has_sops: bool,
+    ) -> Option<BTreeSet<String>> {
+        let (index, rule) = self.first_match(document).ok()??;
+        let names: BTreeSet<String> = if self.ours {
+            let is_age = current.iter().all(|it| is_age_name(it));
+            is_age.then(|| target.iter().map(ToString::to_string).collect())?
+        } else {
+            self.follow(index + 1, rule, has_sops).ok()?;
+            key_names(rule)
+        };
+        (!names.is_empty()).then_some(names)
     }
 
     /// Returns the recipients that the matching creation rule names for a document, or `None` if no rule matches. Our
@@ -219,7 +219,7 @@ impl SopsConfig {
         match self.first_match(document)? {
             None => Ok(None),
             Some(_) if self.ours => Ok(Some(target.clone())),
-            Some((index, rule)) => self.recipients(index + 1, rule).map(Some),
+            Some((index, rule)) => Ok(Some(self.follow(index + 1, rule, false)?.recipients)),
         }
     }
 
@@ -257,68 +257,40 @@ impl SopsConfig {
         Ok(None)
     }
 
-    fn recipients(&self, number: usize, rule: &Value) -> Result<BTreeSet<Recipient>, ConfigError> {
-        let groups = rule.get("key_groups").and_then(Value::as_array);
-        let texts = match groups.map(Vec::as_slice) {
-            None | Some([]) => self.keys(number, rule)?,
-            Some([group]) => self.group(number, group)?,
-            Some(_) => {
-                return Err(ConfigError::Shamir {
-                    path: self.path.clone(),
-                    rule: number,
-                });
-            }
-        };
-        texts
-            .iter()
-            .map(|text| {
-                Recipient::from_str(text).map_err(|source| ConfigError::Recipient {
-                    path: self.path.clone(),
-                    rule: number,
-                    source,
-                })
-            })
-            .collect()
-    }
-
-    /// Reads a key group, with those merged into it.
-    fn group(&self, number: usize, group: &Value) -> Result<Vec<String>, ConfigError> {
-        let mut texts = Vec::new();
-        if let Some(merged) = group.get("merge").and_then(Value::as_array) {
-            for group in merged {
-                texts.extend(self.group(number, group)?);
+    fn follow(&self, number: usize, rule: &Value, has_sops: bool) -> Result<Creation, ConfigError> {
+        let groups = groups(rule).map_err(|field| self.form(number, field))?;
+        let (path, mut other) = (self.path.clone(), other_type(&groups));
+        let mut recipients = BTreeSet::new();
+        for (_, name) in groups.iter().flatten().filter(|key| key.0 == AGE) {
+            match Recipient::from_str(name) {
+                Ok(recipient) => drop(recipients.insert(recipient)),
+                Err(InvalidRecipient::Unsupported { .. }) => {
+                    other = other.or(Some("an SSH, plugin or post-quantum key"))
+                }
+                Err(source) => {
+                    return Err(ConfigError::Recipient {
+                        path,
+                        rule: number,
+                        source,
+                    });
+                }
             }
         }
-        texts.extend(self.keys(number, group)?);
-        Ok(texts)
-    }
-
-    /// Reads the age keys of a rule or a group: a list, or a text with commas.
-    fn keys(&self, number: usize, holder: &Value) -> Result<Vec<String>, ConfigError> {
-        for (field, keeper) in OTHER_KEEPERS {
-            if holder.get(field).is_some_and(says_something) {
-                return Err(ConfigError::OtherKeeper {
-                    path: self.path.clone(),
-                    rule: number,
-                    keeper,
-                });
-            }
+        if let Some(keeper) = other.filter(|_| !has_sops) {
+            return Err(ConfigError::OtherKeeper {
+                path,
+                rule: number,
+                keeper,
+            });
         }
-        let wrong = || self.form(number, "age");
-        let listed: Vec<&str> = match holder.get("age") {
-            None | Some(Value::Null) => Vec::new(),
-            Some(Value::String(text)) => vec![text],
-            Some(Value::Array(items)) => items
-                .iter()
-                .map(|item| item.as_str().ok_or_else(wrong))
-                .collect::<Result<_, _>>()?,
-            Some(_) => return Err(wrong()),
-        };
-        let parts = listed.into_iter().flat_map(|text| text.split(','));
-        Ok(parts
-            .map(|part| part.trim().to_owned())
-            .filter(|part| !part.is_empty())
-            .collect())
+        Ok(Creation {
+            recipients,
+            mac_only_encrypted: rule["mac_only_encrypted"] == true,
+            rule_for_sops: other.and(rule.as_object()).cloned().map(|mut rule| {
+                rule.remove("path_regex");
+                Value::Object(rule)
+            }),
+        })
     }
 
     fn form(&self, rule: usize, field: &'static str) -> ConfigError {

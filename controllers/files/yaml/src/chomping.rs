@@ -38,3 +38,12 @@ fn last_block(node: &Node) -> Option<&Node> {
         Kind::Scalar { .. } | Kind::Alias { .. } => None,
     }
 }
+
+/// Whether the blank last line of a block scalar is part of its value. Returns `None` if no line shows the indentation.
+pub(crate) fn keeps_blank_end(block: &str, value: &str) -> Option<bool> {
+    let indentation = |text: &str| text.lines().find_map(|line| line.find(|c| c != ' '));
+    let (header, lines) = block.split_once('\n')?;
+    let indent = indentation(lines)?.checked_sub(indentation(value)?)?;
+    let indicators = header.split([' ', '\t', '#']).next()?;
+    Some(indicators.contains('+') || lines.lines().next_back()?.len() > indent)
+}

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
+use super::chomping::keeps_blank_end;
 use super::event::{Event, Events, LibyamlEvents, Lines, Properties, Style, SyntaxError, line_of};
 use super::extent::{block_scalar_end, properties_end};
 use super::scalar::{Meaning, format_float_key, resolve};
@@ -272,12 +273,16 @@ impl<E: Events> Builder<'_, E> {
         }
         let body = self.text.trim_end_matches(['\n', '\r']);
         let last_line = body.rsplit('\n').next().unwrap_or_default();
-        if last_line.trim().is_empty() || body.len() < start {
+        let is_padded = match body.get(start..) {
+            Some(block) if last_line.trim().is_empty() => keeps_blank_end(block, text),
+            block => block.map(|_| true),
+        };
+        let Some(is_padded) = is_padded else {
             return Err(self.error(
                 self.text.len(),
                 "it ends in a blank line without a line break",
             ));
-        }
+        };
         // The parser treats a lone carriage return as a line break; our line helpers do not.
         if body
             .get(start..)
@@ -288,7 +293,7 @@ impl<E: Events> Builder<'_, E> {
                 "it ends in a block scalar with a carriage return and no line break",
             ));
         }
-        if line_end(self.text, start) < body.len() && text.ends_with('\n') {
+        if is_padded && line_end(self.text, start) < body.len() && text.ends_with('\n') {
             text.pop();
         }
         Ok(())
@@ -427,7 +432,7 @@ impl<E: Events> Builder<'_, E> {
         let braced = flow && self.text[start..].starts_with('{');
         let has_alias = entries
             .iter()
-            .any(|entry| entry.merge || entry.value.has_alias);
+            .any(|entry| entry.merge || entry.key.has_alias || entry.value.has_alias);
         let node = Node {
             start,
             end: if braced { end } else { last },
@@ -476,13 +481,21 @@ impl<E: Events> Builder<'_, E> {
 
     /// Returns the key as Kubernetes reads it, where that is not its text, and whether it merges.
     fn key_name(&mut self, key: &Node) -> (Option<String>, bool) {
-        let Kind::Scalar { style, text, value } = &key.kind else {
-            self.problem(ProblemKind::ComplexKey, key.start);
-            return (None, false);
+        let value = match &key.kind {
+            Kind::Scalar {
+                style: Style::Plain,
+                text,
+                ..
+            } if text == "<<" && !key.tagged => return (None, true),
+            Kind::Scalar { value, .. } => value.as_ref(),
+            Kind::Alias { target, .. } if !target.is_array() && !target.is_object() => {
+                Some(&**target)
+            }
+            Kind::Alias { .. } | Kind::Mapping { .. } | Kind::Sequence { .. } => {
+                self.problem(ProblemKind::ComplexKey, key.start);
+                return (None, false);
+            }
         };
-        if *style == Style::Plain && text == "<<" && !key.tagged {
-            return (None, true);
-        }
         let name = match value {
             None => return (None, false),
             Some(Value::String(text)) => text.clone(),

@@ -226,7 +226,7 @@ impl<'a> Differ<'a> {
         }
         self.delete_entries(entries, &kept);
         for key in added {
-            let at = self.insertion_point(entries, &kept, key, position.order)?;
+            let at = self.insertion_point(entries, &kept, key, position)?;
             let text = self
                 .writer
                 .entry(key, &wanted[key], column, position.order.below(key));
@@ -244,6 +244,14 @@ impl<'a> Differ<'a> {
         flow: bool,
         mapping: NodePosition,
     ) -> Result<(), Uneditable> {
+        self.keep_anchors(&entry.key);
+        if let Kind::Alias { name, target } = &entry.key.kind
+            && self.anchors.get(name).and_then(Option::as_ref) != Some(&**target)
+        {
+            // The key must not follow its anchor to another value.
+            let key = self.writer.flow(&entry.name().into(), false);
+            self.splice(entry.key.start..entry.key.end, key);
+        }
         let Some(after) = entry.colon else {
             if !entry.value.equals(value) {
                 let text = self.writer.flow(value, false);
@@ -327,8 +335,9 @@ impl<'a> Differ<'a> {
         entries: &[Entry],
         kept: &[bool],
         key: &str,
-        order: KeyOrder,
+        position: NodePosition,
     ) -> Result<usize, Uneditable> {
+        let order = position.order;
         let own: Vec<&Entry> = entries.iter().filter(|entry| !entry.merge).collect();
         let sorted = |order: KeyOrder| {
             own.windows(2)
@@ -352,6 +361,15 @@ impl<'a> Differ<'a> {
         });
         if before.is_none() && order == Some(KeyOrder::Kustomization) && entries[0].start() == 0 {
             return Ok(0);
+        }
+        // People write the count first; behind the template it would look like a part of it.
+        if before.is_none()
+            && key == "replicas"
+            && position.depth > 0
+            && starts_line(self.text, entries[0].start())
+            && own.iter().any(|entry| entry.name() == "template")
+        {
+            return Ok(next_line(self.text, position.after));
         }
         let entry = before
             .or_else(|| kept_entries().next_back())

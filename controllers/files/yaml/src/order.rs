@@ -144,6 +144,14 @@ mod tests {
     }
 
     #[test]
+    fn a_new_replica_count_goes_above_the_template_and_its_comment() {
+        let wanted = json!({"spec": {"replicas": 2, "selector": 1, "template": 1}});
+        let rest = "  # Pods\n  template: 1\n  selector: 1\n";
+        let edited = edit(&format!("spec:\n{rest}"), &[(0, &wanted)]);
+        assert_eq!(edited.unwrap(), format!("spec:\n  replicas: 2\n{rest}"));
+    }
+
+    #[test]
     fn a_new_list_item_starts_with_its_name_or_kind() {
         let items =
             json!({"list": [{"args": "a", "image": "i", "name": "b"}, {"kind": "k", "name": "c"}]});

@@ -35,6 +35,7 @@ pub fn encryption(keys: Keys) -> Option<Encryption> {
         recipients: BTreeSet::from([key().recipient()]),
         identities: Arc::new(identities),
         fingerprint_key: (keys == Keys::Fingerprint).then(fingerprint_key).flatten(),
+        key_service: None,
     })
 }
 

@@ -53,7 +53,7 @@ impl Team<'_> {
         self.terminal.run("cat steps")
     }
 
-    /// Runs the two commands in the last comment, and waits for the change on the branch.
+    /// Runs the commands in the last comment, and waits for the change on the branch.
     fn review_and_resume(
         &self,
         steps: &str,
@@ -67,15 +67,12 @@ impl Team<'_> {
                 .find(|line| line.contains(words))
                 .with_context(|| steps.to_owned())
         };
-        let review = command("get pp")?;
-        wait::until_ok("a preview", wait::GENEROUS, || {
-            let previews = self.terminal.run(review)?;
-            ensure!(
-                previews.contains(&format!("{}/web", self.namespace)),
-                "{previews}"
-            );
-            Ok(())
-        })?;
+        self.terminal.run(command("wait gittarget")?)?;
+        let previews = self.terminal.run(command("get pp")?)?;
+        ensure!(
+            previews.contains(&format!("{}/web", self.namespace)),
+            "{previews}"
+        );
         self.terminal.run(command("suspend")?)?;
         wait::until_ok("the first commit", wait::GENEROUS, || {
             repository

@@ -64,6 +64,7 @@ mod ssh;
 mod status;
 mod stored_formats;
 mod suite_node;
+mod suite_sops;
 mod tutorial;
 mod two_operators;
 mod unreachable_api;

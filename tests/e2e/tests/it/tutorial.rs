@@ -56,7 +56,7 @@ fn the_tutorial_leads_to_an_attributed_commit() {
         ..EnvOptions::default()
     };
     let mut env = TestEnv::prepare(&options, ControlPlane::start().unwrap()).unwrap();
-    // The page upgrades a release, so Helm adopts the objects that are already installed.
+    // The test upgrades a release, so Helm adopts the objects that are already installed.
     let (admin, release) = (env.control_plane.admin(), Release::default());
     let values = chart::outside_the_cluster(env.api_port);
     // Without a kubelet, the Job that upgrades the CRDs would never end.
@@ -76,4 +76,10 @@ fn the_tutorial_leads_to_an_attributed_commit() {
     let url = env.git.url(REPOSITORY);
     let followed = follow(&terminal, "administrator", &url, &env.repository);
     followed.unwrap_or_else(|error| panic!("{error:#}\n{}", env.operator().unwrap().log_tail()));
+
+    let upgraded = terminal.run(
+        "helm upgrade gitops-reverser charts/gitops-reverser -n gitops-reverser --reuse-values
+        kubectl get kubeprovider local -n gitops-reverser -o jsonpath={.spec.allowedGitTargets}",
+    );
+    assert!(upgraded.unwrap().contains(r#"["shop"]"#));
 }

@@ -1,4 +1,5 @@
 //! The time of `diff`, beside `kubectl get -o yaml` and `kubectl diff` of the same objects. One object differs.
+//! Then its time and its list requests at the root of many builds.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -14,6 +15,7 @@ use super::folder::{self, Layout};
 use super::{median, program_or_build};
 
 const SIZES: [usize; 1] = [5_000];
+const BUILDS: [usize; 2] = [30, 300];
 const RUNS: usize = 5;
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// A command is stopped after this long, and not repeated once its runs add up to it.
@@ -24,7 +26,62 @@ pub(crate) fn run(sizes: &[usize], program: Option<&Path>) -> Result<()> {
     let sizes = if sizes.is_empty() { &SIZES } else { sizes };
     sizes
         .iter()
-        .try_for_each(|objects| measure(&program, *objects))
+        .try_for_each(|objects| measure(&program, *objects))?;
+    BUILDS
+        .iter()
+        .try_for_each(|builds| measure_root(&program, *builds))
+}
+
+/// Each build is an overlay with its own base. All objects have one type and one namespace.
+fn measure_root(program: &Path, builds: usize) -> Result<()> {
+    let control_plane = ControlPlane::start()?;
+    let admin = control_plane.as_admin()?;
+    admin.run(&["create", "namespace", TEAM])?;
+    let api = Api::start(&admin)?;
+    api.in_parallel(builds, |index| api.create(&folder::object(index)))?;
+    folder::edit(&api, 0, 1)?;
+    let root = testkit::Workbench::new("root")?;
+    for index in 0..builds {
+        root.write(
+            &format!("{index}/base/app.yaml"),
+            folder::object(index).to_string(),
+        )?;
+        root.write(
+            &format!("{index}/base/kustomization.yaml"),
+            "resources: [app.yaml]\n",
+        )?;
+        root.write(
+            &format!("{index}/prod/kustomization.yaml"),
+            "resources: [../base]\n",
+        )?;
+    }
+    let lists = || -> Result<u64> {
+        let parts = [
+            "apiserver_request_total{",
+            r#"resource="configmaps",scope="namespace""#,
+            r#"verb="LIST""#,
+        ];
+        let metrics = admin.run(&["get", "--raw", "/metrics"])?;
+        let lines = metrics
+            .lines()
+            .filter(|line| parts.iter().all(|it| line.contains(it)));
+        Ok(lines
+            .filter_map(|it| it.rsplit(' ').next()?.parse::<u64>().ok())
+            .sum())
+    };
+    let mut diff = Command::new(program);
+    diff.env("KUBECONFIG", control_plane.admin().path())
+        .arg("diff")
+        .arg(root.folder());
+    let before = lists()?;
+    diff.output()?;
+    let requests = lists()? - before;
+    let (taken, method) = time(&mut diff, 1)?;
+    println!(
+        "{builds} builds: {:.2} s ({method}), {requests} list request(s)",
+        taken.as_secs_f64()
+    );
+    Ok(())
 }
 
 fn measure(program: &Path, objects: usize) -> Result<()> {

@@ -60,6 +60,9 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
         GITEA, Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
+    Suite { name: "sops", about: "the commands with PGP, SSH, Vault, AWS KMS and key groups", steps: &[
+        Program("ip", "iproute2"), Program("unshare", "util-linux"), Tests("e2e", "suite_sops::", &[]),
+    ] },
     Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services; prints API requests", steps: &[
         GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
     ] },

@@ -63,7 +63,7 @@ pub(super) fn target(
     folder.set_usage(Usage {
         is_owned: has_documents,
         skips_other_files: has_documents,
-        applied: Vec::new(),
+        ..Usage::default()
     });
     folder.update(tree, &joining).map_err(unread)?;
     let named: BTreeSet<Namespace> = collections(&folder)?

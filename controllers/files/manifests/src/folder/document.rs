@@ -6,6 +6,7 @@ use model::{Namespace, ObjectName, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::digest::Digest;
+use super::open_text::OpenText;
 use super::texts::Texts;
 use crate::folder::TypeCatalog;
 use crate::yaml::Reading;
@@ -34,6 +35,7 @@ pub struct Document {
     pub encrypted: bool,
     /// The line and reason that make it unsafe to edit. It still claims its identity.
     pub problem: Option<(u32, String)>,
+    pub(crate) open_text: Option<OpenText>,
     written: Written,
 }
 
@@ -201,6 +203,7 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
         digest: Digest::of(&reading.value),
         encrypted: is_encrypted(&reading.value),
         problem: reading.problem,
+        open_text: None,
     }))
 }
 

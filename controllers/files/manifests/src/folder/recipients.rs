@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 use sops::sops_config::config_paths;
-use sops::{Recipient, SopsConfig};
+use sops::{Recipient, SopsConfig, is_age_name, key_names};
 
 use super::index::Folder;
 
@@ -14,14 +14,27 @@ use super::index::Folder;
 pub enum RecipientSource {
     /// A creation rule of this `.sops.yaml`. The next write of the file follows it.
     Rule(RepoPath),
+    /// Such a rule with keys that need the `sops` program.
+    SopsRule(RepoPath),
     /// The target, because no usable creation rule matches. A write keeps the recipients of the file.
     Target,
+}
+
+impl RecipientSource {
+    /// Returns the configuration that the next write of the file follows.
+    pub fn followed(&self, has_sops: bool) -> Option<&RepoPath> {
+        match self {
+            Self::Rule(config) => Some(config),
+            Self::SopsRule(config) => has_sops.then_some(config),
+            Self::Target => None,
+        }
+    }
 }
 
 /// The result of comparing recipients, kept so that only changed files are compared again.
 #[derive(Debug, Clone, Default)]
 pub(super) struct RecipientIndex {
-    /// The age recipients of each encrypted file.
+    /// The keys of each encrypted file.
     files: BTreeMap<RepoPath, BTreeSet<String>>,
     unchecked: BTreeSet<RepoPath>,
     stale: BTreeMap<RepoPath, RecipientSource>,
@@ -49,19 +62,9 @@ impl RecipientIndex {
     }
 }
 
-/// Returns the age recipients in the `sops` block of a document.
+/// Names the keys in the `sops` block of a document.
 pub(super) fn recipients_of(document: &Value) -> impl Iterator<Item = String> {
-    let keys = document.pointer("/sops/age").and_then(Value::as_array);
-    let recipients = keys
-        .into_iter()
-        .flatten()
-        .filter_map(|key| key["recipient"].as_str());
-    recipients.map(str::to_owned)
-}
-
-/// Whether the recipients of a file are exactly the expected ones.
-pub(crate) fn same_recipients(file: &BTreeSet<String>, expected: &BTreeSet<Recipient>) -> bool {
-    file.len() == expected.len() && expected.iter().all(|one| file.contains(&one.to_string()))
+    key_names(&document["sops"]).into_iter()
 }
 
 impl Folder {
@@ -85,20 +88,33 @@ impl Folder {
         }
         let mut read: BTreeMap<RepoPath, Option<SopsConfig>> = BTreeMap::new();
         while let Some(path) = index.unchecked.first().cloned() {
-            let mut rule = None;
+            let (current, mut rule) = (&index.files[&path], None);
             let mut nearest = config_paths(&path).into_iter();
             if let Some(at) = nearest.find(|at| tree.files.get(at).is_some()) {
                 if !read.contains_key(&at) {
                     read.insert(at.clone(), read_config(tree, &at)?);
                 }
                 let config = read[&at].as_ref();
-                let named = config.and_then(|config| config.rule_recipients(&path, target).ok()?);
-                rule = named.map(|named| (RecipientSource::Rule(at), named));
+                let named = |has_sops| config?.expected_keys(&path, current, target, has_sops);
+                rule = match named(false) {
+                    Some(named) => Some((RecipientSource::Rule(at), named == *current)),
+                    None => {
+                        named(true).map(|named| (RecipientSource::SopsRule(at), named == *current))
+                    }
+                };
             }
-            let (source, expected) =
-                rule.unwrap_or_else(|| (RecipientSource::Target, target.clone()));
+            let (source, is_current) = rule.unwrap_or_else(|| {
+                let age = current
+                    .iter()
+                    .map(String::as_str)
+                    .filter(|it| is_age_name(it));
+                (
+                    RecipientSource::Target,
+                    target.is_empty() || age.eq(target.iter().map(Recipient::as_str)),
+                )
+            });
             index.unchecked.remove(&path);
-            if same_recipients(&index.files[&path], &expected) {
+            if is_current {
                 index.stale.remove(&path);
             } else {
                 index.stale.insert(path, source);

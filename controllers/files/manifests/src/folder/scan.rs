@@ -8,6 +8,7 @@ use model::{Actor, FileEntry, FolderPath, IssueKind, LARGEST_FILE, Refusal, Repo
 use super::document::{Content, Document, MissingField, NOTED, classify, is_encrypted};
 use super::helm::values_files;
 use super::issue::{folder_issue, with_field};
+use super::open_text::OpenText;
 use super::recipients::recipients_of;
 use super::role::{Part, Role, role};
 use crate::yaml::{self, FieldLines, FieldPath, Reading};
@@ -265,6 +266,14 @@ impl Scan<'_> {
             }
             Ok((scan, seen)) => {
                 *self = scan;
+                if let Some(last) = self
+                    .found
+                    .documents
+                    .last_mut()
+                    .filter(|it| it.index + 1 == seen.count)
+                {
+                    last.open_text = OpenText::find(&text, last.item);
+                }
                 self.finish(seen);
             }
         }

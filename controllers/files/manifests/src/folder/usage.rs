@@ -1,10 +1,10 @@
 //! What follows from who owns and applies a folder: the files that are skipped, and those that are not deployed.
 
 use kustomize::register::governing;
-use model::{FolderPath, IssueKind, Refusal, RefusalCode, RepoPath, ResourceId};
+use model::{FileEntry, FolderPath, IssueKind, Refusal, RefusalCode, RepoPath, ResourceId};
 
 use super::index::{AcceptedFolder, Folder};
-use super::role::Part;
+use super::role::{Part, is_yaml};
 
 /// How a folder is used. The default is a mirror.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct Usage {
     pub is_owned: bool,
     /// Whether charts and files without readable documents are skipped, as opposed to refusing the folder.
     pub skips_other_files: bool,
+    /// Whether symbolic links and submodules that no build reads are skipped too.
+    pub skips_links: bool,
     /// The directories that its appliers build.
     pub applied: Vec<FolderPath>,
 }
@@ -25,7 +27,17 @@ impl Folder {
 
     /// Whether a faulty file is skipped.
     pub(super) fn is_skipped(&self, path: &RepoPath) -> bool {
+        if self.is_link(path) {
+            return self.usage.skips_links && self.builds.part(path) == Part::Alone;
+        }
         self.usage.skips_other_files && self.has_no_manifests(path)
+    }
+
+    fn is_link(&self, path: &RepoPath) -> bool {
+        matches!(
+            self.files.get(path),
+            Some(FileEntry::Symlink | FileEntry::Submodule)
+        )
     }
 
     /// Returns the report about the first skipped file that may hold objects.
@@ -33,9 +45,13 @@ impl Folder {
         let skipped = self.faulty_manifests().filter(|path| self.is_skipped(path));
         let mut issues = skipped.filter_map(|path| {
             let file = &self.scanned[path];
-            file.issues
-                .iter()
-                .find(|it| file.may_hold_objects || it.issue == Some(IssueKind::InvalidYaml))
+            let is_linked_manifest =
+                self.is_link(path) && is_yaml(path.file_name()) && !self.is_governed(path);
+            file.issues.iter().find(|it| {
+                is_linked_manifest
+                    || file.may_hold_objects
+                    || it.issue == Some(IssueKind::InvalidYaml)
+            })
         });
         let mut first = issues.next()?.clone();
         first.code = RefusalCode::UnreadableFile;

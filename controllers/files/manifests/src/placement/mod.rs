@@ -15,6 +15,7 @@ mod builtin;
 mod declared;
 mod guards;
 mod ladder;
+mod neighbours;
 mod parse;
 mod template;
 #[cfg(test)]
@@ -27,6 +28,7 @@ pub use declared::{Placement, Problem};
 pub use guards::{Admission, NewDocuments, Occupant, admit, admit_all};
 pub(crate) use ladder::place_flat;
 pub use ladder::{Placed, RenderRoot, Site};
+pub(crate) use neighbours::Neighbours;
 pub use parse::TemplateError;
 pub use template::{Subject, Template};
 pub use type_key::{InvalidTypeKey, TypeKey};

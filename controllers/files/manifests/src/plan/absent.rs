@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{DesiredObject, FolderPath, ReadError, Refusal, ResourceId};
+use model::{DesiredObject, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::built::{Changes, key};
 use super::outcome::{Decision, FileContent};
@@ -20,7 +20,7 @@ use kustomize::overlay::Overlay;
 use kustomize::remove::{
     Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
-use kustomize::{Render, Rendered};
+use kustomize::{PatchMode, Render, Rendered};
 
 impl Planner<'_, '_> {
     /// Restores objects that our delete patches exclude from builds, and places all other new objects.
@@ -147,6 +147,14 @@ impl Planner<'_, '_> {
         }
     }
 
+    /// Whether an overlay deletes the objects of a file with a patch, because another build of the folder needs them.
+    pub(super) fn is_shared_base(&self, root: &FolderPath, path: &RepoPath) -> bool {
+        let mut others = self.folder.builds().keys().filter(|it| *it != root);
+        self.policy.kustomize.patches == PatchMode::Author
+            && !root.contains(path)
+            && others.any(|other| self.folder.graph().may_change(other, |it| it == path))
+    }
+
     /// Removes built objects that have no document in the folder.
     pub(super) fn take_out(
         &mut self,
@@ -175,7 +183,9 @@ impl Planner<'_, '_> {
                     continue;
                 };
                 let source = render.source(object);
-                let is_own = source.is_some_and(|path| writable.contains(path));
+                let is_own = source.is_some_and(|path| {
+                    writable.contains(path) && !self.is_shared_base(root, path)
+                });
                 match (object.origin.generated, is_own) {
                     // Without its entry, the object of the base would still be built.
                     _ if object.is_merged => by_patch.push((id, object)),
@@ -232,7 +242,7 @@ impl Planner<'_, '_> {
                 .map(|object| {
                     let is_own = render
                         .source(object)
-                        .is_some_and(|it| writable.contains(it));
+                        .is_some_and(|it| writable.contains(it) && !self.is_shared_base(root, it));
                     match is_own && !object.is_merged {
                         true => RemovedObject::Source(object),
                         false => RemovedObject::Patched(object),
@@ -262,7 +272,7 @@ fn take(removed: Removed, objects: &[(&ResourceId, &Rendered)], written: &mut Wr
     }
 }
 
-fn as_contents(files: Changes) -> impl Iterator<Item = (model::RepoPath, FileContent)> {
+fn as_contents(files: Changes) -> impl Iterator<Item = (RepoPath, FileContent)> {
     files.into_iter().map(|(path, bytes)| {
         let content = bytes.map_or(FileContent::Removed, FileContent::Plain);
         (path, content)

@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{DesiredObject, FolderPath, Location, ReadError, Refusal, RepoPath, ResourceId};
+use model::{
+    DesiredObject, FolderPath, IssueKind, Location, ReadError, Refusal, RepoPath, ResourceId,
+};
 use serde_json::Value;
 
 use super::outcome::Decision;
@@ -243,6 +245,27 @@ impl Planner<'_, '_> {
         &mut self,
         ids: &BTreeSet<ResourceId>,
     ) -> Result<Result<Tried, Box<Refusal>>, ReadError> {
+        let folder = &self.policy.folder;
+        let has_overlay = self.build_changes.keys().any(|root| root != folder);
+        match self.try_within(Some(folder), ids)? {
+            // A base that other builds read is overridden, like one outside the folder.
+            Err(refusal)
+                if has_overlay
+                    && ids.len() == 1
+                    && refusal.issue == Some(IssueKind::WriteFanIn) =>
+            {
+                Ok(self.try_within(None, ids)?.or(Err(refusal)))
+            }
+            tried => Ok(tried),
+        }
+    }
+
+    /// Writes only below `writable`, or else below each build's own directory.
+    fn try_within(
+        &mut self,
+        writable: Option<&FolderPath>,
+        ids: &BTreeSet<ResourceId>,
+    ) -> Result<Result<Tried, Box<Refusal>>, ReadError> {
         let mut tried = Tried {
             changed: self.changed.clone(),
             landed: BTreeMap::new(),
@@ -250,7 +273,7 @@ impl Planner<'_, '_> {
             renders: BTreeMap::new(),
         };
         let all = std::mem::take(&mut self.build_changes);
-        let result = self.try_each(&all, ids, &mut tried);
+        let result = self.try_each(&all, writable, ids, &mut tried);
         self.build_changes = all;
         if let Err(refusal) = result? {
             return Ok(Err(refusal));
@@ -281,6 +304,7 @@ impl Planner<'_, '_> {
     fn try_each(
         &mut self,
         desired_changes: &BuildChanges,
+        writable: Option<&FolderPath>,
         ids: &BTreeSet<ResourceId>,
         tried: &mut Tried,
     ) -> Result<Result<(), Box<Refusal>>, ReadError> {
@@ -305,7 +329,7 @@ impl Planner<'_, '_> {
                 .collect();
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
-            let writable = (&self.policy.folder, self.policy.kustomize.patches);
+            let writable = (writable.unwrap_or(root), self.policy.kustomize.patches);
             let changed = change_render(overlay.tree(), of, writable, &desired_changes, self.cache);
             let changed = match changed {
                 Ok(changed) => changed,

@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use model::{DesiredObject, Millis, RepoPath, ResourceId};
 use serde_json::{Map, Value};
+use sops::key_service::{FileKey, KeyRequest, KeyService};
 use sops::{
     ConfigError, Creation, EncryptError, EncryptedBytes, EncryptedDocument, Encryptor,
     FingerprintKey, FingerprintMatch, Identities, Layout, OpenError, RandomSource, Recipient,
-    SopsConfig, sops_config,
+    SopsConfig, key_names, sops_config,
 };
 
 use super::defaults::Defaults;
@@ -32,6 +33,8 @@ pub struct Encryption {
     pub identities: Arc<Identities>,
     /// The key of the fingerprint, which shows without a private key whether a document is up to date.
     pub fingerprint_key: Option<FingerprintKey>,
+    /// Reaches the keys that need the `sops` program. Only the commands have one.
+    pub key_service: Option<Arc<dyn KeyService>>,
 }
 
 /// The keys, randomness and time that encryption needs.
@@ -54,6 +57,8 @@ pub(super) enum Encrypted {
     Diverged(Token),
     /// Not written, because this field would get a token. Flux substitutes after it has decrypted.
     NewToken(yaml::FieldPath),
+    /// Not compared, because its data key is unavailable.
+    Locked(NotEncrypted),
 }
 
 /// Why an object is not encrypted.
@@ -116,13 +121,40 @@ impl EncryptionContext<'_> {
         config: Option<(&RepoPath, &str)>,
     ) -> Result<EncryptedBytes, NotEncrypted> {
         let creation = match config {
-            Some((at, text)) => SopsConfig::read(at, text)
-                .and_then(|config| config.creation(path, &self.encryption.recipients))?,
+            Some((at, text)) => SopsConfig::read(at, text).and_then(|config| {
+                config.creation(path, &self.encryption.recipients, self.has_sops())
+            })?,
             None => Creation::for_recipients(self.encryption.recipients.clone()),
         };
-        Ok(self
-            .encryptor()
-            .new_document(object.id(), value, &creation)?)
+        let key = self.new_key(&creation, path, config.map(|(at, _)| at))?;
+        Ok(self.encryptor().new_document_for(
+            object.id(),
+            value,
+            key,
+            creation.mac_only_encrypted,
+        )?)
+    }
+
+    pub(super) fn has_sops(&self) -> bool {
+        self.encryption.key_service.is_some()
+    }
+
+    fn new_key(
+        &mut self,
+        creation: &Creation,
+        path: &RepoPath,
+        config: Option<&RepoPath>,
+    ) -> Result<FileKey, NotEncrypted> {
+        let (Some(rule), Some(service)) = (&creation.rule_for_sops, &self.encryption.key_service)
+        else {
+            return Ok(self.encryptor().new_key(&creation.recipients)?);
+        };
+        let answer = service.answer(KeyRequest::Wrap(rule.clone(), path.clone()));
+        answer.map_err(|message| NotEncrypted {
+            message,
+            remedy: "give sops access to every key of the creation rule",
+            config: config.cloned(),
+        })
     }
 
     /// Updates an encrypted document. With a private key, unchanged values keep their ciphertext. Without one, the
@@ -169,7 +201,10 @@ impl EncryptionContext<'_> {
         }
         let open = match document.open(&self.encryption.identities) {
             Ok(open) => Some(open),
-            Err(OpenError::NoIdentity) => None,
+            Err(OpenError::NoIdentity) => match self.unwrap_key(&document) {
+                Ok(key) => key.map(|key| document.open_with_key(key)).transpose()?,
+                Err(why) => return Ok(Encrypted::Locked(why)),
+            },
             Err(error) => return Err(error.into()),
         };
         let (before, after) = match &open {
@@ -207,15 +242,15 @@ impl EncryptionContext<'_> {
         }
         check_version(&before, object)?;
         let after = spelled(after, !held.loses_namespace);
-        let recipients = self.other_recipients(&document, held)?;
-        if let (Some(open), Some(recipients)) = (&open, &recipients) {
+        let new_key = self.key_for_changed_rule(held)?;
+        if let (Some(open), Some(key)) = (&open, &new_key) {
             if yaml::same(
                 &Value::Object(open.plaintext().expose().clone()),
                 &Value::Object(after.clone()),
             ) {
                 return Ok(Encrypted::Unchanged);
             }
-            let encrypted = self.encryptor().change_for(id, open, &after, recipients)?;
+            let encrypted = self.encryptor().change_for(id, open, &after, key.clone())?;
             return Ok(Encrypted::New(encrypted, EncryptReason::Changed));
         }
         if let Some(open) = open {
@@ -230,37 +265,49 @@ impl EncryptionContext<'_> {
                 EncryptReason::Unproven
             }
         };
-        let encrypted = match recipients {
-            Some(recipients) => self
-                .encryptor()
-                .rewrite_for(id, &document, &after, &recipients)?,
+        let encrypted = match new_key {
+            Some(key) => self.encryptor().rewrite_for(id, &document, &after, key)?,
             None => self.encryptor().rewrite(id, &document, &after)?,
         };
         Ok(Encrypted::New(encrypted, reason))
     }
 
-    /// Returns the recipients of the matching creation rule if the document has others. A rule that cannot be followed
+    /// Asks for a data key that no age identity opens. `None` allows writing the file unread, which never follows a
+    /// failure of sops: during an outage that would overwrite tokens and other people's values.
+    fn unwrap_key(&self, document: &EncryptedDocument) -> Result<Option<FileKey>, NotEncrypted> {
+        match (&self.encryption.key_service, document.other_key_type()) {
+            (Some(service), _) => {
+                service
+                    .answer(document.key_request())
+                    .map(Some)
+                    .map_err(|message| NotEncrypted {
+                        message,
+                        remedy: "give sops access to a key of the file, or pass --age-identity",
+                        config: None,
+                    })
+            }
+            (None, Some(other)) => Err(EncryptError::OtherKeys(other).into()),
+            (None, None) => Ok(None),
+        }
+    }
+
+    /// Returns a data key for the matching creation rule if the document has other keys. A rule that cannot be followed
     /// changes nothing; one that lacks a recipient of the target is an error, as it is for a new file.
-    fn other_recipients(
-        &self,
-        document: &EncryptedDocument,
-        held: &Held<'_>,
-    ) -> Result<Option<Vec<Recipient>>, NotEncrypted> {
+    fn key_for_changed_rule(&mut self, held: &Held<'_>) -> Result<Option<FileKey>, NotEncrypted> {
         let target = &self.encryption.recipients;
-        let Some(config) = held
+        let Some((at, Ok(config))) = held
             .config
-            .and_then(|(at, text)| SopsConfig::read(at, text).ok())
+            .map(|(at, text)| (at, SopsConfig::read(at, text)))
         else {
             return Ok(None);
         };
-        let current = document.recipients().map(str::to_owned).collect();
-        match config.rule_recipients(held.path, target) {
-            Ok(Some(named)) if !crate::folder::same_recipients(&current, &named) => {
-                let creation = config.creation(held.path, target)?;
-                Ok(Some(creation.recipients.into_iter().collect()))
-            }
-            Ok(_) | Err(_) => Ok(None),
+        let current = key_names(&held.value["sops"]);
+        let expected = config.expected_keys(held.path, &current, target, self.has_sops());
+        if expected.is_none_or(|it| it == current) {
+            return Ok(None);
         }
+        let creation = config.creation(held.path, target, self.has_sops())?;
+        self.new_key(&creation, held.path, Some(at)).map(Some)
     }
 }
 

@@ -86,7 +86,16 @@ impl Planner<'_, '_> {
                     path: document.path.clone(),
                 })
             }
-            Err(why) => {
+            Ok(Encrypted::Locked(why)) if self.policy.is_working_copy => {
+                let remedy = if encryption_context.has_sops() {
+                    why.remedy
+                } else {
+                    "install sops, or pass --sops"
+                };
+                let why = Omission::KeyUnavailable(format!("{}; {remedy}", why.message));
+                Ok(Decision::LeftOut { why })
+            }
+            Ok(Encrypted::Locked(why)) | Err(why) => {
                 let at = Some(refuse::at_document(document));
                 let message = encrypt::about(id, &why);
                 Ok(Decision::refused(refuse::not_encrypted(
@@ -255,7 +264,7 @@ impl Planner<'_, '_> {
             {
                 Ok(Encrypted::Unchanged) => Decision::NoChange,
                 Ok(Encrypted::New(_, EncryptReason::Unproven)) => unverified(None),
-                Err(why) => unverified(Some(why.message)),
+                Ok(Encrypted::Locked(why)) | Err(why) => unverified(Some(why.message)),
                 Ok(Encrypted::New(..) | Encrypted::Diverged(_) | Encrypted::NewToken(_)) => {
                     refused(&path)
                 }

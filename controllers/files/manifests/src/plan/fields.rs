@@ -177,6 +177,14 @@ impl<'a> RenderedFolder<'a> {
     fn matching_with(&self, rendered: &Value, live: &DesiredObject, masks: bool) -> Value {
         let keeps_tokens = masks && self.policy.keeps_tokens_of(rendered);
         let mut value = wanted_whole(rendered, live, &self.policy.defaults);
+        if let Some(text) = self
+            .folder
+            .find(live.id())
+            .and_then(|it| it.open_text.as_ref())
+            && self.built(live.id()).is_none()
+        {
+            text.keep(rendered, &mut value);
+        }
         let is_own = |built: &&Rendered| {
             let mut own = without_namespace(built.node.to_value());
             own["metadata"]["name"] = rendered["metadata"]["name"].clone();

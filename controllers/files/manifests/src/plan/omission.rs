@@ -38,6 +38,8 @@ pub enum Omission {
         /// What prevents the comparison, unless that is a missing private key.
         problem: Option<String>,
     },
+    /// Its encrypted file in a working copy does not open, for this reason.
+    KeyUnavailable(String),
     /// It is a Secret that this kustomization generates, and is absent or not selected. No sweep removes its entry.
     NotApplied(RepoPath),
     /// It has no document, and gets none in a folder that people own.
@@ -54,6 +56,7 @@ impl Omission {
             Self::TokenInName(_) => "TokenInName",
             Self::EncryptedInput(_) => "EncryptedInput",
             Self::EncryptedBase { .. } => "EncryptedBase",
+            Self::KeyUnavailable(_) => "KeyUnavailable",
             Self::NotApplied(_) => "NotApplied",
             Self::NoDocument(_) => "NoDocument",
         }
@@ -76,6 +79,7 @@ impl Omission {
             Self::EncryptedBase { path, .. } => {
                 format!("change {path} with sops, or undo the change in the cluster")
             }
+            Self::KeyUnavailable(_) => "give sops access to a key of the file".to_owned(),
             Self::NoDocument(Bar::Older) => {
                 "import it with `kubectl reverser pull --new`".to_owned()
             }
@@ -98,6 +102,7 @@ impl Omission {
             Self::EncryptedBase { path, .. } => Some((RefusalCode::EncryptedBase, path)),
             Self::OtherApplier(_)
             | Self::OtherGeneration { .. }
+            | Self::KeyUnavailable(_)
             | Self::NotApplied(_)
             | Self::NoDocument(_) => None,
         }
@@ -128,6 +133,10 @@ impl fmt::Display for Omission {
                     None => write!(f, " without its private key"),
                 }
             }
+            Self::KeyUnavailable(why) => write!(
+                f,
+                "its file cannot be compared without the private key: {why}"
+            ),
             Self::NoDocument(bar) => write!(f, "it has no document, and {bar}"),
             Self::NotApplied(path) => write!(
                 f,

@@ -51,7 +51,7 @@ impl Planner<'_, '_> {
         let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
         let ambiguous = || Some(Decision::refused(refuse::ambiguous(id, &roots)));
         let value = object.new_document();
-        let omits_defaults = self.policy.capture.edits_only && !object.is_sensitive();
+        let omits_defaults = self.policy.follows_owner() && !object.is_sensitive();
         let whole = if omits_defaults {
             without_defaults(object, &self.policy.defaults)
         } else {
@@ -86,7 +86,7 @@ impl Planner<'_, '_> {
             let mut placed = self.policy.placement.place(subject, site);
             let directories = match &placed {
                 Ok(it) if it.source == PlacementSource::Builtin => {
-                    self.better_directories(&it.path)
+                    self.better_directories(id, &it.path)
                 }
                 _ => Vec::new(),
             };

@@ -29,7 +29,7 @@ use super::texts::Texts;
 use super::wanted::{comparable, scaled, wanted, without_namespace};
 use super::{Differences, Explanations, bootstrap, check, placeholder};
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
-use crate::placement::{NewDocuments, Placed, Unplaced};
+use crate::placement::{Neighbours, NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, FieldPath};
 use kustomize::fidelity::{divergences, has_tokens};
 use kustomize::{Cache, Render};
@@ -63,8 +63,8 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) unrenamed: BTreeMap<ResourceId, Map<String, Value>>,
     /// The documents with a token in their identity, computed on demand.
     pub(super) templates: OnceCell<Vec<NameTemplate<'a>>>,
-    /// Whether no document is in a subfolder, computed on demand.
-    pub(super) is_flat: OnceCell<bool>,
+    /// The directories of the documents, computed on demand.
+    pub(super) neighbours: OnceCell<Neighbours<'a>>,
     /// The collections of which the batch has a snapshot.
     pub(super) swept: Vec<Collection>,
     pub(super) encrypted: BTreeMap<RepoPath, (ResourceId, EncryptedBytes)>,
@@ -104,7 +104,7 @@ impl<'a, 's> Planner<'a, 's> {
             placed: BTreeMap::new(),
             unrenamed: BTreeMap::new(),
             templates: OnceCell::new(),
-            is_flat: OnceCell::new(),
+            neighbours: OnceCell::new(),
             swept: Vec::new(),
             encrypted: BTreeMap::new(),
             reasons: Vec::new(),
@@ -255,7 +255,10 @@ impl<'a, 's> Planner<'a, 's> {
         let mut comparison = self.differences.of(object, self.policy);
         comparison.is_secret |= document.encrypted;
         if self.policy.keeps_tokens_of(held) && has_tokens(held) {
-            let literal = wanted(held, object, &self.policy.defaults);
+            let mut literal = wanted(held, object, &self.policy.defaults);
+            if let Some(text) = &document.open_text {
+                text.keep(&value, &mut literal);
+            }
             comparison.masks(&literal, &value, || refuse::substituted(id, &document.path));
         }
         if yaml::same(held, &value) {
@@ -352,7 +355,11 @@ impl<'a, 's> Planner<'a, 's> {
         if document.is_none() && folder.made(id).is_empty() {
             return Decision::refused(refuse::of_object(id, refuse::closed_build(&path)));
         }
-        let Some(document) = document else {
+        let is_shared = folder
+            .made(id)
+            .iter()
+            .any(|it| self.is_shared_base(&it.root, &path));
+        let Some(document) = document.filter(|_| !is_shared) else {
             self.built_removals.insert(id.clone());
             return Decision::Removed { path };
         };

@@ -73,13 +73,19 @@ impl Policy {
     pub fn usage(&self) -> Usage {
         Usage {
             is_owned: self.sharing.is_some() || self.is_working_copy,
-            skips_other_files: self.capture.edits_only,
+            skips_other_files: self.follows_owner(),
+            skips_links: self.is_working_copy,
             applied: self
                 .applier_builds()
                 .iter()
                 .map(|it| it.path.clone())
                 .collect(),
         }
+    }
+
+    /// Whether other files are skipped, and new documents look like those that people write.
+    pub(crate) fn follows_owner(&self) -> bool {
+        self.capture.edits_only || self.is_working_copy
     }
 
     pub(crate) fn applier_builds(&self) -> &[ApplierBuild] {

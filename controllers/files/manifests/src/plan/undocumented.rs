@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use model::applier::ApplierBuild;
 use model::capture::{Bar, unknown_editor};
 use model::{DesiredObject, FolderPath, RepoPath, ResourceId};
 
@@ -11,8 +10,9 @@ use super::omission::Omission;
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
+use crate::placement::Neighbours;
 
-impl<'a> Planner<'a, '_> {
+impl Planner<'_, '_> {
     /// Refuses a change of an object whose document may be in a file that cannot be read.
     pub(super) fn refuse_unreadable(&self, id: &ResourceId) -> Option<Decision> {
         if self.folder.contains(id) {
@@ -64,16 +64,30 @@ impl<'a> Planner<'a, '_> {
     }
 
     /// Returns the directories of a plain folder that suit a new document better than its built-in path does.
-    pub(super) fn better_directories(&self, builtin: &RepoPath) -> Vec<&'a FolderPath> {
+    pub(super) fn better_directories<'s>(
+        &'s self,
+        id: &'s ResourceId,
+        builtin: &RepoPath,
+    ) -> Vec<&'s FolderPath> {
         let policy = self.policy;
         let (folder, builds) = (&policy.folder, policy.applier_builds());
-        if policy.capture.edits_only && *self.is_flat.get_or_init(|| self.folder.is_flat()) {
-            return vec![folder];
-        }
-        let reads = |it: &ApplierBuild| {
-            it.path == builtin.parent() || (it.is_recursive && it.path.contains(builtin))
+        let is_read = |directory: &FolderPath| {
+            let is_below =
+                |top: &FolderPath| directory.as_repo_path().is_some_and(|it| top.contains(it));
+            builds
+                .iter()
+                .any(|it| it.path == *directory || (it.is_recursive && is_below(&it.path)))
         };
-        if builds.iter().any(reads) {
+        if policy.follows_owner()
+            && let Some(directory) = self
+                .neighbours
+                .get_or_init(|| Neighbours::of(self.folder, folder))
+                .directory(id)
+            && (builds.is_empty() || is_read(directory))
+        {
+            return vec![directory];
+        }
+        if is_read(&builtin.parent()) {
             return Vec::new();
         }
         let paths: BTreeSet<&FolderPath> = builds.iter().map(|it| &it.path).collect();

@@ -120,9 +120,15 @@ pub(crate) fn comparable(
     desired: &DesiredObject,
     policy: &Policy,
 ) -> Value {
-    let mut value = wanted(held, desired, &policy.defaults);
+    let open_text = document.open_text.as_ref();
+    let ended = open_text.and_then(|it| it.ended(held, &desired.value().into()));
+    let applied = ended.as_ref().unwrap_or(held);
+    let mut value = wanted(applied, desired, &policy.defaults);
     if policy.keeps_tokens_of(held) {
-        keep_tokens(held, &mut value);
+        keep_tokens(applied, &mut value);
+    }
+    if let Some(text) = open_text.filter(|it| it.stays_last(held, &value)) {
+        text.keep(held, &mut value);
     }
     if document.has_namespace() {
         value

@@ -322,7 +322,7 @@ fn what_cannot_be_edited_safely_is_refused_with_its_line() {
         "a:\n\tb: 1\n",
         "%YAML 1.2\n---\na: 1\n",
         "a: \"\\/\"\n",
-        "a: |\n  x\n  ",
+        "a: |\n  ",
         "[!,",
     ] {
         assert!(

@@ -17,7 +17,7 @@ fn yaml_that_kubernetes_rejects_is_rejected() {
         "a: [b?c]\n",
         "a: {b?: c}\n",
         "a: \u{1}\n",
-        "a: |\n  x\n  ",
+        "a: |\n  ",
         "a: |\r  x",
     ] {
         assert!(yaml::read(text).is_err(), "{text:?}");
@@ -127,4 +127,32 @@ fn a_file_with_many_undefined_aliases_is_read() {
     assert_eq!(yaml::read(&text).unwrap().len(), 50_000);
     let text = format!("a: [{}]\n", "*a, ".repeat(100_000));
     assert_eq!(yaml::read(&text).unwrap()[0].problem.as_ref().unwrap().0, 1);
+}
+
+#[test]
+fn a_block_scalar_may_end_in_blanks_without_a_line_break() {
+    for (text, value) in [
+        ("a: |\n  x\n  ", "x\n"),
+        ("a: |+\n  x\n ", "x\n"),
+        ("a: |\n  x\n   ", "x\n "),
+    ] {
+        assert_eq!(
+            yaml::values(text).unwrap(),
+            [json!({"a": value})],
+            "{text:?}"
+        );
+    }
+}
+
+#[test]
+fn an_alias_as_a_key_stays_until_its_anchor_changes() {
+    for (wanted, after) in [
+        (json!({"a": "k", "b": {"k": 2}}), "a: &n k\nb:\n  *n : 2\n"),
+        (json!({"a": "z", "b": {"k": 1}}), "a: &n z\nb:\n  k : 1\n"),
+    ] {
+        assert_eq!(
+            yaml::edit("a: &n k\nb:\n  *n : 1\n", &[(0, &wanted)]).unwrap(),
+            after
+        );
+    }
 }

@@ -193,3 +193,58 @@ fn an_older_object_is_left_out_and_only_its_edit_is_reported() {
         assert_eq!(outcome.differences.omitted.len(), reports);
     }
 }
+
+#[test]
+fn a_working_copy_skips_other_files_and_reports_a_link_to_a_manifest() {
+    let mut repo = TestRepo::new().with("apps/ci.yml", "on: push\n");
+    repo.policy.is_working_copy = true;
+    repo.put_entry("apps/theme", model::FileEntry::Submodule);
+    let live = repo.upsert(&format!("{}  revisionHistoryLimit: 10\n", web(2)));
+    repo.apply(&[live]);
+    assert_eq!(repo.text("apps/demo/apps/deployments/web.yaml"), web(2));
+    repo.put_entry("apps/link.yaml", model::FileEntry::Symlink);
+    let outcome = repo.apply(&[repo.upsert(&config("a", "k: one"))]);
+    assert_eq!(
+        outcome.refusals().next().unwrap().code,
+        RefusalCode::UnreadableFile
+    );
+}
+
+#[test]
+fn a_new_document_joins_its_namespace_application_or_type() {
+    for (of_web, of_config, expected) in [
+        ("shop", "shop", "shop"),
+        ("web", "a", "web"),
+        ("workloads", "settings", "settings"),
+        ("demo/apps/deployments", "settings", "demo/configmaps"),
+    ] {
+        let mut repo = TestRepo::new()
+            .with(&format!("apps/{of_web}/web.yaml"), &web(1))
+            .with(&format!("apps/{of_config}/a.yaml"), &config("a", "k: one"));
+        repo.policy.is_working_copy = true;
+        repo.mirror(&config("web-flags", "k: one"));
+        assert!(
+            repo.find(&format!("apps/{expected}/web-flags.yaml"))
+                .is_some(),
+            "{expected}"
+        );
+    }
+}
+
+#[test]
+fn a_text_without_a_final_newline_matches_as_kubectl_and_kustomize_read_it() {
+    let file = config("a", "").replace(" {}\n", "\n  k: one\n  text: |\n    last");
+    let mut repo = TestRepo::new().with("apps/a.yaml", &file);
+    for (live, after) in [
+        (file.clone(), file.clone()),
+        (format!("{file}\n"), file.clone()),
+        (
+            format!("{file}\n").replace("one", "two"),
+            file.replace("one", "two"),
+        ),
+        (format!("{file}\n  z: new\n"), format!("{file}\n  z: new")),
+    ] {
+        repo.apply(&[repo.upsert(&live)]);
+        assert_eq!(repo.text("apps/a.yaml"), after);
+    }
+}

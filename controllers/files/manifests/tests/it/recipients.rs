@@ -98,3 +98,34 @@ fn a_changed_rule_that_lacks_a_recipient_of_the_target_refuses_the_write() {
         "{refusal}"
     );
 }
+
+#[test]
+fn an_age_key_beside_others_edits_the_file_and_drops_none() {
+    const PGP: &str = "sops:\n  pgp:\n    - fp: AB\n      enc: x\n";
+    let key = NewIdentity::generate();
+    for (config, expected) in [
+        (
+            sops::sops_config::bootstrap(&[key.recipient()].into()),
+            None,
+        ),
+        (
+            "creation_rules:\n- encrypted_regex: data\n".to_owned(),
+            None,
+        ),
+        (rule(&key) + "  pgp: AB\n", None),
+        (
+            rule(&key) + "  pgp: CD\n",
+            Some(RecipientSource::SopsRule(path_of(".sops.yaml"))),
+        ),
+    ] {
+        let mut repo = rotated(&key, &key).with(".sops.yaml", &config);
+        let mixed = repo.text(FILE).replace("sops:\n", PGP);
+        repo.put(FILE, &mixed);
+        assert!(!repo.mirror(&secret("dHdv")).is_empty());
+        assert!(opens(&repo, &key) && repo.text(FILE).contains(PGP));
+        let mut folder = Folder::new(repo.policy.folder.clone());
+        assert_eq!(stale(&repo, &mut folder).pop(), expected);
+        repo.encryption.as_mut().unwrap().identities = Default::default();
+        assert!(repo.refused(&secret("b25l")).message.contains("PGP"));
+    }
+}

@@ -74,6 +74,15 @@ impl Identities {
         self.0.is_empty()
     }
 
+    /// Returns the keys as the lines of a key file.
+    pub(crate) fn lines(&self) -> Secret<Zeroizing<String>> {
+        let mut text = Zeroizing::new(String::new());
+        for key in &self.0 {
+            text.extend([key.to_string().expose_secret(), "\n"]);
+        }
+        Secret::new(text)
+    }
+
     pub(super) fn inner(&self) -> impl Iterator<Item = &dyn age::Identity> {
         self.0.iter().map(|identity| identity as &dyn age::Identity)
     }

@@ -26,7 +26,7 @@ fn set<'a>(recipients: impl IntoIterator<Item = &'a Recipient>) -> BTreeSet<Reci
 fn resolve(text: &str, target: &BTreeSet<Recipient>) -> Result<Creation, String> {
     let config = SopsConfig::read(&path("apps/.sops.yaml"), text).map_err(|e| e.to_string())?;
     config
-        .creation(&path("apps/live/a.sops.yaml"), target)
+        .creation(&path("apps/live/a.sops.yaml"), target, false)
         .map_err(|error| error.to_string())
 }
 
@@ -100,21 +100,21 @@ fn an_unsupported_creation_rule_is_rejected() {
         ),
         (
             format!("creation_rules: [{{age: '{a}', pgp: FBC7}}]"),
-            "apps/.sops.yaml: creation rule 1 encrypts with PGP, and only age is supported",
+            "apps/.sops.yaml: creation rule 1 encrypts with PGP, which needs the sops program",
         ),
         (
             format!(
                 "creation_rules: [{{path_regex: no}}, {{key_groups: [{{age: ['{a}'], kms: [{{arn: x}}]}}]}}]"
             ),
-            "apps/.sops.yaml: creation rule 2 encrypts with AWS KMS, and only age is supported",
+            "apps/.sops.yaml: creation rule 2 encrypts with AWS KMS, which needs the sops program",
         ),
         (
             format!("creation_rules: [{{key_groups: [{{age: ['{a}']}}, {{age: ['{b}']}}]}}]"),
-            "apps/.sops.yaml: creation rule 1 splits the data key between key groups (Shamir), which is not supported",
+            "apps/.sops.yaml: creation rule 1 encrypts with key groups, which needs the sops program",
         ),
         (
             "creation_rules: [{age: age1pq1xyz}]".to_owned(),
-            "apps/.sops.yaml: creation rule 1: the post-quantum recipient age1pq1xyz is not supported; use a recipient of the form age1…",
+            "apps/.sops.yaml: creation rule 1 encrypts with an SSH, plugin or post-quantum key, which needs the sops program",
         ),
         (
             "creation_rules: [{path_regex: '('}]".to_owned(),

@@ -190,6 +190,7 @@ fn a_document_keeps_its_own_recipients_and_rule() {
     let creation = Creation {
         recipients: both.clone(),
         mac_only_encrypted: true,
+        rule_for_sops: None,
     };
     let encrypted = holder.encrypt(None, |encryptor| {
         encryptor.new_document(&secret_id(), &secret(), &creation)

@@ -30,6 +30,7 @@ impl Fixture {
                 recipients: holder.recipients(),
                 identities: Arc::new(holder.identities()),
                 fingerprint_key: Some(fingerprint_key()),
+                key_service: None,
             },
             draws: 0,
         }
@@ -180,7 +181,8 @@ fn encrypted_comments_survive_an_edit_and_a_new_data_key() {
     let document = sops::EncryptedDocument::read(&theirs).unwrap();
     let open = document.open(&holder.identities()).unwrap();
     let rekeyed = holder.encrypt(None, |it| {
-        it.change_for(&vault_id(), &open, &wanted, &[recipient])
+        let key = it.new_key(&[recipient].into())?;
+        it.change_for(&vault_id(), &open, &wanted, key)
     });
     sops.write("theirs.yaml", &theirs);
     let expected = sops

@@ -126,6 +126,7 @@ pub(super) async fn prepare(
         recipients: keys.recipients,
         identities: Arc::new(keys.identities),
         fingerprint_key: Some(fingerprint_key),
+        key_service: None,
     };
     let encryption = Arc::new(encryption);
     Ok(Prepared {

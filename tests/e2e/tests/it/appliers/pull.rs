@@ -8,7 +8,7 @@ use super::client::{CONFIG_MAP, SECRET};
 use super::folder::{Folder, Options};
 use super::suite::Suite;
 use super::transformations::{deployment, kustomization};
-use crate::pull::Cli;
+use crate::pull::{Cli, root};
 
 /// Also stops Argo CD's self-heal, which would revert the live edits.
 fn install(folder: &Folder) -> (Cli, GitClone) {
@@ -52,7 +52,7 @@ pub(super) fn pull_writes_the_same_bytes_into_an_overlay_as_the_operator(suite: 
     let (diff, _) = cli.run("diff apps", 1);
     let changed: Vec<_> = diff
         .lines()
-        .skip(2)
+        .skip(3)
         .filter(|line| line.starts_with(['-', '+']))
         .collect();
     assert_eq!(changed, ["-  newTag: v2", "+  newTag: v3"]);
@@ -132,7 +132,10 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
     let (report, _) = cli.run("pull apps --new -o json", 0);
     assert!(!report.contains(PASSWORD), "{report}");
     let (_, remarks) = cli.run(&format!("pull backup -n {name}"), 0);
-    assert!(remarks.contains("left out: ConfigMap web"), "{remarks}");
+    assert!(
+        remarks.contains("left out: ConfigMap db, ConfigMap web"),
+        "{remarks}"
+    );
     assert_eq!(
         clone.git(&["status", "--porcelain"]).unwrap(),
         " M apps/web.yaml"
@@ -161,4 +164,36 @@ pub(super) fn pull_neither_writes_nor_prints_substituted_values(suite: &'static 
     let (_, remarks) = cli.run(&export, 0);
     assert!(remarks.contains("may have decrypted it"), "{remarks}");
     cli.run(&format!("{export} --ignore-appliers"), 1);
+}
+
+pub(super) fn the_root_stands_for_the_builds_that_flux_applies(suite: &'static Suite) {
+    let folder = Folder::committed(suite, Options::default());
+    let files = root::platform(&folder.name);
+    folder.push_files(&Vec::from_iter(
+        files.iter().map(|(path, it)| (&**path, it.clone())),
+    ));
+    for (suffix, path) in [("", "overlays/staging"), ("-cluster", "clusters/staging")] {
+        suite
+            .applier
+            .create_correcting(&folder, &format!("{}{suffix}", folder.name), path, &[]);
+        let applier = folder.applier_path() + suffix;
+        suite
+            .client
+            .patch(&applier, json!({"spec": {"interval": "1h"}}));
+        folder.wait("the apply", || {
+            let it = suite.client.get(&applier)?;
+            ensure!(it["status"]["observedGeneration"] == it["metadata"]["generation"]);
+            Ok(())
+        });
+        suite.client.patch(&applier, suite.applier.switch(false));
+    }
+    let (cli, _) = install(&folder);
+    root::edit_staging(&cli, |arguments| {
+        let arguments = Vec::from_iter(arguments.split(' ').chain(["-n", &folder.name]));
+        suite.client.kubectl.run(&arguments).unwrap();
+    });
+    assert_eq!(
+        cli.run("pull --prune", 0).0,
+        "delete clusters/staging/old.yaml\n"
+    );
 }

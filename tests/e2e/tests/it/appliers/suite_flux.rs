@@ -52,6 +52,7 @@ super::tests! { ignore = "suite flux";
     flux_builds::a_folder_builds_without_its_last_document,
     pull::pull_writes_the_same_bytes_into_an_overlay_as_the_operator,
     pull::pull_takes_a_removal_but_does_not_revert_an_unapplied_commit,
+    pull::the_root_stands_for_the_builds_that_flux_applies,
     pull::pull_neither_writes_nor_prints_substituted_values,
     triggers::a_changed_spec_or_variable_is_applied,
     triggers::a_dependency_is_awaited_and_the_interval_applies_again,

@@ -3,6 +3,7 @@
 mod access;
 mod files;
 mod namespaces;
+pub(crate) mod root;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,6 +22,9 @@ pub(crate) struct Cli {
 impl Cli {
     pub(crate) fn install(kubeconfig: &Kubeconfig, directory: &Path) -> Self {
         let home = Workbench::new("home").unwrap();
+        // Hides the machine's sops, which has cloud clients.
+        let fails = testkit::tools::machine::find("false").unwrap();
+        std::os::unix::fs::symlink(fails, home.path("sops")).unwrap();
         // Not `fs::copy`: a process that another test starts meanwhile would keep the file busy.
         run(
             Command::new("cp")
@@ -45,7 +49,14 @@ impl Cli {
             .args(arguments.split(' '))
             .current_dir(&self.directory)
             .env_clear()
-            .env("PATH", env::var_os("PATH").unwrap())
+            .env(
+                "PATH",
+                format!(
+                    "{}:{}",
+                    self.home.folder().display(),
+                    env::var("PATH").unwrap()
+                ),
+            )
             .env("HOME", self.home.folder())
             .env("KUBECONFIG", self.kubeconfig.path());
         command
@@ -155,7 +166,11 @@ fn pull_keeps_a_commit_that_kubectl_has_not_applied() {
     }
     shop.kubectl("label configmap web tier=front");
     let (_, remarks) = shop.cli.run("pull apps", 0);
-    assert!(remarks.contains("Git may be ahead"), "{remarks}");
+    assert!(
+        remarks.contains("Git is ahead: ConfigMap shop/web (.data.color)"),
+        "{remarks}"
+    );
+    assert_eq!(shop.cli.run("diff apps", 1).0, "");
     let text = shop.read(FILE);
     assert!(
         text.contains("green") && text.contains("tier: front"),

@@ -14,11 +14,7 @@ fn a_guessed_or_missing_namespace_is_not_taken_for_deleted_objects() {
     for (arguments, code, expected) in [
         ("diff", 2, "none of their objects"),
         ("diff -l app=web", 2, "none of their objects"),
-        (
-            "diff --strict -n mistyped",
-            5,
-            "none of the folder's objects",
-        ),
+        ("diff --strict -n mistyped", 5, "none of the objects in"),
         ("pull --prune", 2, "--prune needs -n"),
         ("pull --prune -n mistyped", 0, "namespace is missing"),
     ] {
@@ -55,8 +51,10 @@ fn documents_with_and_without_a_namespace_are_edited_and_stay_so() {
     let (_, err) = shop.cli.run("diff", 2);
     assert!(err.contains("none of their objects"), "{err}");
     let err = check("pull --force -n shop");
-    assert!(err.contains("left out: ConfigMap token"), "{err}");
-    assert!(err.contains("left out: ConfigMap app-${STAGE}"), "{err}");
+    assert!(
+        err.contains("left out: ConfigMap app-${STAGE}, ConfigMap token"),
+        "{err}"
+    );
     assert!(!err.contains("far-"), "{err}");
 
     let kustomization = "resources: [web.yaml, db.yaml, other.yaml, token.yaml]\n";

@@ -103,7 +103,10 @@ impl<'a> Site<'a> {
         self.terminal
             .home
             .write("values.json", values.to_string())?;
-        Ok(format!("--values {TRUST_VALUES} --values values.json"))
+        // The values take over the grants that the pages added with kubectl.
+        Ok(format!(
+            "--values {TRUST_VALUES} --values values.json --force-conflicts"
+        ))
     }
 
     /// Replaces the values of the release, and waits for its Pods.

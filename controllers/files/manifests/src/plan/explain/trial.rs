@@ -139,6 +139,7 @@ fn stand_in_keys() -> Encryption {
         recipients: BTreeSet::from([NewIdentity::generate().recipient()]),
         identities: Arc::default(),
         fingerprint_key: FingerprintKey::new(&[0; FingerprintKey::BYTES]),
+        key_service: None,
     }
 }
 

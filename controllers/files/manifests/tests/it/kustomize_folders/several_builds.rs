@@ -1,4 +1,4 @@
-//! New objects in a folder with several builds.
+//! A folder with several builds.
 
 use model::RefusalCode;
 
@@ -88,5 +88,33 @@ fn weak_or_conflicting_evidence_chooses_no_build() {
             repo.refused(&config("new", "x")).code,
             RefusalCode::AmbiguousLayout
         );
+    }
+}
+
+#[test]
+fn an_overlay_overrides_a_base_that_another_one_reads() {
+    let mut start = TestRepo::new()
+        .with("apps/base/kustomization.yaml", "resources: [c.yaml]\n")
+        .with("apps/base/c.yaml", &bare("c", "x"))
+        .with(
+            "apps/a/kustomization.yaml",
+            "namespace: demo\nresources:\n- ../base\n",
+        )
+        .with(
+            "apps/b/kustomization.yaml",
+            "namespace: dev\nresources:\n- ../base\n",
+        );
+    start.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    for intent in [start.upsert(&config("c", "z")), removal("c")] {
+        let mut repo = start.clone();
+        let edits = repo.apply(&[intent]).edits;
+        assert!(
+            !edits.is_empty()
+                && edits
+                    .iter()
+                    .all(|it| it.path.as_str().starts_with("apps/a/"))
+        );
+        repo.mirror(&config("c", "x"));
+        assert_eq!(changed_lines(&start, &repo), Vec::<String>::new());
     }
 }

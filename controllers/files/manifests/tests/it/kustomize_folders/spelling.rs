@@ -190,3 +190,19 @@ fn deleting_a_generator_that_is_spelled_in_another_case_is_refused() {
         .apply(&[super::removal("g")]);
     assert_eq!(outcome.refusals().count(), 1);
 }
+
+#[test]
+fn repeated_annotations_and_aliases_as_keys_are_read_as_in_kustomize() {
+    let odd = "  annotations: {&k a: one, b: one, b: two}\n  annotations: {*k : two, c: *k}\nspec:\n  replicas";
+    let mut repo = folder("namespace: demo\nresources: [web.yaml, all.yaml]\n").with(
+        "apps/web.yaml",
+        &super::WEB.replace("spec:\n  replicas", odd),
+    );
+    let built = super::rendered(&repo);
+    let web = built.iter().find(|it| it["kind"] == "Deployment").unwrap();
+    assert_eq!(
+        web["metadata"]["annotations"],
+        serde_json::json!({"a": "one", "b": "two", "c": "a"})
+    );
+    assert_eq!(repo.mirror(&config("a", "z")), ["-  key: x", "+  key: z"]);
+}

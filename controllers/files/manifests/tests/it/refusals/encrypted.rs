@@ -115,13 +115,13 @@ fn files() -> Vec<Case> {
     let cases: [(&str, &str, &str); 13] = [
         (
             "a file for an unsupported key type",
-            "sops:\n",
-            "sops:\n  pgp:\n    - fp: AB\n      enc: x\n",
+            "  age:\n",
+            "  pgp:\n    - fp: AB\n      enc: x\n  former:\n",
         ),
         (
             "a file whose key is split",
-            "sops:\n",
-            "sops:\n  shamir_threshold: 2\n",
+            "  age:\n",
+            "  key_groups: [{pgp: [{fp: AB}]}, {pgp: [{fp: CD}]}]\n  former:\n",
         ),
         ("a file without a date", "  lastmodified:", "  last:"),
         (

@@ -235,6 +235,7 @@ pub(crate) fn encryption(key: &NewIdentity) -> Encryption {
         recipients: BTreeSet::from([key.recipient()]),
         identities: Arc::new(key.identities()),
         fingerprint_key: FingerprintKey::new(&[7; FingerprintKey::BYTES]),
+        key_service: None,
     }
 }
 

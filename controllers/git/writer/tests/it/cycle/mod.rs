@@ -748,6 +748,7 @@ fn a_secret_is_encrypted_also_on_the_commit_of_somebody_else_and_refused_without
         recipients: [ours.recipient()].into(),
         identities: Arc::new(ours.identities()),
         fingerprint_key: None,
+        key_service: None,
     };
     *fixture.keyring.0.lock().unwrap() = Some(Arc::new(encryption));
     fixture.server(|server| server.next = Push::Loses("other/x.txt", "theirs"));

@@ -1,0 +1,297 @@
+//! Finds what could be applied on its own: each kustomization, and each directory of plain manifests.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use applier_api::Deployment;
+use manifests::kustomize::{self, BuildError, FILE_NAMES, Graph};
+use manifests::{TypeCatalog, yaml};
+use model::ignore::IgnoreRules;
+use model::{Content, FileEntry, FileTree, Files, FolderPath, Node, ReadError, RepoPath};
+use serde_json::Value;
+
+/// A build that a cluster may run.
+pub(super) struct Candidate {
+    pub(super) folder: FolderPath,
+    pub(super) is_kustomized: bool,
+    /// Its kustomization, or its manifests.
+    pub(super) own: Vec<RepoPath>,
+    /// Every file that it reads.
+    pub(super) inputs: BTreeSet<RepoPath>,
+}
+
+impl Candidate {
+    pub(super) fn kustomized(graph: &Graph, folder: &FolderPath) -> Option<Self> {
+        let readers = graph
+            .reached_from(folder)
+            .into_iter()
+            .filter_map(|it| graph.get(it));
+        Some(Self {
+            folder: folder.clone(),
+            is_kustomized: true,
+            own: vec![
+                graph
+                    .get(folder)
+                    .filter(|_| !graph.is_component(folder))?
+                    .path
+                    .clone(),
+            ],
+            inputs: readers
+                .flat_map(|it| it.possible_files().chain([&it.path]))
+                .cloned()
+                .collect(),
+        })
+    }
+
+    pub(super) fn plain(folder: FolderPath, own: Vec<RepoPath>) -> Self {
+        Self {
+            folder,
+            is_kustomized: false,
+            inputs: own.iter().cloned().collect(),
+            own,
+        }
+    }
+
+    /// Whether all its files are at the paths of an export.
+    pub(super) fn is_export(&self) -> bool {
+        self.own.iter().all(|it| it.parent() != self.folder)
+    }
+
+    /// Returns its objects, or why they are not known.
+    pub(super) fn render(&self, tree: FileTree<'_>) -> Result<Vec<Value>, String> {
+        if self.is_kustomized {
+            return match kustomize::build(tree, &self.folder) {
+                Ok(render) => Ok(render.objects.iter().map(|it| it.node.to_value()).collect()),
+                Err(BuildError::Refused(issues)) => Err(super::first_issue(&Vec::from_iter(
+                    issues.iter().map(kustomize::Issue::refusal),
+                ))),
+                Err(BuildError::Unreadable(error)) => Err(error.source.to_string()),
+            };
+        }
+        let (mut objects, mut problem) = (Vec::new(), None);
+        for path in &self.own {
+            match documents(tree, path) {
+                Ok(more) => objects.extend(more),
+                Err(error) => problem = problem.or(Some(error)),
+            }
+        }
+        problem
+            .filter(|_| objects.is_empty())
+            .map_or(Ok(objects), Err)
+    }
+
+    /// Adds the files that planning it needs to a tree.
+    pub(super) fn copy(&self, from: &Files, to: &mut Files) {
+        let kustomizations = self
+            .inputs
+            .iter()
+            .filter(|it| FILE_NAMES.contains(&it.file_name()));
+        let beside = kustomizations.flat_map(|it| files_in(from, &it.parent()));
+        let directories: BTreeSet<_> = self
+            .inputs
+            .iter()
+            .flat_map(|it| ancestors(it.parent()))
+            .collect();
+        let settings = directories
+            .iter()
+            .flat_map(|it| [it.join(".sops.yaml"), it.join(".sourceignore")]);
+        let beside = beside.filter(|it| it.file_name() != IGNORE_RULES);
+        let settings = settings.chain([self.folder.join(IGNORE_RULES)]).flatten();
+        for path in self.inputs.iter().cloned().chain(beside).chain(settings) {
+            if let Some(entry) = from.get(&path) {
+                to.put(&path, entry.clone());
+            }
+        }
+    }
+}
+
+const IGNORE_RULES: &str = ".gittargetignore";
+
+/// Returns a folder and those above it, nearest first.
+pub(super) fn ancestors(folder: FolderPath) -> impl Iterator<Item = FolderPath> {
+    std::iter::successors(Some(folder), |it| Some(it.as_repo_path()?.parent()))
+}
+
+pub(super) fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
+    folder == above || folder.as_repo_path().is_some_and(|it| above.contains(it))
+}
+
+pub(super) fn has_file(files: &Files, folder: &FolderPath, names: &[&str]) -> bool {
+    files
+        .folder(folder)
+        .is_some_and(|it| names.iter().any(|name| it.get(name).is_some()))
+}
+
+pub(super) fn is_yaml(path: &RepoPath) -> bool {
+    let name = path.file_name();
+    name != ".sops.yaml" && (name.ends_with(".yaml") || name.ends_with(".yml"))
+}
+
+fn files_in(files: &Files, folder: &FolderPath) -> Vec<RepoPath> {
+    let nodes = files
+        .folder(folder)
+        .into_iter()
+        .flat_map(|it| it.nodes.iter());
+    let regular = nodes.filter(|(_, node)| matches!(node, Node::Entry(FileEntry::Regular { .. })));
+    regular
+        .filter_map(|(name, _)| folder.join(name).ok())
+        .collect()
+}
+
+pub(super) fn subfolders(files: &Files, folder: &FolderPath) -> Vec<FolderPath> {
+    let nodes = files
+        .folder(folder)
+        .into_iter()
+        .flat_map(|it| it.nodes.iter());
+    let folders = nodes.filter(|(_, node)| node.folder().is_some());
+    folders
+        .filter_map(|(name, _)| FolderPath::new(folder.join(name).ok()?.as_str()).ok())
+        .collect()
+}
+
+fn text(tree: FileTree<'_>, path: &RepoPath) -> Result<String, ReadError> {
+    if let Some(FileEntry::Regular { content, .. }) = tree.files.get(path)
+        && let Content::Bytes(bytes) = tree.contents.read(content)?
+        && let Some(text) = yaml::encoding::manifest_text(path.file_name(), &bytes)
+    {
+        return Ok(text.to_string());
+    }
+    Ok(String::new())
+}
+
+/// Returns the objects of a file. Fails if it may hold some and cannot be read.
+pub(in crate::pull) fn documents(
+    tree: FileTree<'_>,
+    path: &RepoPath,
+) -> Result<Vec<Value>, String> {
+    let text = text(tree, path).map_err(|error| error.source.to_string())?;
+    if !["apiVersion", "kind", "metadata"]
+        .iter()
+        .all(|key| text.contains(key))
+    {
+        return Ok(Vec::new());
+    }
+    let values = yaml::values(&text)
+        .map_err(|_| format!("{path} does not parse; repair it, or list it in {IGNORE_RULES}"))?;
+    let objects = values
+        .into_iter()
+        .flat_map(|value| match yaml::position::list_items(&value) {
+            Some(_) => (0..)
+                .map_while(|at| Some(yaml::position::list_item(&value, at)?.into_owned()))
+                .collect(),
+            None => vec![value],
+        });
+    Ok(objects
+        .filter(|it| it["kind"].is_string() && it["metadata"]["name"].is_string())
+        .collect())
+}
+
+/// Returns the group and version of a document.
+pub(super) fn api_version(document: &Value) -> (&str, &str) {
+    let text = document["apiVersion"].as_str().unwrap_or_default();
+    text.split_once('/').unwrap_or(("", text))
+}
+
+/// Returns the folder for which this is the document's built-in directory.
+fn export_root(
+    directory: &FolderPath,
+    document: &Value,
+    catalog: &TypeCatalog,
+) -> Option<FolderPath> {
+    let type_id = &catalog
+        .find(api_version(document).0, document["kind"].as_str()?)?
+        .type_id;
+    let namespace = document["metadata"]["namespace"]
+        .as_str()
+        .unwrap_or("_cluster");
+    let mut names = [&*type_id.resource, &*type_id.group, namespace]
+        .into_iter()
+        .filter(|it| !it.is_empty());
+    names.try_fold(directory.clone(), |at, name| {
+        Some(
+            at.as_repo_path()
+                .filter(|it| it.file_name() == name)?
+                .parent(),
+        )
+    })
+}
+
+/// Returns the candidates in a folder, by path. Charts and the `ignored` directories have none.
+pub(super) fn find(
+    tree: FileTree<'_>,
+    graph: &Graph,
+    top: &FolderPath,
+    ignored: &BTreeSet<&str>,
+    catalog: &TypeCatalog,
+    deployments: &[Deployment],
+) -> Result<Vec<Candidate>, ReadError> {
+    let applied: BTreeSet<_> = deployments
+        .iter()
+        .filter_map(|it| it.path.folder())
+        .collect();
+    let readers = graph.folders().filter_map(|it| graph.get(it));
+    let patches: BTreeSet<_> = readers
+        .flat_map(|it| it.patch_files().chain(&it.unread).chain(&it.settings))
+        .collect();
+    let (mut found, mut plain) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    let (mut open, mut rules) = (vec![top.clone()], BTreeMap::new());
+    while let Some(at) = open.pop() {
+        if let Ok(path) = at.join(IGNORE_RULES) {
+            rules.insert(
+                at.clone(),
+                IgnoreRules::parse(&text(tree, &path)?).unwrap_or_default(),
+            );
+        }
+        let above: Vec<_> = ancestors(at.clone())
+            .filter_map(|it| rules.get_key_value(&it))
+            .collect();
+        let is_hidden = |path: &RepoPath, is_folder| {
+            above.iter().any(|(folder, rules)| {
+                folder
+                    .strip(path)
+                    .is_some_and(|it| rules.is_ignored(it, is_folder))
+            })
+        };
+        found.extend(Candidate::kustomized(graph, &at));
+        if has_file(tree.files, &at, &["Chart.yaml"]) {
+            continue;
+        }
+        let below = subfolders(tree.files, &at).into_iter();
+        open.extend(below.filter(|it| {
+            !ignored.contains(it.as_str())
+                && it.as_repo_path().is_some_and(|it| !is_hidden(it, true))
+        }));
+        if graph.get(&at).is_some() {
+            continue;
+        }
+        let mut files = files_in(tree.files, &at);
+        files.retain(|it| {
+            (is_yaml(it) || it.file_name().ends_with(".json"))
+                && !patches.contains(it)
+                && !is_hidden(it, false)
+        });
+        let Some(first) = files
+            .iter()
+            .find_map(|it| documents(tree, it).map(|mut all| all.pop()).transpose())
+        else {
+            continue;
+        };
+        let root = first
+            .ok()
+            .and_then(|it| export_root(&at, &it, catalog))
+            .map(|it| if is_in(&it, top) { it } else { top.clone() });
+        let root = root.filter(|root| {
+            graph.get(root).is_none()
+                && ancestors(at.clone())
+                    .take_while(|it| it != root)
+                    .all(|it| !applied.contains(&it))
+        });
+        plain.entry(root.unwrap_or(at)).or_default().extend(files);
+    }
+    found.extend(
+        plain
+            .into_iter()
+            .map(|(folder, files)| Candidate::plain(folder, files)),
+    );
+    found.sort_by(|a, b| a.folder.cmp(&b.folder));
+    Ok(found)
+}

@@ -1,0 +1,355 @@
+//! Plans each build alone, and joins the results into one report.
+
+use std::collections::BTreeSet;
+
+use manifests::plan::{Counts, ObjectDecision, Omission};
+use manifests::{
+    Decision, FileEdit, Folder, FolderVerdict, Mode, Outcome, PruneMode, redacted_diff,
+};
+use model::{FileTree, Files, FolderPath, Layout, RepoPath};
+
+use super::builds::{Build, Builds, Neighbours, first_issue};
+use super::live::Live;
+use super::output::listed;
+use super::planning::Planning;
+use super::scope::{self, Guess, Selection};
+use super::sharing::Appliers;
+use super::{Run, changes, keys};
+use crate::Problem;
+use crate::arguments::ComparisonOutput;
+use crate::checkout::Checkout;
+use crate::disk::unread;
+use crate::plan::report;
+use crate::report::{BuildState, ChangeReport, ComparedBuild, DiffReport, ObjectReport};
+
+/// The result of comparing a path with the cluster.
+pub(super) struct Comparison {
+    /// Its folder has all the edits.
+    pub(super) checkout: Checkout,
+    pub(super) files: Files,
+    pub(super) edits: Vec<FileEdit>,
+    pub(super) counts: Counts,
+    pub(super) is_complete: bool,
+    pub(super) report: DiffReport,
+}
+
+/// The plan of one build, or of several.
+struct Part {
+    outcome: Outcome,
+    live: Live,
+    changes: Vec<ChangeReport>,
+    notes: Vec<String>,
+    appliers: Appliers,
+    is_complete: bool,
+}
+
+pub(super) fn compare(
+    run: &Run<'_>,
+    is_one_folder: bool,
+    notes: Vec<String>,
+) -> Result<Comparison, Problem> {
+    let builds = if is_one_folder {
+        None
+    } else {
+        Builds::below(run)?
+    };
+    let elsewhere = || Builds::of_repository(run).map(|it| it.neighbours.documented);
+    let elsewhere = (run.flags.new && run.checkout.folder != FolderPath::root())
+        .then(elsewhere)
+        .transpose()?
+        .unwrap_or_default();
+    let (folder, mut part, builds) = match builds {
+        Some(mut builds) => {
+            builds.neighbours.documented.extend(elsewhere);
+            let (part, builds) = plan_each(run, builds)?;
+            (run.checkout.folder.clone(), part, builds)
+        }
+        None => {
+            let (mut build, mut neighbours) = (Build::of_path(run)?, Neighbours::default());
+            neighbours.documented = elsewhere;
+            let part = plan(run, &mut build, &neighbours)?;
+            (build.folder, part, Vec::new())
+        }
+    };
+    part.notes.splice(..0, notes);
+    part.finish(run, folder, builds)
+}
+
+fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>), Problem> {
+    let nothing = FileTree {
+        files: &Files::default(),
+        ..run.tree
+    };
+    let mut empty = Folder::new(run.policy.folder.clone());
+    let mut all = Part {
+        outcome: manifests::plan(&mut empty, nothing, &[], &run.policy, Mode::Inspect, None)
+            .map_err(unread)?,
+        live: Live::default(),
+        changes: Vec::new(),
+        notes: Vec::new(),
+        appliers: Appliers::default(),
+        is_complete: true,
+    };
+    let (mut reports, mut written, mut unpruned, mut roots) =
+        (builds.others, BTreeSet::new(), Vec::new(), Vec::new());
+    for mut build in builds.deployed {
+        let planned = match plan(run, &mut build, &builds.neighbours) {
+            Ok(part) => obstacle(run, &build, &part.outcome, &written).map_or(Ok(part), Err),
+            Err(Problem::Input(problems)) => Err(problems.join("; ")),
+            Err(failure) => return Err(failure),
+        };
+        match planned {
+            Ok(part) => {
+                written.extend(part.outcome.edits.iter().map(|it| it.path.clone()));
+                unpruned.extend(
+                    (!build.may_prune && !part.outcome.retained.is_empty())
+                        .then(|| build.folder.clone()),
+                );
+                roots.extend((part.outcome.layout != Layout::Plain).then(|| build.folder.clone()));
+                reports.push(ComparedBuild {
+                    appliers: part.appliers.names(),
+                    ..ComparedBuild::new(&build.folder, BuildState::Compared, "")
+                });
+                all.add(part);
+            }
+            Err(problem) => reports.push(ComparedBuild::new(
+                &build.folder,
+                BuildState::Unreadable,
+                &problem,
+            )),
+        }
+    }
+    if !roots.is_empty() {
+        all.outcome.layout = Layout::Ambiguous { roots };
+    }
+    if !unpruned.is_empty() {
+        all.notes.push(format!(
+            "--prune needs the path of a build that no applier names: {}",
+            listed(&unpruned)
+        ));
+    }
+    let has = |state| reports.iter().any(|it| it.state == state);
+    if !has(BuildState::Compared) && !has(BuildState::Ambiguous) {
+        all.notes.push("found no build that this cluster runs; check --context, or pass -n or the path of a build".to_owned());
+    }
+    all.is_complete &= has(BuildState::Compared)
+        && !(has(BuildState::Ambiguous)
+            || has(BuildState::Unreadable)
+            || (run.flags.strict && has(BuildState::Skipped)));
+    reports.sort_by(|a, b| a.path.cmp(&b.path));
+    Ok((all, reports))
+}
+
+/// Returns why the plan of one among several builds cannot be used.
+fn obstacle(
+    run: &Run<'_>,
+    build: &Build,
+    outcome: &Outcome,
+    written: &BTreeSet<RepoPath>,
+) -> Option<String> {
+    if !outcome.folder.is_accepted() {
+        return Some(first_issue(outcome.folder.issues()));
+    }
+    let mut paths = outcome.edits.iter().map(|it| &it.path);
+    let taken =
+        paths.find(|it| written.contains(*it) || build.files.get(it) != run.tree.files.get(it))?;
+    Some(format!(
+        "it would change {taken}, which is not only its own; pass the path of the build"
+    ))
+}
+
+fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Part, Problem> {
+    let (flags, cluster) = (run.flags, run.cluster);
+    run.progress.set(format!("comparing {}", build.folder));
+    let checkout = Checkout {
+        folder: build.folder.clone(),
+        ..run.checkout.clone()
+    };
+    let tree = FileTree {
+        files: &build.files,
+        ..run.tree
+    };
+    let mut policy = run.policy.clone();
+    policy.folder = build.folder.clone();
+    policy.prune = if flags.prune && build.may_prune {
+        PruneMode::Always
+    } else {
+        PruneMode::Never
+    };
+    let mut folder = run.read_folder(tree, &build.folder)?;
+    let mut notes = Vec::from_iter(folder.unreadable_file().map(|it| it.to_string()));
+    let is_unreadable = !notes.is_empty();
+    let given = flags
+        .cluster
+        .namespace
+        .as_ref()
+        .or(build.namespace.as_ref());
+    let guess = scope::assume_namespace(&mut folder, tree, &mut policy, given, cluster)?;
+    notes.extend(guess.iter().map(Guess::note));
+    if let Some(file) = &run.file {
+        build.only = scope::objects_of_file(&folder, tree, file, run.types)?;
+    }
+    let selection = Selection::of(&folder, build, run, &mut notes)?;
+    let skips = selection.skips_kinds || is_unreadable;
+    let encryption = keys::for_folder(run, &checkout)?;
+    let mut planning = Planning {
+        run,
+        build,
+        cluster,
+        checkout: &checkout,
+        tree,
+        folder,
+        policy,
+        encryption,
+    };
+    let mut live = Live::read(selection, &mut planning, neighbours)?;
+    if let Some(guess) = &guess {
+        guess.check(&live, flags)?;
+    }
+    let appliers = Appliers::find(&live, &planning)?;
+    let outcome = planning.run(&mut live, &appliers)?;
+    if live.documented.is_empty() && !outcome.retained.is_empty() {
+        notes.push(format!(
+            "the cluster has none of the objects in {}; check --context and -n",
+            build.folder
+        ));
+    }
+    Ok(Part {
+        is_complete: live.unlisted.is_empty()
+            && !live.is_ambiguous
+            && !(flags.strict && (skips || has_skipped(&live, &outcome))),
+        changes: changes::describe(&mut planning, &live, &outcome)?,
+        outcome,
+        live,
+        notes,
+        appliers,
+    })
+}
+
+fn is_other_generation(one: &ObjectDecision) -> bool {
+    matches!(
+        one.decision,
+        Decision::LeftOut {
+            why: Omission::OtherGeneration { .. }
+        }
+    )
+}
+
+/// Whether a document or a wanted object was not compared, or a difference is left out.
+fn has_skipped(live: &Live, outcome: &Outcome) -> bool {
+    let is_skipped = |one: &ObjectDecision| {
+        matches!(
+            one.decision,
+            Decision::LeftOut { .. } | Decision::Retained { .. }
+        ) && !is_other_generation(one)
+    };
+    !live.left_out.is_empty()
+        || !outcome.differences.omitted.is_empty()
+        || outcome.decisions.iter().any(is_skipped)
+}
+
+impl Part {
+    /// Adds what the report shows of another plan.
+    fn add(&mut self, part: Self) {
+        let (all, one) = (&mut self.outcome, part.outcome);
+        if let (FolderVerdict::Accepted(all), FolderVerdict::Accepted(one)) =
+            (&mut all.folder, one.folder)
+        {
+            all.documents += one.documents;
+            all.files += one.files;
+            all.encrypted_identities += one.encrypted_identities;
+        }
+        all.edits.extend(one.edits);
+        all.decisions.extend(one.decisions);
+        all.retained.extend(one.retained);
+        all.encrypted.extend(one.encrypted);
+        all.scaled.extend(one.scaled);
+        all.partly_refused.extend(one.partly_refused);
+        all.differences.omitted.extend(one.differences.omitted);
+        all.differences.opaque.extend(one.differences.opaque);
+        all.shared_builds.extend(one.shared_builds);
+        all.renames.extend(one.renames);
+        all.explanations.objects.extend(one.explanations.objects);
+        self.live.unlisted.extend(part.live.unlisted);
+        self.live.left_out.extend(part.live.left_out);
+        self.live.undocumented.extend(part.live.undocumented);
+        self.changes.extend(part.changes);
+        self.notes.extend(part.notes);
+        self.appliers.extend(part.appliers);
+        self.is_complete &= part.is_complete;
+    }
+
+    fn finish(
+        self,
+        run: &Run<'_>,
+        folder: FolderPath,
+        builds: Vec<ComparedBuild>,
+    ) -> Result<Comparison, Problem> {
+        let Self {
+            mut outcome,
+            mut live,
+            changes,
+            notes,
+            appliers,
+            is_complete,
+        } = self;
+        if let FolderVerdict::Accepted(facts) = &mut outcome.folder {
+            // The selection's notes name these kinds, and only undeployed documents still lack a namespace.
+            (facts.unknown_kinds, facts.without_namespace) = (0, 0);
+        }
+        let mut plan = report(&run.policy, run.types, run.tree, &outcome)?;
+        plan.folder.path = folder.to_string();
+        for (reported, edit) in plan.edits.iter_mut().zip(&outcome.edits) {
+            if let Some(diff) =
+                redacted_diff::diff_file(run.tree, edit, &run.policy.catalog).map_err(unread)?
+            {
+                reported.diff = diff;
+            }
+        }
+        plan.diagnostics.extend([notes, appliers.notes()].concat());
+        keep_first(&mut plan.diagnostics, Clone::clone);
+        keep_first(&mut live.unlisted, |it| it.message.clone());
+        keep_first(&mut live.left_out, |it| {
+            (it.object.clone(), it.kind.clone(), it.name.clone())
+        });
+        let generated = outcome.decisions.iter().filter(|it| {
+            is_other_generation(it) && !outcome.differences.omitted.contains_key(&it.id)
+        });
+        let generated: BTreeSet<_> = generated.map(|it| Some(ObjectReport::of(&it.id))).collect();
+        live.undocumented.extend(
+            plan.left_out
+                .extract_if(.., |it| generated.contains(&it.object)),
+        );
+        plan.left_out.extend(live.left_out);
+        let counts = Counts {
+            left_out: plan.left_out.len(),
+            ..outcome.counts()
+        };
+        plan.counts = counts.into();
+        if run.flags.output == ComparisonOutput::Json {
+            plan.left_out.extend(live.undocumented);
+        }
+        Ok(Comparison {
+            checkout: Checkout {
+                folder,
+                ..run.checkout.clone()
+            },
+            files: run.tree.files.clone(),
+            edits: outcome.edits,
+            counts,
+            is_complete,
+            report: DiffReport {
+                plan,
+                appliers: appliers.names(),
+                unlisted: live.unlisted,
+                builds,
+                changes,
+            },
+        })
+    }
+}
+
+fn keep_first<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) {
+    let mut seen = BTreeSet::new();
+    list.retain(|it| seen.insert(key(it)));
+}
