@@ -48,11 +48,15 @@ pub(super) fn compare(
     is_one_folder: bool,
     notes: Vec<String>,
 ) -> Result<Comparison, Problem> {
-    let builds = if is_one_folder {
+    let builds = if run.file.is_some() {
         None
     } else {
         Builds::below(run)?
     };
+    if is_one_folder && builds.is_some() {
+        let problem = "-A with --new, and spec.placement, need one folder; pass the path of a build, or a new folder";
+        return Err(problem.to_owned().into());
+    }
     let elsewhere = || Builds::of_repository(run).map(|it| it.neighbours.documented);
     let elsewhere = (run.flags.new && run.checkout.folder != FolderPath::root())
         .then(elsewhere)
@@ -132,10 +136,13 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
     if !has(BuildState::Compared) && !has(BuildState::Ambiguous) {
         all.notes.push("found no build that this cluster runs; check --context, or pass -n or the path of a build".to_owned());
     }
+    // Below the root, a build without objects may be an application that somebody deleted.
+    let has_skipped = has(BuildState::Skipped)
+        || (has(BuildState::NotDeployed) && run.checkout.folder != FolderPath::root());
     all.is_complete &= has(BuildState::Compared)
         && !(has(BuildState::Ambiguous)
             || has(BuildState::Unreadable)
-            || (run.flags.strict && has(BuildState::Skipped)));
+            || (run.flags.strict && has_skipped));
     reports.sort_by(|a, b| a.path.cmp(&b.path));
     Ok((all, reports))
 }
@@ -190,7 +197,7 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
         build.only = scope::objects_of_file(&folder, tree, file, run.types)?;
     }
     let selection = Selection::of(&folder, build, run, &mut notes)?;
-    let skips = selection.skips_kinds || is_unreadable;
+    let skips = selection.skips_kinds;
     let encryption = keys::for_folder(run, &checkout)?;
     let mut planning = Planning {
         run,
@@ -208,7 +215,11 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     }
     let appliers = Appliers::find(&live, &planning)?;
     let outcome = planning.run(&mut live, &appliers)?;
-    if live.documented.is_empty() && !outcome.retained.is_empty() {
+    let is_absent = live.documented.is_empty() && !outcome.retained.is_empty();
+    let is_renamed = is_absent && !build.appliers.is_empty();
+    if is_renamed {
+        notes.push(format!("the cluster has none of the objects in {}; its applier may change their names or namespace", build.folder));
+    } else if is_absent {
         notes.push(format!(
             "the cluster has none of the objects in {}; check --context and -n",
             build.folder
@@ -217,6 +228,8 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     Ok(Part {
         is_complete: live.unlisted.is_empty()
             && !live.is_ambiguous
+            && !is_unreadable
+            && !is_renamed
             && !(flags.strict && (skips || has_skipped(&live, &outcome))),
         changes: changes::describe(&mut planning, &live, &outcome)?,
         outcome,

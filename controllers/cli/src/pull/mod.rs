@@ -220,8 +220,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         false => Disk::default(),
     };
     // A placement and an export of the cluster are relative to one folder.
-    let is_one_folder = file.is_some()
-        || (flags.all_namespaces && flags.new)
+    let is_one_folder = (flags.all_namespaces && flags.new)
         || target
             .as_ref()
             .is_some_and(|it| it.spec.placement.is_some());

@@ -22,7 +22,7 @@ pub(super) enum Fit {
 
 impl Fit {
     pub(super) fn of(document: &Value, applied: &Value, live: &Value) -> Self {
-        if applied.is_null() {
+        if applied.is_null() || document.get("sops").is_some() {
             return Self::Unknown;
         }
         let [document, applied, live] = [document, applied, live].map(leaves);
@@ -41,7 +41,7 @@ impl Fit {
 }
 
 /// Returns the scalars by path, without those that applying adds.
-fn leaves(object: &Value) -> BTreeMap<String, &Value> {
+fn leaves(object: &Value) -> BTreeMap<String, Value> {
     let (mut open, mut leaves) = (vec![(String::new(), object)], BTreeMap::new());
     while let Some((at, value)) = open.pop() {
         match value {
@@ -55,7 +55,9 @@ fn leaves(object: &Value) -> BTreeMap<String, &Value> {
             ),
             Value::Null => {}
             _ if at == "/metadata/namespace" || at.ends_with("argocd.argoproj.io/tracking-id") => {}
-            _ => leaves.extend([(at, value)]),
+            // kubectl adds a newline to a text that ends its file.
+            Value::String(text) => leaves.extend([(at, text.trim_end().into())]),
+            _ => leaves.extend([(at, value.clone())]),
         }
     }
     leaves
@@ -67,6 +69,12 @@ pub(super) struct Evidence {
     /// Whether an applier names it.
     pub(super) is_named: bool,
     pub(super) is_export: bool,
+    /// Whether the path leaves no other source for its objects, whatever was applied.
+    pub(super) is_only_source: bool,
+    /// Whether it shares files with a build that cannot be read, and that may give the same objects.
+    pub(super) has_unread_rival: bool,
+    /// How many of its objects were looked for and not found.
+    pub(super) missing: usize,
     pub(super) objects: BTreeSet<ResourceId>,
     pub(super) existing: BTreeMap<ResourceId, Fit>,
     /// The builds that include it.
@@ -119,13 +127,18 @@ fn beats(all: &[Evidence], a: usize, b: usize) -> bool {
     let criteria = [
         Some((one.is_named, !one.is_export).cmp(&(other.is_named, !other.is_export))),
         fits(Fit::Pulled),
-        both(&|x, y| x.existing.keys().any(|id| !y.existing.contains_key(id))),
+        // An object that was created by hand may have the name of one in another environment.
+        both(&|x, y| {
+            x.existing.iter().any(|(id, fit)| {
+                (*fit >= Fit::Pulled || includes.is_ne()) && !y.existing.contains_key(id)
+            })
+        }),
         fits(Fit::Applied),
         // An overlay wins against its base, unless none of the objects that it adds exists.
         Some(if includes.is_eq() {
             includes
         } else {
-            other.objects.len().cmp(&one.objects.len()).then(includes)
+            other.missing.cmp(&one.missing).then(includes)
         }),
     ];
     criteria.into_iter().find(|it| *it != Some(Ordering::Equal)) == Some(Some(Ordering::Greater))
@@ -135,6 +148,15 @@ fn narrow(builds: &mut Vec<usize>, is_better: impl Fn(&usize) -> bool) {
     if builds.iter().any(&is_better) {
         builds.retain(is_better);
     }
+}
+
+/// Whether a build that no other explains away may be written. `is_own` says that no other build gives an object.
+fn is_certain(build: &Evidence, is_own: impl Fn(&ResourceId) -> bool) -> bool {
+    let telling = || build.existing.iter().filter(|(id, _)| is_telling(id));
+    let is_contradicted = !build.is_only_source && telling().any(|(_, fit)| *fit == Fit::Different);
+    let is_alone = !build.has_unread_rival && telling().all(|(id, _)| is_own(id));
+    let mut own = build.existing.iter().filter(|(id, _)| is_own(id));
+    build.is_named || (!is_contradicted && own.any(|(_, fit)| is_alone || *fit >= Fit::Pulled))
 }
 
 pub(super) fn choose(all: &[Evidence]) -> Choice {
@@ -168,7 +190,7 @@ pub(super) fn choose(all: &[Evidence]) -> Choice {
         };
         let mut own = existing.iter().filter(|(id, _)| rivals[*id].len() == 1);
         all[at].is_named
-            || own.clone().any(|(_, fit)| *fit != Fit::Unknown)
+            || own.clone().any(|(_, fit)| *fit >= Fit::Pulled)
             || (own.next().is_some() && !is_contradicted())
             || !existing
                 .keys()
@@ -182,9 +204,10 @@ pub(super) fn choose(all: &[Evidence]) -> Choice {
         narrow(builds, |&at| all[at].existing[id] == Fit::Marked);
         narrow(builds, |&at| !all[at].is_export);
     }
-    let is_certain =
-        |&at: &usize| all[at].is_named || all[at].existing.keys().any(|id| origins[id] == [at]);
-    let (deployed, ambiguous): (BTreeSet<_>, _) = left.into_iter().partition(is_certain);
+
+    let (deployed, ambiguous): (BTreeSet<_>, _) = left
+        .into_iter()
+        .partition(|&at| is_certain(&all[at], |id| origins[id] == [at]));
     for (id, builds) in &mut origins {
         if builds.iter().all(|at| deployed.contains(at)) {
             narrow(builds, |&at| all[at].existing[id] >= Fit::Pulled);
@@ -232,6 +255,7 @@ mod tests {
                 .existing
                 .extend("UDPAM".find(fit).map(|at| (id.clone(), fits[at])));
             evidence.objects.insert(id);
+            evidence.missing += usize::from(fit == "-");
         }
         evidence
     }
@@ -244,14 +268,20 @@ mod tests {
             ("aA bP, aD bA", "y-"),
             ("aA bD, aD bA", "??"),
             ("aU, aU b-", "??"),
-            ("aU bU, aU", "y-"),
+            ("aU bU, aU", "??"),
+            ("aA bU, aA", "??"),
+            ("aA bA, aA", "y-"),
+            ("aU bU c-, aU <0", "y-"),
+            ("aD cA", "?"),
+            ("aA, aD bD", "y-"),
+            ("aU", "y"),
             ("aA, aD bU", "y-"),
             ("aA cA, bA cA", "yy"),
             ("nA a-, b-", "--"),
             ("aM, a- bA, cA", "y-y"),
             ("aA, aA, aA <0 <1", "??-"),
             ("aD, aA <0", "-y"),
-            ("aD bA, aA <0", "y-"),
+            ("aD bA, aA <0", "?-"),
             ("aD bD, aA <0, bA <0", "-yy"),
         ] {
             let all: Vec<_> = builds.split(", ").map(evidence).collect();

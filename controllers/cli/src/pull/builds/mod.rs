@@ -254,8 +254,19 @@ impl Builds {
         all: &[Candidate],
         is_sole: bool,
     ) -> Self {
-        let (sightings, evidence) = gather(run, graph, top, all);
-        let (choice, has_appliers) = (choose(&evidence), evidence.iter().any(|it| it.is_named));
+        let (sightings, mut evidence) = gather(run, graph, top, all);
+        let inputs_of = |matches: &dyn Fn(&Sighting<'_>) -> bool| -> BTreeSet<RepoPath> {
+            let builds = all.iter().zip(&sightings).filter(|(_, it)| matches(it));
+            builds.flat_map(|(it, _)| it.inputs.clone()).collect()
+        };
+        let named = inputs_of(&|it| !it.appliers.is_empty());
+        let unread = inputs_of(&|it| it.problem.is_some() && it.objects.is_empty());
+        let is_only_source = !has_chart(run, top) && (is_sole || is_one_tree(top, all, &evidence));
+        for (it, candidate) in evidence.iter_mut().zip(all) {
+            it.is_only_source = is_only_source;
+            it.has_unread_rival = !candidate.inputs.is_disjoint(&unread);
+        }
+        let choice = choose(&evidence);
         let everywhere: Vec<_> = graph
             .folders()
             .filter_map(|it| Candidate::kustomized(graph, it))
@@ -274,14 +285,26 @@ impl Builds {
                     .documented
                     .extend(seen.objects.iter().cloned());
             }
+            // A build that shares files with an applier's is another environment of it.
+            let may_run = is_deployed || (!is_base && candidate.inputs.is_disjoint(&named));
             let other = match seen.problem {
-                Some(problem) if is_deployed || !(has_appliers || is_base) => Some((BuildState::Unreadable, problem)),
-                _ if is_ambiguous => Some((BuildState::Ambiguous, "several builds give the same objects; pass the path of the one that this cluster runs".to_owned())),
+                Some(problem) if may_run => Some((BuildState::Unreadable, problem)),
+                _ if is_ambiguous => Some((BuildState::Ambiguous, AMBIGUOUS.to_owned())),
                 _ if !is_deployed && is_base => continue,
                 _ if !is_deployed => Some((BuildState::NotDeployed, String::new())),
-                _ if seen.namespaces.len() > 1 => Some((BuildState::Ambiguous, format!("it is applied to the namespaces {}; pass -n", listed(&seen.namespaces)))),
-                _ if seen.objects.is_empty() => Some((BuildState::Skipped, NO_MANIFESTS.to_owned())),
-                _ if given.is_some() && seen.objects.iter().all(|id| id.namespace != *given) => Some((BuildState::NotDeployed, String::new())),
+                _ if seen.namespaces.len() > 1 => Some((
+                    BuildState::Ambiguous,
+                    format!(
+                        "it is applied to the namespaces {}; pass -n",
+                        listed(&seen.namespaces)
+                    ),
+                )),
+                _ if seen.objects.is_empty() => {
+                    Some((BuildState::Skipped, NO_MANIFESTS.to_owned()))
+                }
+                _ if given.is_some() && seen.objects.iter().all(|id| id.namespace != *given) => {
+                    Some((BuildState::NotDeployed, String::new()))
+                }
                 _ => None,
             };
             if let Some((state, message)) = other {
@@ -344,6 +367,21 @@ impl Builds {
     }
 }
 
+fn has_chart(run: &Run<'_>, top: &FolderPath) -> bool {
+    let files = run.tree.files.changes_since_below(&Files::default(), top);
+    files.iter().any(|it| it.path.file_name() == "Chart.yaml")
+}
+
+/// Whether the path names directories of plain manifests of which no two have an object of the same name.
+fn is_one_tree(top: &FolderPath, all: &[Candidate], evidence: &[Evidence]) -> bool {
+    let (mut objects, mut seen) = (evidence.iter().flat_map(|it| &it.objects), BTreeSet::new());
+    *top != FolderPath::root()
+        && all.iter().all(|it| !it.is_kustomized)
+        && objects.all(|id| seen.insert((&id.type_id, &id.name)))
+}
+
+const AMBIGUOUS: &str =
+    "the objects may come from another build; pass the path of the one that this cluster runs";
 const NO_MANIFESTS: &str =
     "an applier names it, but it is a chart or has no manifests that can be compared";
 
@@ -388,6 +426,8 @@ fn gather<'a>(
                 .map(|(id, it)| (id.clone(), it.0))
                 .collect(),
             readers,
+            missing: seen.missing,
+            ..Evidence::default()
         });
         sightings.push(seen);
     }
@@ -421,7 +461,8 @@ fn gather<'a>(
         .filter(|(_, it)| !it.is_named)
     {
         let doubted = existing.iter().filter(|(id, fit)| {
-            matches!(fit, Fit::Different | Fit::Pulled) && is_telling(id) && rivals[*id].len() > 1
+            is_telling(id)
+                && (**fit == Fit::Different || (**fit == Fit::Pulled && rivals[*id].len() > 1))
         });
         let mut applied: Vec<_> = doubted.map(|it| it.0.clone()).collect();
         if has_history && !applied.is_empty() {

@@ -5,8 +5,9 @@ use std::rc::Rc;
 
 use applier_api::Deployment;
 use manifests::kustomize::Graph;
-use model::fields::Ownership;
-use model::{FileTree, Files, FolderPath, Namespace, ObjectName, ResourceId, Scope, ServedType};
+use model::{
+    FileTree, Files, FolderPath, LiveObject, Namespace, ObjectName, ResourceId, Scope, ServedType,
+};
 use serde_json::Value;
 
 use super::candidates::{Candidate, api_version, is_in, subfolders};
@@ -26,6 +27,8 @@ pub(super) struct Sighting<'a> {
     pub(super) namespaces: BTreeSet<Namespace>,
     pub(super) objects: BTreeSet<ResourceId>,
     pub(super) existing: BTreeMap<ResourceId, (Fit, Rc<Listed>)>,
+    /// How many of its objects were looked for and not found.
+    pub(super) missing: usize,
     /// Why it is not known whether any of its objects exists.
     pub(super) problem: Option<String>,
 }
@@ -58,6 +61,13 @@ pub(super) fn namings<'a>(
     named
 }
 
+/// Returns the manifest that kubectl or Argo CD last applied, or null.
+fn last_applied(live: &LiveObject) -> Value {
+    let text = live.value["metadata"]["annotations"][model::LAST_APPLIED_ANNOTATIONS[0]].as_str();
+    text.and_then(|it| serde_json::from_str(it).ok())
+        .unwrap_or_default()
+}
+
 /// A document of a kind that can be compared.
 struct Document<'a> {
     served: &'a ServedType,
@@ -86,7 +96,7 @@ impl Document<'_> {
     /// Returns `None` for an object that no manifest made.
     fn fit(&self, listed: &Listed) -> Option<Fit> {
         let live = listed.object();
-        let applied = Ownership::of(&live.value).last_applied();
+        let applied = last_applied(&live);
         let is_foreign = applied.is_null()
             && (unwanted::is_helms(&live)
                 || unwanted::is_installed(&live)
@@ -222,13 +232,8 @@ impl<'a> Sighting<'a> {
         let live = objects
             .into_iter()
             .map(|id| (self.existing[&id].1.object(), id));
-        let live = live.map(|(it, id)| {
-            (
-                id,
-                it.value["metadata"]["name"].clone(),
-                Ownership::of(&it.value).last_applied(),
-            )
-        });
+        let live =
+            live.map(|(it, id)| (id, it.value["metadata"]["name"].clone(), last_applied(&it)));
         let (mut open, mut found) = (Vec::from_iter(live), Vec::new());
         history::visit_recent(
             run.checkout,
@@ -304,7 +309,7 @@ impl<'a> Sighting<'a> {
                         .or_else(|| document.fit(&listed));
                     found.existing.extend(fit.map(|fit| (key, (fit, listed))));
                 }
-                Ok(None) => {}
+                Ok(None) => found.missing += 1,
                 Err(problem) => found.problem = Some(problem),
             }
         }

@@ -103,6 +103,7 @@ fn the_root_stands_for_the_builds_that_kubectl_applied() {
     edit_staging(&shop.cli, |arguments| shop.kubectl(arguments));
     // Staging now has the values of production, and only its history tells them apart.
     assert_eq!(expect("pull --prune", 0, "--prune needs the path"), "");
+    expect("pull -A --new --prune", 2, "need one folder");
     shop.git("restore .");
     shop.git("clean -fd");
     let copy = shop
