@@ -189,7 +189,11 @@ impl Live {
             Ok(mut object) if has_document || (adds_new && rivals.is_none()) => {
                 self.listed.insert(id.clone(), Rc::clone(entry));
                 let ownership = Ownership::of(&live.value);
-                if has_document || ownership.has_applier() {
+                // Argo CD manages the status of every Application, which is no subresource.
+                let spec = model::FieldPath::of_keys(&["spec"]);
+                let is_applied = ownership.has_applier()
+                    && (kind != "Application" || ownership.applier_owns(&spec));
+                if has_document || is_applied {
                     object = object.with_ownership(&ownership);
                 }
                 self.objects.push(Arc::new(object));

@@ -47,11 +47,12 @@ pub(super) fn keep(document: &Value, value: &mut Value, desired: &DesiredObject)
 /// Returns a new document without what the cluster fills in.
 pub(super) fn without_defaults(desired: &DesiredObject, defaults: &Defaults) -> Value {
     let mut value = wanted_whole(&Value::Object(Map::new()), desired, defaults);
-    copy(
-        &Value::Object(desired.new_document()),
-        &mut value,
-        &["metadata", "finalizers"],
-    );
+    // Scaling to zero leaves the count without a manager, and omitting it would start the workload.
+    let live = Value::Object(desired.new_document());
+    if desired.has_unowned_replicas() && live["spec"]["replicas"] == 0 {
+        copy(&live, &mut value, &["spec", "replicas"]);
+    }
+    copy(&live, &mut value, &["metadata", "finalizers"]);
     value
 }
 

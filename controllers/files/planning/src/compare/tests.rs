@@ -261,18 +261,20 @@ fn only_an_editors_change_brings_back_a_removed_document() {
 
 #[test]
 fn a_command_holds_back_a_last_applied_value_only_if_a_commit_had_it() {
-    let mut case = Case::of(&[("a", "old", "kubectl-client-side-apply")]);
-    case.policy.sharing = None;
-    let tip = commit(&json!({"a": "git", "b": "git"}));
-    let pull = |earlier: &str| {
-        case.compare(
-            Input::LiveObjects,
-            &tip,
-            Some(&commit(&json!({"a": earlier}))),
-        )
-    };
-    assert_eq!(pull("old"), (None, Some(RefusalCode::GitMayBeAhead)));
-    assert_eq!(pull("other"), (Some(json!({"a": "old"})), None));
+    for (value, manager) in [("old", "kubectl-client-side-apply"), ("applied", "kubectl")] {
+        let mut case = Case::of(&[("a", value, manager)]);
+        case.policy.sharing = None;
+        let tip = commit(&json!({"a": "git", "b": "git"}));
+        let pull = |earlier: &str| {
+            case.compare(
+                Input::LiveObjects,
+                &tip,
+                Some(&commit(&json!({"a": earlier}))),
+            )
+        };
+        assert_eq!(pull(value), (None, Some(RefusalCode::GitMayBeAhead)));
+        assert_eq!(pull("other"), (Some(json!({"a": value})), None));
+    }
 }
 
 #[test]

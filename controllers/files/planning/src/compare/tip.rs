@@ -76,7 +76,15 @@ pub(crate) fn keep_edits(
                 .is_some_and(|(guard, it)| !guard.is_verified(it));
             differences.revise(&MISSING, &Evidence::Automatic, |_| may_drop);
             differences.revise(&MISSING, &Evidence::Edit, |_| !is_snapshot);
-            let hidden = hidden_edits(&tip, &document, object).into_iter();
+            // The planner asks whether an autoscaler set a count that has lost its manager.
+            let is_scaled = !is_snapshot
+                && object.has_unowned_replicas()
+                && replicas()
+                    .get(&document)
+                    .is_some_and(|it| Some(it) != replicas().get(&object.value().into()));
+            let hidden = hidden_edits(&tip, &document, object)
+                .into_iter()
+                .chain(is_scaled.then(replicas));
             differences
                 .fields
                 .extend(hidden.map(|it| (it, Evidence::Edit)));
@@ -110,6 +118,10 @@ pub(crate) fn keep_edits(
     Ok(doubts)
 }
 
+fn replicas() -> FieldPath {
+    FieldPath::of_keys(&["spec", "replicas"])
+}
+
 fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<(), ReadError> {
     if let Intent::Sweep {
         collection,
@@ -131,13 +143,26 @@ fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<
 
 /// Returns the readable values that kubectl last applied and, if there are any, the fields that its manifest lacked.
 fn last_applied(differences: &Differences, object: &DesiredObject) -> Vec<FieldPath> {
-    if differences.is_opaque || differences.fields.iter().all(|(_, it)| *it != MAY_BE_OLD) {
+    let owners = std::cell::LazyCell::new(|| object.ownership());
+    // A server-side apply leaves only its manager, which `kubectl scale` has too.
+    let is_applied = |field: &FieldPath, it: &Evidence| {
+        *it == MAY_BE_OLD
+            || (*it == Evidence::Edit
+                && *field != replicas()
+                && owners.managers(field) == ["kubectl"])
+    };
+    if differences.is_opaque
+        || !differences
+            .fields
+            .iter()
+            .any(|(field, it)| is_applied(field, it))
+    {
         return Vec::new();
     }
-    let manifest = object.ownership().last_applied();
+    let manifest = owners.last_applied();
     let fields = differences.fields.iter();
     let fields = fields.filter(|(field, it)| {
-        *it == MAY_BE_OLD || (*it == MISSING && field.get(&manifest).is_none())
+        is_applied(field, it) || (*it == MISSING && field.get(&manifest).is_none())
     });
     fields.map(|(field, _)| field.clone()).collect()
 }

@@ -133,9 +133,15 @@ fn an_export_of_the_cluster_lacks_what_kubernetes_installs() {
     let shop = Shop::start();
     let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "exported"}});
     shop.admin.apply_all(&[role, config_map("cache")]).unwrap();
+    shop.kubectl("create deployment stopped --image=web");
+    shop.kubectl("scale deployment stopped --replicas=0");
     // Discovery may still have a type of the control plane's last user, so the exit code varies.
     shop.cli.command("pull backup -A").output().unwrap();
     let files = shop.git("ls-files --others");
+    assert!(
+        shop.read("backup/shop/apps/deployments/stopped.yaml")
+            .contains("replicas: 0")
+    );
     for wanted in [
         "namespaces/shop",
         "clusterroles/exported",
