@@ -45,7 +45,7 @@ fn show(mut step: String, steps: &Receiver<String>) -> io::Result<()> {
             Ok(next) => step = next,
             // sops may be asking for a passphrase.
             Err(RecvTimeoutError::Timeout) if crate::key_service::is_running() => {
-                shown_at = Instant::now()
+                shown_at = Instant::now();
             }
             Err(RecvTimeoutError::Timeout) => {
                 write!(io::stderr(), "{erase}{step}…{end}")?;

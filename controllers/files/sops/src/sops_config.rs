@@ -265,7 +265,7 @@ impl SopsConfig {
             match Recipient::from_str(name) {
                 Ok(recipient) => drop(recipients.insert(recipient)),
                 Err(InvalidRecipient::Unsupported { .. }) => {
-                    other = other.or(Some("an SSH, plugin or post-quantum key"))
+                    other = other.or(Some("an SSH, plugin or post-quantum key"));
                 }
                 Err(source) => {
                     return Err(ConfigError::Recipient {

@@ -46,7 +46,7 @@ fn leaves(object: &Value) -> BTreeMap<String, Value> {
     while let Some((at, value)) = open.pop() {
         match value {
             Value::Object(map) => {
-                open.extend(map.iter().map(|(key, it)| (format!("{at}/{key}"), it)))
+                open.extend(map.iter().map(|(key, it)| (format!("{at}/{key}"), it)));
             }
             Value::Array(list) => open.extend(
                 list.iter()
