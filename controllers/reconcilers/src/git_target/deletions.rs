@@ -15,7 +15,15 @@ const NAMED_OBJECTS: usize = 5;
 /// Adds the condition `DeletionsObserved` while it is false, and repeats its message in a true `Ready`.
 pub(super) fn note(observed: &Observed, set: &mut ConditionSet) {
     let (reason, message) = match (unobserved(observed), &observed.checkpoint_error) {
-        (Some(documents), _) => (Reason::HistoryUnavailable, describe(documents)),
+        (Some(documents), None) => (Reason::HistoryUnavailable, describe(documents)),
+        // The missing checkpoint is the likely cause, and the next restart would repeat it.
+        (Some(documents), Some(error)) => (
+            Reason::CheckpointNotWritten,
+            format!(
+                "deletions during a restart would be missed: {error}; {}",
+                describe(documents)
+            ),
+        ),
         (None, Some(error)) => (
             Reason::CheckpointNotWritten,
             format!("deletions during a restart would be missed: {error}"),
