@@ -108,7 +108,7 @@ pub fn rules() -> Vec<Rule> {
         ),
         Rule::new(
             "OV-14",
-            "one entry under two roots: both agree, or it is refused",
+            "one entry under two roots: both agree, or the overlay gets one",
             shared_by_roots,
         ),
         Rule::new(
@@ -459,15 +459,17 @@ fn shared_by_roots(rng: &mut Rng) -> Option<Case> {
     let entry = entry_tag(&reference, builder.rng);
     builder.entry(&home, "images", entry);
     builder.put(value);
-    let path = builder.kustomization(&home);
+    let paths = [&home, "live/dev"].map(|folder| builder.kustomization(folder));
     let mut case = builder.finish()?;
-    case.may_edit(&path);
     let agree = rng.once_in(2);
-    let new = tag(rng);
-    let (count, expect) = match agree {
-        true => (2, WRITTEN),
-        false => (1, Expect::Refused(Some(IssueKind::WriteFanIn))),
+    case.may_edit(&paths[usize::from(!agree)]);
+    let expect = if agree {
+        WRITTEN
+    } else {
+        Expect::Written(Supplier::NewEntry)
     };
+    let new = tag(rng);
+    let count = 1 + usize::from(agree);
     for was in in_both(&case, &workload).into_iter().take(count) {
         let mut is = was.clone();
         containers(&mut is)?[workload.container]["image"] = reference.tagged(&new).into();

@@ -1,6 +1,5 @@
 //! A changed replica count is written to the entry that supplied it.
 
-use model::IssueKind;
 use serde_json::{Value, json};
 
 use super::Rule;
@@ -230,13 +229,16 @@ fn shared_by_roots(rng: &mut Rng) -> Option<Case> {
     let entry = json!({"name": name, "count": builder.rng.below(9)});
     builder.entry(&home, "replicas", entry);
     builder.put(value);
-    let path = builder.kustomization(&home);
+    let paths = [&home, "live/dev"].map(|folder| builder.kustomization(folder));
     let mut case = builder.finish()?;
-    case.may_edit(&path);
-    let (count_of, expect) = match rng.once_in(2) {
-        true => (2, WRITTEN),
-        false => (1, Expect::Refused(Some(IssueKind::WriteFanIn))),
+    let agree = rng.once_in(2);
+    case.may_edit(&paths[usize::from(!agree)]);
+    let expect = if agree {
+        WRITTEN
+    } else {
+        Expect::Written(Supplier::NewEntry)
     };
+    let count_of = 1 + usize::from(agree);
     let to = count(rng);
     for was in case.before.clone().into_iter().take(count_of) {
         let mut is = was.clone();

@@ -172,6 +172,7 @@ impl Simulation {
         });
         let mut message = config("a");
         if let BranchMessage::ConfigureTarget(config) = &mut message {
+            config.prune = manifests::PruneMode::Always;
             config.coordination = Some(Coordination {
                 claim: self.is_claimed.then(|| {
                     (
