@@ -183,6 +183,16 @@ impl DesiredObject {
             .restricted_to(created.changed_fields().map(<[_]>::to_vec))
     }
 
+    /// Returns this edit with the values of an earlier one of other fields. They count only if it is written whole.
+    #[must_use]
+    pub fn with_values_of(&self, earlier: &Self) -> Self {
+        Self {
+            content: earlier.on_top_of(self).content,
+            ..self.clone()
+        }
+        .finish()
+    }
+
     /// Returns this change with what is known about an earlier one that is committed together with it.
     #[must_use]
     pub fn following(&self, first: &Self) -> Self {

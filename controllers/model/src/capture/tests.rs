@@ -304,3 +304,16 @@ fn a_recovered_creation_takes_only_the_fields_of_a_later_edit() {
         json!({"a": 1, "c": 1})
     );
 }
+
+#[test]
+fn an_edit_carries_the_values_of_a_reverted_one() {
+    let applied = state(&live(&[("kubectl", "size", json!(1))]));
+    let [first, second] = ["a", "b"].map(|key| {
+        event(Some(&applied), &with("k9s", key, json!(2)), "")
+            .unwrap()
+            .0
+    });
+    let both = second.with_values_of(&first);
+    assert_eq!(both.value()["spec"], json!({"size": 1, "a": 2, "b": 2}));
+    assert_eq!(both.changed_fields(), second.changed_fields());
+}

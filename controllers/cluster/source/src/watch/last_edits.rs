@@ -104,5 +104,9 @@ fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
         );
         *first = Arc::new(first.only(left.clone()));
     }
+    // Without its private key a document is written whole, which would undo an edit that the applier has reverted.
+    if object.is_sensitive() {
+        *object = Arc::new(object.with_values_of(first));
+    }
     !left.is_empty()
 }
