@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Collection, CommitId, Millis, Now, Scope, Snapshot, TargetKey};
+use model::{Collection, CommitId, Millis, Namespace, Now, Scope, Snapshot, TargetKey, TypeId};
 use status_store::FollowedCommit;
 
 use super::{Applier, Applies, BranchFacts, Control, NextBase, Observed, Reasons, Requests};
@@ -40,6 +40,11 @@ impl Applies {
             leftovers: applier.leftovers.iter().cloned().collect(),
             ..SnapshotBase::default()
         };
+        let mut passed = applier.passed_bases.iter();
+        if let Some((_, commit)) = passed.find(|(of, _)| is_listed_in(of, snapshot)) {
+            let current = base.commit.replace(commit.clone());
+            (base.next, base.finds_leftovers) = (base.next.or(current), true);
+        }
         if let Some(observed) = applier.observed.get(&snapshot.target) {
             observed.limit(snapshot, !applier.is_unclaimed, &mut base);
         }
@@ -174,6 +179,11 @@ impl Applies {
             applier
                 .leftovers
                 .extend(verdict.findings.leftovers.iter().cloned());
+            if skipped.is_empty() && draft.base.as_ref().is_some_and(|it| it.finds_leftovers) {
+                applier
+                    .passed_bases
+                    .retain(|of, _| !is_listed_in(of, snapshot));
+            }
             applier.note_compared(collection, draft.base.as_ref(), &verdict.findings);
             if verdict.findings.was_stale && applier.by_hand.is_none() && applier.is_git_ahead() {
                 applier.owed.insert(key.clone());
@@ -337,6 +347,16 @@ impl Applier {
                 .get(key)
                 .into_iter()
                 .flat_map(|target| target.collections.keys());
+            // After a start, the base can move before a slow watch has delivered its snapshot.
+            for id in reduced
+                .iter()
+                .filter(|id| !collections.clone().any(|it| it.holds(id)))
+            {
+                let of = (key.clone(), id.type_id.clone(), id.namespace.clone());
+                self.passed_bases
+                    .entry(of)
+                    .or_insert_with(|| query.from.clone());
+            }
             let affected =
                 collections.filter(|collection| reduced.iter().any(|id| collection.holds(id)));
             for collection in affected.cloned() {
@@ -345,6 +365,16 @@ impl Applier {
             }
         }
     }
+}
+
+fn is_listed_in(
+    (target, type_id, namespace): &(TargetKey, TypeId, Option<Namespace>),
+    snapshot: &Snapshot,
+) -> bool {
+    let collection = &snapshot.collection;
+    *target == snapshot.target
+        && *type_id == collection.type_id
+        && collection.scope.covers(namespace.as_ref())
 }
 
 /// Returns whether an object in its display form is of the collection's type and scope.

@@ -162,6 +162,16 @@ impl Simulation {
 
     /// Starts a new branch writer from the journal and the claim's status.
     pub(super) fn start(&mut self) {
+        self.start_without_watch();
+        self.list();
+        self.observe_now();
+        if self.operation.is_some() {
+            self.report(ApplierReport::Discovered);
+        }
+        self.report(ApplierReport::InControl { held_by: None });
+    }
+
+    pub(super) fn start_without_watch(&mut self) {
         (self.state, self.running) = (super::super::Simulation::new_state(), None);
         self.to_flush.clear();
         (self.observation, self.observed) = (None, None);
@@ -187,12 +197,6 @@ impl Simulation {
             });
         }
         self.send(message);
-        self.list();
-        self.observe_now();
-        if self.operation.is_some() {
-            self.report(ApplierReport::Discovered);
-        }
-        self.report(ApplierReport::InControl { held_by: None });
     }
 
     pub(super) fn send(&mut self, message: BranchMessage) {

@@ -373,3 +373,24 @@ fn a_waiting_edit_keeps_the_base_that_it_was_made_on() {
     assert!(folder.applied.contains(&git::id(sim.git.tip())));
     assert_eq!(folder.backlog_base, Some(first));
 }
+
+#[test]
+fn a_late_first_snapshot_does_not_restore_a_removed_document() {
+    let mut sim = start_simulation();
+    sim.cluster.edit("mistake", "key", Some("x".to_owned()));
+    catch_up(&mut sim);
+    sim.record_status();
+    sim.git.push("mistake", None);
+    let removed = sim.git.tip();
+    sim.start_without_watch();
+    sim.settle();
+    assert_eq!(sim.shared_view().leftovers, []);
+    for _ in 0..2 {
+        sim.list();
+        sim.settle();
+    }
+    assert_eq!(
+        (sim.git.tip(), sim.shared_view().leftovers.len()),
+        (removed, 1)
+    );
+}
