@@ -48,13 +48,14 @@ pub(super) fn compare(
     is_one_folder: bool,
     notes: Vec<String>,
 ) -> Result<Comparison, Problem> {
-    let builds = if run.file.is_some() {
+    let is_targets = is_one_folder && !run.flags.all_namespaces && !run.flags.prune;
+    let builds = if run.file.is_some() || is_targets {
         None
     } else {
         Builds::below(run)?
     };
     if is_one_folder && builds.is_some() {
-        let problem = "-A with --new, and spec.placement, need one folder; pass the path of a build, or a new folder";
+        let problem = "-A with --new, and spec.placement with --prune, need one folder; pass the path of a build, or a new folder";
         return Err(problem.to_owned().into());
     }
     let elsewhere = || Builds::of_repository(run).map(|it| it.neighbours.documented);
@@ -138,7 +139,9 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
     }
     // Below the root, a build without objects may be an application that somebody deleted.
     let has_skipped = has(BuildState::Skipped)
-        || (has(BuildState::NotDeployed) && run.checkout.folder != FolderPath::root());
+        || (has(BuildState::NotDeployed)
+            && run.checkout.folder != FolderPath::root()
+            && all.outcome.layout == Layout::Plain);
     all.is_complete &= has(BuildState::Compared)
         && !(has(BuildState::Ambiguous)
             || has(BuildState::Unreadable)
@@ -218,7 +221,7 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     let is_absent = live.documented.is_empty() && !outcome.retained.is_empty();
     let is_renamed = is_absent && !build.appliers.is_empty();
     if is_renamed {
-        notes.push(format!("the cluster has none of the objects in {}; its applier may change their names or namespace", build.folder));
+        notes.push(format!("the cluster has none of the objects in {}; they were deleted, or its applier changes their names or namespace", build.folder));
     } else if is_absent {
         notes.push(format!(
             "the cluster has none of the objects in {}; check --context and -n",

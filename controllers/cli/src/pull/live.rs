@@ -190,7 +190,7 @@ impl Live {
                 self.listed.insert(id.clone(), Rc::clone(entry));
                 let ownership = Ownership::of(&live.value);
                 // Argo CD manages the status of every Application, which is no subresource.
-                let spec = model::FieldPath::of_keys(&["spec"]);
+                let spec = model::FieldPath::of_keys(&["spec", "project"]);
                 let is_applied = ownership.has_applier()
                     && (kind != "Application" || ownership.applier_owns(&spec));
                 if has_document || is_applied {

@@ -40,6 +40,12 @@ impl Fit {
     }
 }
 
+const ADDED_METADATA: [&str; 3] = [
+    "argocd.argoproj.io/tracking-id",
+    "applyset.kubernetes.io/part-of",
+    "/last-applied-configuration",
+];
+
 /// Returns the scalars by path, without those that applying adds.
 fn leaves(object: &Value) -> BTreeMap<String, Value> {
     let (mut open, mut leaves) = (vec![(String::new(), object)], BTreeMap::new());
@@ -54,7 +60,9 @@ fn leaves(object: &Value) -> BTreeMap<String, Value> {
                     .map(|(key, it)| (format!("{at}/{key}"), it)),
             ),
             Value::Null => {}
-            _ if at == "/metadata/namespace" || at.ends_with("argocd.argoproj.io/tracking-id") => {}
+            _ if at == "/metadata/namespace"
+                || ADDED_METADATA.iter().any(|it| at.ends_with(it)) => {}
+            Value::Number(number) => leaves.extend([(at, number.as_f64().into())]),
             // kubectl adds a newline to a text that ends its file.
             Value::String(text) => leaves.extend([(at, text.trim_end().into())]),
             _ => leaves.extend([(at, value.clone())]),
@@ -71,7 +79,9 @@ pub(super) struct Evidence {
     pub(super) is_export: bool,
     /// Whether the path leaves no other source for its objects, whatever was applied.
     pub(super) is_only_source: bool,
-    /// Whether it shares files with a build that cannot be read, and that may give the same objects.
+    /// Whether its objects may be those of another environment with which it shares files.
+    pub(super) is_doubted: bool,
+    /// Whether another build cannot be read, and so may give the same objects.
     pub(super) has_unread_rival: bool,
     /// How many of its objects were looked for and not found.
     pub(super) missing: usize,
@@ -156,7 +166,10 @@ fn is_certain(build: &Evidence, is_own: impl Fn(&ResourceId) -> bool) -> bool {
     let is_contradicted = !build.is_only_source && telling().any(|(_, fit)| *fit == Fit::Different);
     let is_alone = !build.has_unread_rival && telling().all(|(id, _)| is_own(id));
     let mut own = build.existing.iter().filter(|(id, _)| is_own(id));
-    build.is_named || (!is_contradicted && own.any(|(_, fit)| is_alone || *fit >= Fit::Pulled))
+    build.is_named
+        || (!build.is_doubted
+            && !is_contradicted
+            && own.any(|(_, fit)| is_alone || *fit >= Fit::Pulled))
 }
 
 pub(super) fn choose(all: &[Evidence]) -> Choice {
@@ -300,6 +313,16 @@ mod tests {
                 "{builds}"
             );
         }
+    }
+
+    #[test]
+    fn notation_and_marks_do_not_contradict_a_document() {
+        let applied =
+            json!({"cpu": 1, "metadata": {"labels": {"applyset.kubernetes.io/part-of": "a"}}});
+        assert_eq!(
+            Fit::of(&json!({"cpu": 1.0}), &applied, &Value::Null),
+            Fit::Applied
+        );
     }
 
     #[test]

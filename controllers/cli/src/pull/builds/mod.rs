@@ -261,10 +261,15 @@ impl Builds {
         };
         let named = inputs_of(&|it| !it.appliers.is_empty());
         let unread = inputs_of(&|it| it.problem.is_some() && it.objects.is_empty());
-        let is_only_source = !has_chart(run, top) && (is_sole || is_one_tree(top, all, &evidence));
+        let is_all_read = unread.is_empty() && !has_chart(run, top);
+        let has_twins = has_twins(&evidence);
         for (it, candidate) in evidence.iter_mut().zip(all) {
-            it.is_only_source = is_only_source;
-            it.has_unread_rival = !candidate.inputs.is_disjoint(&unread);
+            it.is_only_source = (is_all_read && (is_sole || !has_twins))
+                || it.is_export
+                || candidate.folder == *top;
+            it.has_unread_rival = !unread.is_empty();
+            it.is_doubted = !candidate.inputs.is_disjoint(&named)
+                || !candidate.inputs.is_disjoint(&unread) && it.missing > 0;
         }
         let choice = choose(&evidence);
         let everywhere: Vec<_> = graph
@@ -286,7 +291,10 @@ impl Builds {
                     .extend(seen.objects.iter().cloned());
             }
             // A build that shares files with an applier's is another environment of it.
-            let may_run = is_deployed || (!is_base && candidate.inputs.is_disjoint(&named));
+            let may_run = is_deployed
+                || (!is_base
+                    && candidate.inputs.is_disjoint(&named)
+                    && (named.is_empty() || run.flags.strict));
             let other = match seen.problem {
                 Some(problem) if may_run => Some((BuildState::Unreadable, problem)),
                 _ if is_ambiguous => Some((BuildState::Ambiguous, AMBIGUOUS.to_owned())),
@@ -372,12 +380,13 @@ fn has_chart(run: &Run<'_>, top: &FolderPath) -> bool {
     files.iter().any(|it| it.path.file_name() == "Chart.yaml")
 }
 
-/// Whether the path names directories of plain manifests of which no two have an object of the same name.
-fn is_one_tree(top: &FolderPath, all: &[Candidate], evidence: &[Evidence]) -> bool {
-    let (mut objects, mut seen) = (evidence.iter().flat_map(|it| &it.objects), BTreeSet::new());
-    *top != FolderPath::root()
-        && all.iter().all(|it| !it.is_kustomized)
-        && objects.all(|id| seen.insert((&id.type_id, &id.name)))
+/// Whether two builds that are no bases have an object of the same name, as environments do.
+fn has_twins(evidence: &[Evidence]) -> bool {
+    let builds = evidence
+        .iter()
+        .filter(|it| it.readers.is_empty() && !it.is_export);
+    let (mut objects, mut seen) = (builds.flat_map(|it| &it.objects), BTreeSet::new());
+    objects.any(|id| is_telling(id) && !seen.insert((&id.type_id, &id.name)))
 }
 
 const AMBIGUOUS: &str =

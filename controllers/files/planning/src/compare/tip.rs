@@ -79,6 +79,8 @@ pub(crate) fn keep_edits(
             // The planner asks whether an autoscaler set a count that has lost its manager.
             let is_scaled = !is_snapshot
                 && object.has_unowned_replicas()
+// One is also the default of a manifest that had no count.
+&& replicas().get(&object.value().into()).is_some_and(|it| *it != 1)
                 && replicas()
                     .get(&document)
                     .is_some_and(|it| Some(it) != replicas().get(&object.value().into()));

@@ -126,6 +126,14 @@ fn the_root_stands_for_the_builds_that_kubectl_applied() {
     );
     assert!(expect("diff", 5, "not read: broken").contains("stage: prod"));
     shop.cli.run("diff broken", 3);
+    // Production shares the base, and must not stand in for the build that cannot be read.
+    shop.kubectl("delete configmap flags");
+    write(
+        "overlays/staging/kustomization.yaml",
+        &json!({"resources": ["../../base", "typo.yaml"]}),
+    );
+    std::fs::remove_dir_all(shop.repository.path("overlays/dev")).unwrap();
+    assert!(!expect("diff", 5, "not read: overlays/staging").contains("overlays/prod"));
 }
 
 #[test]
