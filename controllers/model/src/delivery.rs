@@ -43,6 +43,9 @@ pub struct Delivery {
 pub struct Recovered {
     /// The branch's commit at the checkpoint. What somebody else has changed since then is kept.
     pub since: Option<CommitId>,
+    /// The wall time of the checkpoint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<Millis>,
 }
 
 /// A period in which a collection was not watched and for which the API server has no history, in wall time.

@@ -32,6 +32,9 @@ pub struct Reading {
     /// The commit that it last applied as a whole, if it says so.
     pub applied: Option<CommitId>,
     pub attempt: Attempt,
+    /// The end and the commit of a sync or rollback that a later selective sync would hide. Argo CD only.
+    #[serde(default)]
+    pub last_full_sync: Option<(crate::Millis, CommitId)>,
     /// The objects that it applies, if it lists them.
     pub inventory: Option<Arc<Inventory>>,
     /// Whether its last apply failed before it pruned, so that the inventory may lack new objects.

@@ -285,10 +285,6 @@ pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
             .into_iter()
             .chain(synced.clone()),
     );
-    // The history lacks partial syncs, after which the other objects are still rolled back.
-    let mut history = Vec::from_iter(items(&status["history"]).filter_map(revision));
-    history.dedup();
-    commits.extend(history.pop().filter(|last| history.contains(last)));
     commits.dedup();
     let is_whole = matches!(
         argocd::outcome(application, false),
@@ -305,6 +301,11 @@ pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
         is_stopped: hold::is_stopped(ApplierKind::ArgoCd, application),
         force: argocd::is_forced(application),
         applied: compared.filter(|_| is_matched),
+        last_full_sync: items(&status["history"]).last().and_then(|it| {
+            text(&it["deployedAt"])
+                .and_then(model::time::parse_timestamp)
+                .zip(revision(it))
+        }),
         is_new: (commits.is_empty() || has_moved) && !is_matched,
         may_drop_fields: has_any(spec, &["ignoreDifferences"])
             || has_any(source, &["plugin", "helm"])

@@ -41,6 +41,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             for (mut delivery, query) in edits.finish(&checkpoint.settled) {
                 delivery.recovered = Some(Recovered {
                     since: position.commit.clone(),
+                    at: Some(position.at),
                 });
                 self.deliver(pipeline, delivery, query).await?;
             }

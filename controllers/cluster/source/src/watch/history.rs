@@ -344,6 +344,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                     };
                     let recovered = Recovered {
                         since: point.checkpoint.commit.clone(),
+                        at: Some(point.checkpoint.at),
                     };
                     let delivery =
                         self.delivery(change, writer, object.applier().cloned(), Some(recovered));

@@ -213,6 +213,18 @@ impl Observed {
             return;
         }
         for (_, seen) in appliers {
+            if let Some((ended, commit)) = &seen.reading.last_full_sync
+    && let Some(checkpoint) = delivery.recovered.as_ref().and_then(|it| it.at)
+    // The applier's times have whole seconds.
+    && *ended / 1000 >= checkpoint / 1000
+    && !seen.reading.attempt.commits.contains(commit)
+            {
+                evidence
+                    .facts
+                    .get_or_insert_default()
+                    .attempted
+                    .push(commit.clone());
+            }
             let window = seen.window_of(
                 &delivery.collection,
                 delivery.change.resource_version(),

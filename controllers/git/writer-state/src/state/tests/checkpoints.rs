@@ -84,7 +84,10 @@ fn a_recovered_deletion_does_not_replace_one_with_an_author() {
     sim.refuse_all();
     let mut repeated = removal("x", "nobody");
     if let BranchMessage::Deliver(accepted) = &mut repeated {
-        accepted.delivery.recovered = Some(Recovered { since: None });
+        accepted.delivery.recovered = Some(Recovered {
+            since: None,
+            at: None,
+        });
     }
     sim.send(repeated);
     assert_eq!(sim.fix_folder(), [("x".to_owned(), author("alice"))]);

@@ -27,7 +27,11 @@ fn is_removed(meanwhile: impl FnOnce(&mut Fixture)) -> bool {
     let since = fixture.server(|server| server.branches.get(&main()).cloned());
     meanwhile(&mut fixture);
     fixture.restart_empty();
-    let reported = write(&mut fixture, remove("x"), Some(Recovered { since }));
+    let reported = write(
+        &mut fixture,
+        remove("x"),
+        Some(Recovered { since, at: None }),
+    );
     let is_kept = fixture.server(|server| server.has_file(X));
     assert_eq!(reported, usize::from(is_kept));
     !is_kept
@@ -76,7 +80,11 @@ fn a_refused_folder_at_or_after_the_checkpoint_keeps_only_a_changed_document() {
             server.remove("apps/typo.yaml");
             Some(commits[checkpoint].clone())
         });
-        write(&mut fixture, remove("x"), Some(Recovered { since }));
+        write(
+            &mut fixture,
+            remove("x"),
+            Some(Recovered { since, at: None }),
+        );
         assert_eq!(fixture.server(|server| server.has_file(X)), value == "2");
     }
 }
@@ -91,7 +99,7 @@ fn recover_edit(meanwhile: impl FnOnce(&mut Fixture)) -> (bool, usize) {
     if let Change::Upsert { object, .. } = &mut change {
         *object = Arc::new(object.only(vec![model::FieldPath::of_keys(&["data", "value"])]));
     }
-    let reported = write(&mut fixture, change, Some(Recovered { since }));
+    let reported = write(&mut fixture, change, Some(Recovered { since, at: None }));
     (
         fixture.server(|server| server.file(X).contains("\"2\"")),
         reported,
