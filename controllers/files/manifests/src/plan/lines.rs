@@ -39,7 +39,14 @@ pub fn merge_lines(base: &str, live: &str, in_git: &str) -> Option<String> {
     // Changes of adjacent lines count as a conflict there, although settings often have a line each.
     let [base, live, in_git] =
         [base, live, in_git].map(|it| Vec::from_iter(it.split_inclusive('\n')));
-    if base.len() != live.len() || base.len() != in_git.len() {
+    let has_moved = |side: &[&str]| {
+        side.len() != base.len()
+            || side
+                .iter()
+                .zip(&base)
+                .any(|(new, old)| new != old && base.contains(new))
+    };
+    if has_moved(&live) || has_moved(&in_git) {
         return None;
     }
     let line = |at: usize| match (live[at], in_git[at]) {
@@ -66,4 +73,16 @@ pub(super) fn note_conflicts(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::merge_lines;
+
+    #[test]
+    fn adjacent_lines_merge_unless_they_have_moved() {
+        assert_eq!(merge_lines("a\nb\n", "A\nb\n", "a\nB\n").unwrap(), "A\nB\n");
+        let merged = merge_lines("a\nno\nb\nno\n", "b\nno\nc\nno\n", "a\nno\nb\nyes\n");
+        assert_ne!(merged.as_deref(), Some("b\nno\nc\nyes\n"));
+    }
 }
