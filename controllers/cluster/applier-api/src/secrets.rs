@@ -61,26 +61,37 @@ fn values(secret: &Value) -> impl Iterator<Item = Secret<String>> {
     // Flux removes the line breaks of a variable.
     let texts = data.filter_map(decode).map(|it| it.replace('\n', ""));
     texts
-        .flat_map(|it| as_scalar(&it).into_iter().chain([it]))
+        .flat_map(|it| as_yaml(&it).into_iter().chain([it]))
         .map(Secret::new)
 }
 
-/// Returns what is left of a value once it is read as YAML, which takes off quotes, spaces and comments.
-fn as_scalar(text: &str) -> Option<String> {
-    let parsed = manifests::yaml::values(&format!("value: {text}\n")).unwrap_or_default();
-    let scalar = parsed
-        .first()
-        .and_then(|it| it["value"].as_str())
-        .unwrap_or(text.trim());
-    (scalar != text).then(|| scalar.to_owned())
+/// Returns the strings of a value once it is read as YAML, which takes off quotes, spaces and comments.
+fn as_yaml(text: &str) -> Vec<String> {
+    let mut open = manifests::yaml::values(&format!("value: {text}\n")).unwrap_or_default();
+    let mut strings = vec![text.trim().to_owned()];
+    while let Some(value) = open.pop() {
+        match value {
+            Value::String(it) => strings.push(it),
+            Value::Array(items) => open.extend(items),
+            Value::Object(map) => open.extend(map.into_values()),
+            _ => {}
+        }
+    }
+    strings.retain(|it| it != text);
+    strings
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn a_value_is_also_known_as_yaml_reads_it() {
-        for text in ["\"hunter22\"", "hunter22 ", "hunter22 #old"] {
-            assert_eq!(super::as_scalar(text).unwrap(), "hunter22");
+        for text in [
+            "\"hunter22\"",
+            "hunter22 ",
+            "hunter22 #old",
+            "[{a: hunter22}]",
+        ] {
+            assert_eq!(super::as_yaml(text).last().unwrap(), "hunter22");
         }
     }
 }
