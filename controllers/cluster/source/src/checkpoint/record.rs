@@ -146,6 +146,18 @@ impl Checkpoint {
         self
     }
 
+    /// Has a removal withheld if it may be among the settled changes for which there was no room.
+    pub(crate) fn object_if_forgotten(&self, delivery: &mut model::Delivery) {
+        let version = delivery.change.resource_version().parse().ok();
+        if self.settled.len() >= UnpublishedEdits::MAX_SETTLED
+            && version.as_ref() < self.settled.first()
+        {
+            delivery
+                .objection
+                .get_or_insert_with(|| "it may have been refused before the restart".to_owned());
+        }
+    }
+
     /// Returns the checkpoint that follows `before`, or `None` if there can be none yet. `published` must have been
     /// read after `cursor`, and is absent while the branch writer does not have the target.
     pub(super) fn advanced(

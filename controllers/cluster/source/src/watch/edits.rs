@@ -39,6 +39,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 continue;
             };
             for (mut delivery, query) in edits.finish(&checkpoint.settled) {
+                checkpoint.object_if_forgotten(&mut delivery);
                 delivery.recovered = Some(Recovered {
                     since: position.commit.clone(),
                     at: Some(position.at),

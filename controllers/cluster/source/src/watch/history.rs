@@ -370,6 +370,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
         deletions.retain(|id, it| !listed.contains(id) || it.delivery.objection.is_some());
         // Without its author, a deletion that was refused would now be written.
         deletions.retain(|_, it| {
+            if self.appliers.is_shared {
+                point.checkpoint.object_if_forgotten(&mut it.delivery);
+            }
             let version = it.delivery.change.resource_version().parse();
             !version.is_ok_and(|it| point.checkpoint.settled.contains(&it))
         });
