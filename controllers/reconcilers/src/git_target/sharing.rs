@@ -229,7 +229,15 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
         gates::target_view(observed).and_then(|view: &TargetView| view.shared.as_ref())
     {
         let text = |commit: &Option<CommitId>| commit.as_ref().map(ToString::to_string);
-        sharing.base_commit = text(&view.base_commit).or(sharing.base_commit);
+        // A collection that has not been compared yet needs the old base after another restart too.
+        if sharing.base_commit.is_none()
+            || matches!(
+                gates::first_replay(observed),
+                policy::FirstReplay::Pushing | policy::FirstReplay::InGit
+            )
+        {
+            sharing.base_commit = text(&view.base_commit).or(sharing.base_commit);
+        }
         sharing.applied_commit = text(&view.applied_commit).or(sharing.applied_commit);
         sharing.leftovers = view
             .leftovers

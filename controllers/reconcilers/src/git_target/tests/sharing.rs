@@ -130,3 +130,32 @@ fn a_target_with_a_claim_and_failing_pull_requests_reports_both_and_is_mirrored(
     );
     assert!(is_shared(&observed));
 }
+
+#[test]
+fn the_stored_base_waits_for_every_first_snapshot() {
+    for (progress, expected) in [
+        (CollectionProgress::Queued, "a"),
+        (CollectionProgress::Decided, "b"),
+    ] {
+        let mut view = mirrored(progress);
+        view.shared.get_or_insert_default().base_commit =
+            model::CommitId::new(&"b".repeat(40)).ok();
+        let mut observed = Observed {
+            branch_view: Some(branch_view(view, Publication::Healthy)),
+            source_view: Some(source_view(StreamState::Streaming, 1)),
+            ..running()
+        };
+        let target = std::sync::Arc::make_mut(&mut observed.subject.object);
+        target.spec.capture = Some(crds::git_target::Capture::Edits);
+        target
+            .status
+            .get_or_insert_default()
+            .sharing
+            .get_or_insert_default()
+            .base_commit = Some("a".repeat(40));
+        assert_eq!(
+            decision(&observed).status.sharing.unwrap().base_commit,
+            Some(expected.repeat(40))
+        );
+    }
+}
