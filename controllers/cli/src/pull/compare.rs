@@ -49,13 +49,16 @@ pub(super) fn compare(
     notes: Vec<String>,
 ) -> Result<Comparison, Problem> {
     let is_targets = is_one_folder && !run.flags.all_namespaces && !run.flags.prune;
-    let builds = if run.file.is_some() || is_targets {
+    let builds = if run.file.is_some() {
         None
     } else {
         Builds::below(run)?
     };
+    let is_open =
+        |it: &ComparedBuild| matches!(it.state, BuildState::Ambiguous | BuildState::Unreadable);
+    let builds = builds.filter(|it| !is_targets || it.others.iter().any(is_open));
     if is_one_folder && builds.is_some() {
-        let problem = "-A with --new, and spec.placement with --prune, need one folder; pass the path of a build, or a new folder";
+        let problem = "-A with --new, and spec.placement, need one folder; pass the path of a build, or a new folder";
         return Err(problem.to_owned().into());
     }
     let elsewhere = || Builds::of_repository(run).map(|it| it.neighbours.documented);

@@ -262,11 +262,12 @@ impl Builds {
         let named = inputs_of(&|it| !it.appliers.is_empty());
         let unread = inputs_of(&|it| it.problem.is_some() && it.objects.is_empty());
         let is_all_read = unread.is_empty() && !has_chart(run, top);
-        let has_twins = has_twins(&evidence);
+        let is_tree = *top != FolderPath::root()
+            && all.iter().all(|it| !it.is_kustomized)
+            && !has_twins(&evidence);
         for (it, candidate) in evidence.iter_mut().zip(all) {
-            it.is_only_source = (is_all_read && (is_sole || !has_twins))
-                || it.is_export
-                || candidate.folder == *top;
+            it.is_only_source =
+                it.is_export || (is_all_read && (is_sole || is_tree || candidate.folder == *top));
             it.has_unread_rival = !unread.is_empty();
             it.is_doubted = !candidate.inputs.is_disjoint(&named)
                 || !candidate.inputs.is_disjoint(&unread) && it.missing > 0;
@@ -291,11 +292,11 @@ impl Builds {
                     .extend(seen.objects.iter().cloned());
             }
             // A build that shares files with an applier's is another environment of it.
-            let may_run = is_deployed
-                || (!is_base
-                    && candidate.inputs.is_disjoint(&named)
-                    && (named.is_empty() || run.flags.strict));
+            let may_run = is_deployed || (!is_base && candidate.inputs.is_disjoint(&named));
             let other = match seen.problem {
+                Some(_) if may_run && !is_deployed && !named.is_empty() => {
+                    Some((BuildState::Skipped, UNNAMED.to_owned()))
+                }
                 Some(problem) if may_run => Some((BuildState::Unreadable, problem)),
                 _ if is_ambiguous => Some((BuildState::Ambiguous, AMBIGUOUS.to_owned())),
                 _ if !is_deployed && is_base => continue,
@@ -391,6 +392,7 @@ fn has_twins(evidence: &[Evidence]) -> bool {
 
 const AMBIGUOUS: &str =
     "the objects may come from another build; pass the path of the one that this cluster runs";
+const UNNAMED: &str = "no applier names it, and it cannot be read; pass its path to see why";
 const NO_MANIFESTS: &str =
     "an applier names it, but it is a chart or has no manifests that can be compared";
 

@@ -77,13 +77,13 @@ pub(crate) fn keep_edits(
             differences.revise(&MISSING, &Evidence::Automatic, |_| may_drop);
             differences.revise(&MISSING, &Evidence::Edit, |_| !is_snapshot);
             // The planner asks whether an autoscaler set a count that has lost its manager.
+            // One is also the default of a manifest that had no count.
             let is_scaled = !is_snapshot
                 && object.has_unowned_replicas()
-// One is also the default of a manifest that had no count.
-&& replicas().get(&object.value().into()).is_some_and(|it| *it != 1)
                 && replicas()
                     .get(&document)
-                    .is_some_and(|it| Some(it) != replicas().get(&object.value().into()));
+                    .zip(replicas().get(&object.value().into()))
+                    .is_some_and(|(held, live)| held != live && *live != 1);
             let hidden = hidden_edits(&tip, &document, object)
                 .into_iter()
                 .chain(is_scaled.then(replicas));
