@@ -41,10 +41,13 @@ pub fn merge_lines(base: &str, live: &str, in_git: &str) -> Option<String> {
         [base, live, in_git].map(|it| Vec::from_iter(it.split_inclusive('\n')));
     let has_moved = |side: &[&str]| {
         side.len() != base.len()
-            || side
-                .iter()
-                .zip(&base)
-                .any(|(new, old)| new != old && base.contains(new))
+            || side.iter().zip(&base).any(|(new, old)| {
+                new != old
+                    && base
+                        .iter()
+                        .zip(side)
+                        .any(|(was, now)| was == new && now != was)
+            })
     };
     if has_moved(&live) || has_moved(&in_git) {
         return None;
@@ -82,6 +85,10 @@ mod tests {
     #[test]
     fn adjacent_lines_merge_unless_they_have_moved() {
         assert_eq!(merge_lines("a\nb\n", "A\nb\n", "a\nB\n").unwrap(), "A\nB\n");
+        assert_eq!(
+            merge_lines("a\nb\nB\n", "A\nb\nB\n", "a\nB\nB\n").unwrap(),
+            "A\nB\nB\n"
+        );
         let merged = merge_lines("a\nno\nb\nno\n", "b\nno\nc\nno\n", "a\nno\nb\nyes\n");
         assert_ne!(merged.as_deref(), Some("b\nno\nc\nyes\n"));
     }
