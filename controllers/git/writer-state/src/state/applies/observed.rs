@@ -213,11 +213,11 @@ impl Observed {
             return;
         }
         for (_, seen) in appliers {
+            // The applier's times have whole seconds.
             if let Some((ended, commit)) = &seen.reading.last_full_sync
-    && let Some(checkpoint) = delivery.recovered.as_ref().and_then(|it| it.at)
-    // The applier's times have whole seconds.
-    && *ended / 1000 >= checkpoint / 1000
-    && !seen.reading.attempt.commits.contains(commit)
+                && let Some(checkpoint) = delivery.recovered.as_ref().and_then(|it| it.at)
+                && *ended / 1000 >= checkpoint / 1000
+                && !seen.reading.attempt.commits.contains(commit)
             {
                 evidence
                     .facts

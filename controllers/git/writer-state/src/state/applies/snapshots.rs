@@ -12,6 +12,8 @@ use crate::state::{Draft, DraftKind, Targets, WriteQueue};
 
 /// How long the base waits for the snapshots that find leftovers.
 const LEFTOVER_WAIT: Millis = 120_000;
+/// How long after a start a first snapshot may still be on its way.
+const FIRST_SNAPSHOT_WAIT: Millis = 900_000;
 
 impl Applies {
     /// Returns how a snapshot is compared with Git, if its folder is shared.
@@ -252,6 +254,10 @@ impl Applier {
         targets: &Targets,
         requests: &mut Requests,
     ) {
+        // A type that is watched only later is compared with the base of that time.
+        if branch.now.monotonic > self.known_since + FIRST_SNAPSHOT_WAIT {
+            self.passed_bases.clear();
+        }
         let is_known = |next: &mut NextBase| {
             next.unlisted
                 .retain(|(target, collection)| targets.mirrors(target, collection));
