@@ -138,8 +138,7 @@ fn the_stored_base_waits_for_every_first_snapshot() {
         (CollectionProgress::Decided, "b"),
     ] {
         let mut view = mirrored(progress);
-        view.shared.get_or_insert_default().base_commit =
-            model::CommitId::new(&"b".repeat(40)).ok();
+        view.shared.get_or_insert_default().base_commit = model::CommitId::new("b".repeat(40)).ok();
         let mut observed = Observed {
             branch_view: Some(branch_view(view, Publication::Healthy)),
             source_view: Some(source_view(StreamState::Streaming, 1)),
