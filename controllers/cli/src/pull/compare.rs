@@ -7,6 +7,7 @@ use manifests::{
     Decision, FileEdit, Folder, FolderVerdict, Mode, Outcome, PruneMode, redacted_diff,
 };
 use model::{FileTree, Files, FolderPath, Layout, RepoPath};
+use planning::Planner;
 
 use super::builds::{Build, Builds, Neighbours, first_issue};
 use super::live::Live;
@@ -19,7 +20,7 @@ use crate::Problem;
 use crate::arguments::ComparisonOutput;
 use crate::checkout::Checkout;
 use crate::disk::unread;
-use crate::plan::report;
+use crate::plan::{plan_live_objects, report};
 use crate::report::{BuildState, ChangeReport, ComparedBuild, DiffReport, ObjectReport};
 
 /// The result of comparing a path with the cluster.
@@ -89,9 +90,12 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
         ..run.tree
     };
     let mut empty = Folder::new(run.policy.folder.clone());
+    let planner = Planner {
+        mode: |_| Mode::Inspect,
+        ..Planner::new(&mut empty, nothing)
+    };
     let mut all = Part {
-        outcome: manifests::plan(&mut empty, nothing, &[], &run.policy, Mode::Inspect, None)
-            .map_err(unread)?,
+        outcome: plan_live_objects(planner, &[], &run.policy, None)?.outcome,
         live: Live::default(),
         changes: Vec::new(),
         notes: Vec::new(),
