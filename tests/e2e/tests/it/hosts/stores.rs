@@ -61,7 +61,10 @@ fn the_whole_data_folder_is_lost(env: &TestEnv) {
     env.git.stop();
     tenant.edit("settings", "second");
     tenant.wait_branch(["False", "PushSessionFailed", "cannot be reached"]);
-    fs::remove_dir_all(env.data_folder()).unwrap();
+    // In one step, because the operator keeps writing to it.
+    let lost = env.data_folder().with_extension("lost");
+    fs::rename(env.data_folder(), &lost).unwrap();
+    fs::remove_dir_all(lost).unwrap();
     wait::until(
         "the waiting write to be on the disk again",
         wait::GENEROUS,
