@@ -113,6 +113,8 @@ vocabulary!(
         GitMayBeAhead = "GitMayBeAhead",
         /// The object has, or may have, a value that its applier takes from a Secret.
         SubstitutedSecret = "SubstitutedSecret",
+        /// An edit of a chart's output cannot be written to its values.
+        HelmValues = "HelmValues",
         /// A placement leaves the folder or is no legal path.
         InvalidPath = "invalid_path",
         /// A sensitive object would join an existing file.
@@ -185,6 +187,18 @@ vocabulary!(
         NameNotBuildable = "name-not-buildable",
         /// The folder or the file is part of a Helm chart, which is not rendered.
         HelmChart = "helm-chart",
+        /// No value of the chart gives the edited field.
+        HelmNoValue = "helm-no-value",
+        /// The value that gives the edited field changes something else too.
+        HelmSideEffects = "helm-side-effects",
+        /// The layer of values that would have to change cannot be written.
+        HelmValuesNotWritable = "helm-values-not-writable",
+        /// The chart, or a dependency of it, cannot be had.
+        HelmChartUnavailable = "helm-chart-unavailable",
+        /// Helm is missing, has failed or has exceeded a limit.
+        HelmRenderFailed = "helm-render-failed",
+        /// Edits of this kind never become values.
+        HelmUnsupportedEdit = "helm-unsupported-edit",
         /// The folder has Jsonnet, which is not evaluated, and no manifests.
         Jsonnet = "jsonnet",
     }

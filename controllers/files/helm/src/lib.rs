@@ -1,0 +1,12 @@
+//! Turns an edit of a chart's output into a change of its values. Pure: the caller's [`Program`] runs Helm.
+//!
+//! [`carrier`] finds a folder's releases, and reads and writes their [`Values`]. [`search`] guesses the value behind
+//! each edited field, and has Helm prove it.
+
+pub mod carrier;
+mod program;
+pub mod search;
+mod values;
+
+pub use program::{Chart, ChartSource, Failure, Program, ReleaseName, RenderRequest};
+pub use values::{Parameter, Values};

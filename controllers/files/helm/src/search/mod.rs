@@ -1,0 +1,1 @@
+//! Finds the values that give the edits of one release.

@@ -1,0 +1,1 @@
+//! Prepares charts and runs the `helm` program, for [`helm::Program`].
