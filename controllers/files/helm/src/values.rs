@@ -18,3 +18,25 @@ pub struct Parameter {
     pub value: String,
     pub is_string: bool,
 }
+
+impl Values {
+    /// Returns the layers as Helm merges them, without the parameters.
+    pub fn merged(&self) -> Value {
+        let mut merged = Value::Object(serde_json::Map::new());
+        for layer in self.layers.iter().filter(|it| it.is_object()) {
+            merge(&mut merged, layer);
+        }
+        merged
+    }
+}
+
+fn merge(lower: &mut Value, higher: &Value) {
+    match (lower, higher) {
+        (Value::Object(lower), Value::Object(higher)) => {
+            for (key, value) in higher {
+                merge(lower.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        (lower, _) => lower.clone_from(higher),
+    }
+}

@@ -1,0 +1,299 @@
+//! Guesses which values are behind a field.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::fields::copy_fields;
+use serde_json::{Value, json};
+
+use super::change::Guess;
+use super::goal::Goal;
+use super::image::{self, Image};
+use super::path::{Path, children, differences, dotted, get, is_empty, items, join, keys};
+use super::rank::{Words, score, words};
+use super::render::{Random, ancestors, at};
+use super::reshape::{forms, parsed};
+use super::text::{carry, changed_lines, setting, text_of, typed_like};
+use crate::{Chart, Values};
+
+/// Guesses below this score are not worth a render.
+const MIN_SCORE: i32 = -3;
+
+/// The paths that a chart is known to have.
+pub(super) struct Known<'a> {
+    pub effective: &'a Value,
+    values: &'a Values,
+    /// The effective values, and null for what only a template mentions.
+    paths: BTreeMap<Path, &'a Value>,
+    mentioned: BTreeSet<Path>,
+}
+
+impl<'a> Known<'a> {
+    pub(super) fn new(chart: &Chart, effective: &'a Value, values: &'a Values) -> Self {
+        let mut paths = BTreeMap::new();
+        for (prefix, text) in &chart.templates {
+            for rest in text.split(".Values.").skip(1) {
+                let name = rest.split(|it: char| !it.is_alphanumeric() && !"._)".contains(it)).next().unwrap_or_default();
+                let mut path = prefix.clone();
+                for key in name.split(['.', ')']).filter(|it| !it.is_empty()) {
+                    path.push(key.to_owned());
+                    paths.insert(path.clone(), &Value::Null);
+                }
+            }
+        }
+        let mentioned = paths.keys().cloned().collect();
+        let mut pending = vec![(Path::new(), effective)];
+        while let Some((path, value)) = pending.pop() {
+            pending.extend(children(value).into_iter().map(|(step, it)| (join(&path, &step), it)));
+            paths.insert(path, value);
+        }
+        // Helm overwrites a subchart's globals with those of its parent.
+        paths.retain(|path, _| path.iter().rposition(|it| it == "global").is_none_or(|at| at == 0 || get(effective, &path[at..]).is_none()));
+        Self { effective, values, paths, mentioned }
+    }
+
+    /// Returns whether the release sets the path, as opposed to the chart.
+    pub(super) fn is_owned(&self, path: &[String]) -> bool {
+        self.values.layers.iter().any(|it| get(it, path).is_some())
+            || self.values.parameters.iter().any(|it| it.name.starts_with(&dotted(path)))
+    }
+}
+
+/// Returns the guesses for a goal, best first.
+pub(super) fn list(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value, random: &Random) -> Vec<Guess> {
+    let field = &goal.field;
+    let mut edited = rendered.clone();
+    copy_fields(&mut edited, &goal.target, std::slice::from_ref(field));
+    let mut list = Candidates { known, context: context(known, goal, rendered), found: Vec::new() };
+    let (old, new) = (at(rendered, field), at(&edited, field));
+    list.scalars(field.key().unwrap_or_default(), old, new);
+    if let (Some(old), Some(new)) = (parsed(old), parsed(new)) {
+        list.same_name("config", &old, &new, 0);
+        list.same_name(field.key().unwrap_or_default(), &old, &new, 0);
+    }
+    let mut start = 0;
+    for around in ancestors(field) {
+        let (old, new) = (at(rendered, &around), at(&edited, &around));
+        let Some(name) = around.key() else {
+            if let (Some(name), Some(value)) = (new["name"].as_str(), new["value"].as_str()) {
+                list.setting(name, value);
+            }
+            continue;
+        };
+        // These words are in too many keys. What is directly inside them is guessed as a new key.
+        if ["spec", "template", "metadata"].contains(&name) {
+            list.new_key(old, new);
+            break;
+        }
+        list.same_name(name, old, new, start);
+        if !["labels", "annotations", "env", "data", "containers", "initContainers", "volumes", "volumeMounts"].contains(&name) && !random.overlaps(&goal.key, &around) {
+            list.whole(name, old, new);
+        }
+        if let Some(container) = around.parent().filter(|it| at(rendered, it).get("image").is_some()) {
+            list.new_key(at(rendered, &container), at(&edited, &container));
+            start = -3;
+        }
+    }
+    list.ranked().into_iter().map(|it| it.1).collect()
+}
+
+/// Returns the words of the object and the field, and of the part of the values that has the object's image.
+fn context(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value) -> Words {
+    let file = goal.template.split('/').skip(1).filter(|it| *it != "templates").collect::<Vec<_>>().join(" ");
+    let field = goal.field.to_string().replace("[name=", " ");
+    let kind = &goal.key.kind;
+    let mut context = words(&format!("{kind} {} {} {file} {field}", kind.to_lowercase(), goal.key.name));
+    if let Some(image) = rendered["spec"]["template"]["spec"]["containers"][0]["image"].as_str().map(Image::parse) {
+        let maps: Vec<_> = known.paths.iter().filter(|it| it.0.last().is_some_and(|key| key == "image") && image.repository_in(it.1).is_some()).collect();
+        if let [(path, _)] = maps[..] {
+            context.extend(words(&path[..path.len() - 1].join(" ")));
+        }
+    }
+    context
+}
+
+struct Candidates<'a> {
+    known: &'a Known<'a>,
+    context: Words,
+    found: Vec<(i32, Guess)>,
+}
+
+impl<'a> Candidates<'a> {
+    fn ranked(mut self) -> Vec<(i32, Guess)> {
+        self.found.retain(|it| it.0 >= MIN_SCORE && !it.1.is_empty());
+        self.found.sort_by_key(|(score, guess)| (Reverse(*score), guess[0].0.len()));
+        self.found
+    }
+
+    fn add(&mut self, start: i32, path: &[String], value: &Value) {
+        let held = get(self.known.effective, path).unwrap_or(&Value::Null);
+        let guess = differences(path, held, value).into_iter().map(|(path, _, new)| (path, new.clone()));
+        self.found.push((start + score(self.known, &self.context, path), guess.collect()));
+    }
+
+    /// Returns the paths whose key has the words of a name, or most of them.
+    fn named(&self, name: &str) -> Vec<(&'a Path, &'a Value)> {
+        let name = words(name);
+        let matches = |path: &Path| {
+            let own = words(path.last().map_or("", String::as_str));
+            let shared = own.intersection(&name).count();
+            shared > 0 && (shared == name.len() || (shared == own.len() && (2 * shared > name.len() || name.is_subset(&words(&path.join(" "))))))
+        };
+        self.known.paths.iter().filter(|it| matches(it.0)).map(|(path, it)| (path, *it)).collect()
+    }
+
+    /// Guesses a value for each changed scalar or line. If there are several, their best guesses are also joined.
+    fn scalars(&mut self, name: &str, old: &Value, new: &Value) {
+        let lines = |it: &Value| it.as_str().map(|text| text.lines().collect::<Value>());
+        if let (Some(old), Some(new)) = (lines(old), lines(new)) && differences(&[], &old, &new).len() > 1 {
+            self.scalars(name, &old, &new);
+        }
+        let mut parts = Vec::new();
+        for (path, old, new) in differences(&[name.to_owned()], old, new) {
+            let mut part = Self { known: self.known, context: &self.context | &words(&path.join(" ")), found: Vec::new() };
+            let name = path.last().map_or("", String::as_str);
+            if let (Some(old), Some(new)) = (text_of(old), text_of(new)) {
+                part.same_text(&old, &new);
+                if name == "image" {
+                    part.image(&Image::parse(&old), &Image::parse(&new));
+                }
+            }
+            if path.len() > 1 {
+                part.same_name(name, old, new, -1);
+            }
+            let added = items(new).iter().filter(|it| !items(old).contains(it)).chain([new]);
+            for (name, value) in added.filter_map(Value::as_str).filter(|it| it.starts_with('-')).filter_map(setting) {
+                part.setting(name, value);
+            }
+            parts.push(part.ranked());
+        }
+        if let [only] = &mut parts[..] {
+            self.found.append(only);
+        } else if let Some(best) = parts.iter().map(|it| it.first()).collect::<Option<Vec<_>>>() {
+            let score = best.iter().map(|it| it.0).min().unwrap_or_default();
+            self.found.push((score, best.iter().flat_map(|it| it.1.clone()).collect()));
+        }
+    }
+
+    fn same_text(&mut self, old: &str, new: &str) {
+        let (line, changed) = changed_lines(old, new);
+        if let Some((name, _)) = setting(&line).or(line.trim().split_once(' ')) {
+            self.context.extend(words(name));
+        }
+        for (path, held) in &self.known.paths {
+            let Some(text) = text_of(held) else { continue };
+            let Some(carried) = carry(&text, old, new) else { continue };
+            // A long text is no coincidence, whatever its key is called.
+            let least = MIN_SCORE - score(self.known, &self.context, path);
+            let start = match text.len() {
+                6.. => least.max(3),
+                2.. if !held.is_boolean() => least.max(1),
+                _ => 1,
+            };
+            let typed = typed_like(held, &carried);
+            self.add(start, path, &typed);
+            // Helm prints a large number with an exponent.
+            if typed.as_f64().is_some_and(|it| it.abs() >= 1e6) {
+                self.add(start, path, &carried.into());
+            }
+        }
+        if let Some(added) = changed.strip_prefix(&line).and_then(|it| it.strip_prefix('\n')) {
+            for (path, _) in self.named("config").into_iter().filter(|it| it.1.is_null() || it.1 == "") {
+                self.add(0, path, &added.into());
+            }
+        }
+    }
+
+    fn image(&mut self, old: &Image<'_>, new: &Image<'_>) {
+        let tag_words = words("tag version");
+        let context = &self.context | &tag_words;
+        for (path, held) in &self.known.paths {
+            let Some((key, parent)) = path.split_last() else { continue };
+            let (parent, key) = if held.is_object() && (words(key).contains("image") || old.repository_in(held).is_some()) {
+                (&path[..], "tag")
+            } else if !held.is_object() && !words(key).is_disjoint(&tag_words) {
+                (parent, key.as_str())
+            } else {
+                continue;
+            };
+            let map = get(self.known.effective, parent).unwrap_or(&Value::Null);
+            let tag = join(parent, key);
+            let start = if old.repository_in(map).is_some() { 3 } else { 0 } - i32::from(!self.known.paths.contains_key(&tag));
+            let score = start + score(self.known, &context, &tag);
+            self.found.extend(image::guess(parent, map, key, old, new).map(|it| (score, it)));
+        }
+    }
+
+    /// Guesses that a variable or an option has a value of its own.
+    fn setting(&mut self, name: &str, text: &str) {
+        let context = self.context.clone();
+        self.context.extend(words(name));
+        for (path, held) in self.named(name).into_iter().filter(|it| !it.1.is_object() && !it.1.is_array()) {
+            self.add(0, path, &typed_like(held, text));
+        }
+        self.context = context;
+    }
+
+    /// Guesses the values that have the field's name, or its content.
+    fn same_name(&mut self, name: &str, old: &Value, new: &Value, start: i32) {
+        for (path, held) in self.named(name) {
+            for (rank, form) in (0..).zip(forms(held, old, new)) {
+                self.add(start - rank, path, &form);
+            }
+            if name.ends_with("Probe") && held.is_object() {
+                for form in forms(&held["spec"], old, new) {
+                    self.add(start - 1, &join(path, "spec"), &form);
+                }
+            }
+        }
+        for (path, held) in self.known.paths.iter().filter(|it| !it.0.is_empty() && is_part_of(it.1, old)) {
+            if let Some(form) = forms(held, old, new).first() {
+                self.add(start + i32::from(*held == old), path, form);
+            }
+        }
+    }
+
+    /// Guesses that an empty value replaces all that the chart renders without it, such as a preset of resources.
+    fn whole(&mut self, name: &str, old: &Value, new: &Value) {
+        if !children(old).is_empty() {
+            for (path, _) in self.named(name).into_iter().filter(|it| is_empty(it.1)) {
+                self.add(-2, path, new);
+            }
+        }
+    }
+
+    /// Guesses that the chart reads a field of a spec or a container from a map that does not mention it.
+    fn new_key(&mut self, old: &Value, new: &Value) {
+        let changed = children(new).into_iter().find(|(key, it)| old[key] != **it);
+        let Some((name, new)) = changed.filter(|it| it.0 != "containers") else {
+            return;
+        };
+        let forms = forms(&Value::Null, &old[&name], new);
+        for (path, held) in &self.known.paths {
+            if !held.is_object() || !self.known.is_owned(keys(path)) || self.is_spelled_out(path, held) {
+                continue;
+            }
+            for (rank, form) in (0..).zip(&forms) {
+                if held.get(&name).is_none() {
+                    self.add(-4 - rank / 2, &join(path, &name), form);
+                }
+                if held.get("pod").is_none() && held.get("containers").is_some() {
+                    self.add(-4 - rank / 2, &join(path, "pod"), &json!({ &name: form }));
+                }
+            }
+        }
+    }
+
+    /// Returns whether the templates name every key of a map, so that they would also name one that it lacks.
+    fn is_spelled_out(&self, path: &[String], map: &Value) -> bool {
+        let entries = children(map);
+        !entries.is_empty() && entries.iter().all(|it| self.known.mentioned.contains(&join(path, &it.0)))
+    }
+}
+
+fn is_part_of(part: &Value, whole: &Value) -> bool {
+    !is_empty(part) && match part {
+        Value::Object(map) => map.iter().all(|(key, it)| whole.get(key) == Some(it)),
+        _ => part.is_array() && items(part).iter().all(|it| items(whole).contains(it)),
+    }
+}

@@ -1,0 +1,85 @@
+//! Writes a guess into the layers and parameters.
+
+use serde_json::Value;
+
+use super::Request;
+use super::path::{Path, dotted, get, is_empty, keys, set};
+use super::text::text_of;
+use crate::Values;
+
+/// New effective values. Null removes one.
+pub(super) type Guess = Vec<(Path, Value)>;
+
+/// A guess, and the input of its render.
+pub(super) struct Change {
+    pub guess: Guess,
+    pub values: Values,
+    /// A higher layer that had to be written in place of the writable one.
+    pub shadowed_by: Option<usize>,
+    /// The lists that were copied from a lower layer or the chart.
+    pub copied: Vec<Path>,
+}
+
+/// How a key is removed.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Removal {
+    Delete,
+    /// Also hides what a lower layer has.
+    Null,
+}
+
+impl Change {
+    pub(super) fn new(request: &Request<'_>, values: &Values, effective: &Value, guess: &Guess, removal: Removal) -> Self {
+        let mut change = Self { guess: guess.clone(), values: values.clone(), shadowed_by: None, copied: Vec::new() };
+        for (path, value) in guess {
+            let name = dotted(path);
+            if let Some(parameter) = change.values.parameters.iter_mut().rfind(|it| it.name == name) {
+                parameter.value = text_of(value).unwrap_or_else(|| "null".to_owned());
+                continue;
+            }
+            let keys = keys(path);
+            let higher = values.layers.iter().rposition(|it| get(it, keys).is_some()).filter(|it| *it > request.writable);
+            change.shadowed_by = change.shadowed_by.or(higher);
+            let Some(layer) = change.values.layers.get_mut(higher.unwrap_or(request.writable)) else {
+                continue;
+            };
+            let list = get(effective, keys).filter(|it| it.is_array() && !is_empty(it));
+            if list.is_some() && get(layer, keys).is_none() {
+                set(layer, keys, list);
+                change.copied.push(keys.to_vec());
+            }
+            if value.is_null() && (removal == Removal::Delete || keys != path) {
+                delete(layer, path, request.marked);
+            } else {
+                set(layer, path, Some(value));
+            }
+        }
+        change
+    }
+
+    pub(super) fn paths(&self) -> Vec<Path> {
+        let mut paths: Vec<_> = self.guess.iter().map(|it| keys(&it.0).to_vec()).collect();
+        paths.dedup();
+        paths
+    }
+
+    pub(super) fn name(&self) -> String {
+        self.paths().iter().map(|it| dotted(it)).collect::<Vec<_>>().join(" with ")
+    }
+}
+
+/// Deletes a key, and the maps that we added only to hold it.
+pub(super) fn delete(layer: &mut Value, path: &[String], marked: &[Path]) {
+    set(layer, path, None);
+    if let [parent @ .., _] = path
+        && is_ours(parent, marked)
+        && keys(parent) == parent
+        && get(layer, parent).is_some_and(is_empty)
+    {
+        delete(layer, parent, marked);
+    }
+}
+
+pub(super) fn is_ours(path: &[String], marked: &[Path]) -> bool {
+    !path.is_empty() && marked.iter().any(|it| path.starts_with(it))
+}

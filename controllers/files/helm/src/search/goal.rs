@@ -1,0 +1,147 @@
+//! Turns an edit into the differences that the values must make.
+
+use manifests::plan::{Defaults, wanted_whole};
+use model::fields::{copy_fields, diff_by_name, may_replace};
+use model::{DesiredObject, FieldPath};
+use serde_json::Value;
+
+use super::fidelity::Fidelity;
+use super::path::children;
+use super::reason::Reason;
+use super::render::{Key, Manifest, Random, Render, agree, ancestors, at};
+use super::{FieldOutcome, Request, Verdict};
+
+/// Maps whose entries are valid without each other.
+const INDEPENDENT: [&str; 4] = ["metadata", "labels", "annotations", "data"];
+
+/// A field that is written whole or not at all.
+pub(super) struct Goal<'a> {
+    pub object: &'a DesiredObject,
+    pub key: Key,
+    pub template: String,
+    pub field: FieldPath,
+    /// The first render of the object, with all its edited fields.
+    pub target: Value,
+    defaults: &'a Defaults,
+}
+
+impl Goal<'_> {
+    /// Returns whether a rendered field means what the live object has.
+    pub(super) fn is_live(&self, rendered: &Value, field: &FieldPath) -> bool {
+        agree(rendered, &wanted_whole(rendered, self.object, self.defaults), field)
+    }
+
+    pub(super) fn is_met(&self, render: &Render) -> bool {
+        let rendered = render.value(&self.key);
+        let live = wanted_whole(rendered, self.object, self.defaults);
+        let ordered_list = self.field.parent().filter(|it| matches!(it.key(), Some("env" | "initContainers")));
+        rendered.is_object()
+            && agree(rendered, &live, &self.field)
+            && (!self.is_chosen_by_cluster(&self.field) || agree(rendered, &self.target, &self.field))
+            && ordered_list.is_none_or(|list| !diff_by_name(rendered, &live).contains(&list))
+    }
+
+    /// Returns whether a render can match the live field without giving it, as one that omits a node port does.
+    pub(super) fn is_chosen_by_cluster(&self, field: &FieldPath) -> bool {
+        let withheld = self.object.withheld().iter().map(|it| &it.path);
+        let mut paths = withheld.chain(self.object.filled().iter().map(|it| &it.path));
+        paths.any(|it| it.last().map(String::as_str) == field.key())
+    }
+}
+
+/// Returns the goals of an edit. Fields that need no search are added to `outcomes`.
+pub(super) fn goals<'a>(request: &Request<'a>, object: &'a DesiredObject, (render, random): (&Render, &Random), outcomes: &mut Vec<FieldOutcome>) -> Vec<Goal<'a>> {
+    let whole = [FieldPath::default()];
+    let changed = object.changed_fields().unwrap_or(&whole);
+    let (key, manifest) = match editable(render, object, &request.release.namespace) {
+        Ok(found) => found,
+        Err(reason) => {
+            outcomes.extend(changed.iter().map(|it| reason.refuse(object, it)));
+            return Vec::new();
+        }
+    };
+    let (rendered, defaults) = (&manifest.value, &request.policy.defaults);
+    let live = wanted_whole(rendered, object, defaults);
+    let mut target = rendered.clone();
+    copy_fields(&mut target, &live, changed);
+    let unedited: Vec<_> = added_by_applier().into_iter().filter(|it| !changed.contains(it)).collect();
+    copy_fields(&mut target, rendered, &unedited);
+    let fidelity = Fidelity::new(request, object, rendered, &live, &target);
+    for field in changed.iter().filter(|it| agree(rendered, &target, it)) {
+        outcomes.push(match fidelity.is_overridden(field) {
+            true => Reason::Supplied.refuse(object, field),
+            false => FieldOutcome { id: object.id().clone(), field: field.clone(), verdict: Verdict::InGit },
+        });
+    }
+    let mut goals = Vec::new();
+    for field in units(rendered, &target) {
+        let known = actions(at(rendered, &field));
+        let reason = if random.overlaps(key, &field) {
+            Some(Reason::Unsupported("the chart gives it another value in each render"))
+        } else if actions(at(&target, &field)).iter().any(|it| !known.contains(it)) || field.to_string().contains("{{") {
+            Some(Reason::Unsupported("it has a new `{{`, which the chart could run as a template"))
+        } else {
+            fidelity.check(&field, |it| random.overlaps(key, it))
+        };
+        match reason {
+            Some(reason) => outcomes.push(reason.refuse(object, &field)),
+            None => goals.push(Goal { object, key: key.clone(), template: manifest.template.clone(), field, target: target.clone(), defaults }),
+        }
+    }
+    goals
+}
+
+fn added_by_applier() -> [FieldPath; 4] {
+    [
+        &["metadata", "namespace"][..],
+        &["metadata", "labels", "app.kubernetes.io/managed-by"],
+        &["metadata", "annotations", "meta.helm.sh/release-name"],
+        &["metadata", "annotations", "meta.helm.sh/release-namespace"],
+    ].map(FieldPath::of_keys)
+}
+
+fn editable<'a>(render: &'a Render, object: &DesiredObject, namespace: &str) -> Result<(&'a Key, &'a Manifest), Reason> {
+    let (hooks, others): (Vec<_>, Vec<_>) = render.objects.iter().filter(|it| it.0.is(object, namespace)).partition(|it| it.1.is_hook());
+    let why = match others[..] {
+        _ if object.is_sensitive() => "the object is sensitive, and values are not encrypted",
+        [] if hooks.is_empty() => return Err(Reason::Supplied),
+        [] => "the object is a hook",
+        [one] if one.1.value["apiVersion"] == *object.served().api_version() => return Ok(one),
+        [_] => "the chart renders the object in another API version",
+        _ => "the chart renders the object more than once",
+    };
+    Err(Reason::Unsupported(why))
+}
+
+/// Returns the differences, joining those that are invalid alone: the parts of a new probe, or `valueFrom` and the
+/// `value` that it replaces.
+fn units(old: &Value, new: &Value) -> Vec<FieldPath> {
+    let comes_or_goes = |it: &FieldPath| {
+        let is_map = matches!((it.get(old), it.get(new)), (None, Some(Value::Object(_))) | (Some(Value::Object(_)), None));
+        is_map && !it.key().is_some_and(|key| INDEPENDENT.contains(&key))
+    };
+    let widen = |field: &FieldPath| ancestors(field).filter(comes_or_goes).last().unwrap_or_else(|| field.clone());
+    let mut fields: Vec<_> = diff_by_name(old, new).iter().filter(|it| !agree(old, new, it)).map(widen).collect();
+    // The fields of a spec or a container are too many to stand and fall together.
+    let is_small = |it: &FieldPath| it.parent().is_some() && it.key() != Some("spec") && at(old, it).get("image").is_none();
+    let is_replaced = |removed: &&FieldPath| fields.iter().any(|it| it != *removed && may_replace(old, new, it, removed));
+    let parents: Vec<_> = fields.iter().filter(is_replaced).filter_map(FieldPath::parent).filter(is_small).collect();
+    fields.extend(parents);
+    fields.sort();
+    fields.dedup_by(|inner, outer| inner.starts_with(outer));
+    fields
+}
+
+/// Returns each `{{ … }}` in a value and its keys. One with a quote or a comment, which may hide its end, runs to the
+/// last `}}`.
+fn actions(value: &Value) -> Vec<String> {
+    let Some(text) = value.as_str() else {
+        return children(value).into_iter().flat_map(|(key, it)| [actions(&key.into()), actions(it)].concat()).collect();
+    };
+    let action = |(start, _)| {
+        let rest: &str = &text[start..];
+        let end = rest.find("}}").filter(|end| !rest[..*end].contains(['"', '`', '*']));
+        rest[..end.or(rest.rfind("}}")).unwrap_or(rest.len())].to_owned()
+    };
+    text.match_indices("{{").map(action).collect()
+}

@@ -1,0 +1,63 @@
+//! Spreads a changed image over the values for its registry, repository, tag and digest.
+
+use serde_json::Value;
+
+use super::change::Guess;
+use super::path::join;
+
+/// The parts of an image reference. Absent ones are empty.
+pub(super) struct Image<'a> {
+    name: &'a str,
+    pub tag: &'a str,
+    digest: &'a str,
+}
+
+impl<'a> Image<'a> {
+    pub(super) fn parse(text: &'a str) -> Self {
+        let (rest, digest) = text.split_once('@').unwrap_or((text, ""));
+        let (name, tag) = rest.rsplit_once(':').filter(|it| !it.1.contains('/')).unwrap_or((rest, ""));
+        Self { name, tag, digest }
+    }
+
+    /// Returns the key of a map that holds the end of the name, and what precedes that end.
+    pub(super) fn repository_in<'m>(&self, map: &'m Value) -> Option<(&'m str, &'a str)> {
+        let entries = map.as_object()?.iter().filter_map(|(key, it)| Some((key.as_str(), self.name.strip_suffix(it.as_str()?)?)));
+        entries.filter(|it| it.1.is_empty() || it.1.ends_with('/')).min_by_key(|it| it.1.len())
+    }
+}
+
+/// Returns the changes of the map at `path`, whose tag is under `tag_key`.
+pub(super) fn guess(path: &[String], map: &Value, tag_key: &str, old: &Image<'_>, new: &Image<'_>) -> Option<Guess> {
+    let key_of = |text: &str| map.as_object()?.iter().find(|it| !text.is_empty() && it.1 == text).map(|it| it.0.as_str());
+    let mut guess = Guess::new();
+    let mut set = |key: &str, text: &str| {
+        if map[key] != text {
+            guess.push((join(path, key), text.into()));
+        }
+    };
+    if old.name != new.name {
+        let (key, prefix) = old.repository_in(map)?;
+        if let Some(rest) = new.name.strip_prefix(prefix) {
+            set(key, rest);
+        } else {
+            let parts = if prefix.matches('/').count() > 1 { new.name.rsplit_once('/') } else { new.name.split_once('/') };
+            let (registry, rest) = parts.unwrap_or(("", new.name));
+            set(key_of(prefix.trim_end_matches('/')).unwrap_or("registry"), registry);
+            set(key, rest);
+        }
+    }
+    let [old_hash, new_hash] = [old, new].map(|it| it.digest.trim_start_matches("sha256:"));
+    let mut tag = new.tag.to_owned();
+    if let Some(key) = key_of(old.digest).or(tag.is_empty().then_some("digest")).filter(|_| old_hash != new_hash || !old_hash.is_empty()) {
+        set(key, new.digest);
+    } else if let Some(key) = key_of(old_hash) {
+        set(key, new_hash);
+    } else if !new.digest.is_empty() {
+        tag = format!("{tag}@{}", new.digest);
+    }
+    let has_digest = map[tag_key].as_str().is_some_and(|it| it.contains('@'));
+    if !tag.is_empty() && (tag != old.tag || has_digest) {
+        set(tag_key, &tag);
+    }
+    Some(guess)
+}

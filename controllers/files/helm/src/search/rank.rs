@@ -1,0 +1,55 @@
+//! Scores a path of the values by the words that it shares with an edited field.
+
+use std::collections::BTreeSet;
+
+use super::candidates::Known;
+use super::path::{get, is_empty, keys};
+
+pub(super) type Words = BTreeSet<String>;
+
+/// Splits a name at punctuation and camel case. Drops plurals, numbers and fillers, and unifies synonyms.
+pub(super) fn words(name: &str) -> Words {
+    let mut spaced = String::new();
+    let mut follows_lowercase = false;
+    for letter in name.chars() {
+        if follows_lowercase && letter.is_uppercase() {
+            spaced.push(' ');
+        }
+        follows_lowercase = letter.is_lowercase();
+        spaced.push(letter.to_ascii_lowercase());
+    }
+    let word = |word: &str| {
+        let word = match word.strip_suffix('s').unwrap_or(word) {
+            "" | "extra" | "additional" | "var" | "variable" | "count" | "probe" | "spec" | "yaml" => return None,
+            "data" | "configuration" | "conf" => "config",
+            "template" => "pod",
+            "argument" | "flag" => "arg",
+            "environment" => "env",
+            "hostname" => "host",
+            "sidecar" => "container",
+            other => other,
+        };
+        Some(word.to_owned())
+    };
+    spaced.split(|it: char| !it.is_alphabetic()).filter_map(word).collect()
+}
+
+/// Returns how likely a path is behind a field with the words of `context`.
+pub(super) fn score(known: &Known<'_>, context: &Words, path: &[String]) -> i32 {
+    let mut score = i32::from(known.is_owned(path));
+    let mut seen = Words::new();
+    for (depth, step) in path.iter().enumerate() {
+        for word in words(step).into_iter().filter(|it| seen.insert(it.clone())) {
+            if context.contains(&word) {
+                score += 1;
+            } else if !known.is_owned(&path[..=depth]) {
+                score -= 2;
+            }
+        }
+        if get(known.effective, &path[..depth]).is_some_and(|it| it["enabled"] == false) {
+            score -= 4;
+        }
+    }
+    let is_list = get(known.effective, keys(path)).is_some_and(|it| it.is_array() && !is_empty(it));
+    score - 2 * i32::from(is_list && !known.is_owned(keys(path)))
+}

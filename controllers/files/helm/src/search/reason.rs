@@ -1,0 +1,77 @@
+//! Explains why a field is not written. Messages name paths, never values.
+
+use model::{Actor, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode, RefusalScope};
+
+use super::effects::Effects;
+use super::render::field_name;
+use super::{FieldOutcome, Verdict};
+
+pub(super) enum Reason {
+    Unsupported(&'static str),
+    Supplied,
+    GitAhead,
+    NoValue { template: String, tried: Vec<String> },
+    Rejected { template: String, value: String },
+    SideEffects { value: String, effects: Effects },
+    Shadowed { value: String, layer: usize },
+}
+
+impl Reason {
+    pub(super) fn refuse(&self, object: &DesiredObject, field: &FieldPath) -> FieldOutcome {
+        let id = object.id();
+        let (issue, why, remedy) = self.explain();
+        let what = match field_name(field) {
+            name if name.is_empty() => id.to_string(),
+            name => format!("{name} of {id}"),
+        };
+        let refusal = Refusal {
+            code: issue.map_or(RefusalCode::SuppliedByApplier, |_| RefusalCode::HelmValues),
+            issue,
+            scope: RefusalScope::Object,
+            object: Some(id.clone()),
+            at: None,
+            actor: Actor::Author,
+            message: format!("the change of {what} is not written, because {why}"),
+            remedy: format!("{remedy}, or undo the change in the cluster"),
+        };
+        FieldOutcome { id: id.clone(), field: field.clone(), verdict: Verdict::Refused(refusal) }
+    }
+
+    fn explain(&self) -> (Option<IssueKind>, String, &'static str) {
+        let by_hand = "change the values by hand";
+        match self {
+            Self::Unsupported(why) => (Some(IssueKind::HelmUnsupportedEdit), (*why).to_owned(), by_hand),
+            Self::Supplied => (
+                None,
+                "the chart and the values in Git do not render what was applied there".to_owned(),
+                "apply what Git has, change what else supplies it, such as a Secret with values or `--set`",
+            ),
+            Self::GitAhead => (None, "it would undo a change of the same text or list that Git has and that is not applied".to_owned(), by_hand),
+            Self::NoValue { template, tried } => {
+                let tried = if tried.is_empty() { String::new() } else { format!(" (tried {})", tried.join(", ")) };
+                (Some(IssueKind::HelmNoValue), format!("no value was found that makes {template} render it{tried}"), "set the value by hand if the template has one, add one to the chart")
+            }
+            Self::Rejected { template, value } => (
+                Some(IssueKind::HelmRenderFailed),
+                format!("Helm rejects it as {value}, and no other value makes {template} render it"),
+                "choose a value that the chart and its schema accept",
+            ),
+            Self::SideEffects { value, effects } => {
+                let mut names: Vec<_> = effects.list.iter().take(5).map(|it| match it.field.as_str() {
+                    "" => format!("whether {} {} exists", it.kind, it.name),
+                    field => format!("{field} of {} {}", it.kind, it.name),
+                }).collect();
+                if effects.list.len() > names.len() {
+                    names.push(format!("and {} more", effects.list.len() - names.len()));
+                }
+                let remedy = if effects.is_harmful { by_hand } else { "make those changes too, accept them with --helm-side-effects" };
+                (Some(IssueKind::HelmSideEffects), format!("the value {value} also changes {}", names.join(", ")), remedy)
+            }
+            Self::Shadowed { value, layer } => (
+                Some(IssueKind::HelmValuesNotWritable),
+                format!("{value} is set in layer {} of the values, counted from the lowest, which cannot be written", layer + 1),
+                "change the value there",
+            ),
+        }
+    }
+}

@@ -1,0 +1,1 @@
+//! The search against charts that are functions.

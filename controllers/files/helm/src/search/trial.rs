@@ -1,0 +1,208 @@
+//! Renders guesses until each goal is met or refused.
+
+use serde_json::Value;
+
+use super::candidates::{self, Known};
+use super::change::{Change, Removal, delete, is_ours};
+use super::effects::{self, Effects};
+use super::goal::{Goal, goals};
+use super::path::{Path, dotted, get, set};
+use super::reason::Reason;
+use super::render::{Random, Render};
+use super::{FieldOutcome, Found, Request, Verdict};
+use crate::{Failure, Program, RenderRequest, Values};
+
+/// The most guesses that are rendered for one goal.
+const MAX_TRIALS: usize = 12;
+
+/// Returns the values that give as many of the edited fields as possible.
+///
+/// # Errors
+/// Fails if the unchanged values do not render, or if Helm is missing or exceeds a limit.
+pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found, Failure> {
+    let mut search = Search {
+        program,
+        request,
+        goals: &[],
+        current: Render::default(),
+        effective: Value::Null,
+        random: Random::default(),
+        found: Found { values: request.values.clone(), ..Found::default() },
+    };
+    search.current = search.render(request.values, false)?;
+    search.render_again()?;
+    let renders = (&search.current, &search.random);
+    let goals: Vec<_> = request.edits.iter().flat_map(|it| goals(request, it, renders, &mut search.found.fields)).collect();
+    search.goals = &goals;
+    let reasons = goals.iter().map(|it| search.pursue(it)).collect::<Result<Vec<_>, _>>()?;
+    search.drop_overrides()?;
+    let mut found = search.found;
+    for (goal, reason) in goals.iter().zip(reasons) {
+        // The value for a later goal may have met this one too.
+        found.fields.push(if goal.is_met(&search.current) {
+            FieldOutcome { id: goal.object.id().clone(), field: goal.field.clone(), verdict: Verdict::Written }
+        } else {
+            reason.unwrap_or(Reason::Unsupported("the value for another edited field undoes it")).refuse(goal.object, &goal.field)
+        });
+    }
+    found.changed.sort();
+    found.changed.dedup();
+    found.side_effects.sort();
+    found.side_effects.dedup();
+    Ok(found)
+}
+
+struct Search<'a> {
+    program: &'a mut dyn Program,
+    request: &'a Request<'a>,
+    goals: &'a [Goal<'a>],
+    /// The render of the values found so far.
+    current: Render,
+    effective: Value,
+    random: Random,
+    found: Found,
+}
+
+impl Search<'_> {
+    fn render(&mut self, values: &Values, prints_values: bool) -> Result<Render, Failure> {
+        self.found.renders += 1;
+        let request = RenderRequest { release: self.request.release, values, prints_values };
+        Render::parse(&self.program.render(self.request.chart, &request)?)
+    }
+
+    /// Like `render`, but Helm's rejection of the values is the inner error.
+    fn attempt(&mut self, values: &Values) -> Result<Result<Render, String>, Failure> {
+        match self.render(values, false) {
+            Err(Failure { output: Some(output), .. }) => Ok(Err(output)),
+            other => other.map(Ok),
+        }
+    }
+
+    /// Learns the effective values and the random fields.
+    fn render_again(&mut self) -> Result<(), Failure> {
+        let again = self.render(&self.found.values.clone(), true)?;
+        self.random.learn(&self.current, &again);
+        self.effective = again.effective_values;
+        Ok(())
+    }
+
+    fn effects(&self, render: &Render) -> Effects {
+        effects::between(&self.current, render, self.goals, &self.random)
+    }
+
+    /// Returns the distinct changes to try, best first.
+    fn changes(&self, goal: &Goal<'_>) -> Vec<Change> {
+        let values = &self.found.values;
+        let known = Known::new(self.request.chart, &self.effective, values);
+        let mut changes: Vec<Change> = Vec::new();
+        for guess in candidates::list(&known, goal, self.current.value(&goal.key), &self.random) {
+            for removal in [Removal::Delete, Removal::Null] {
+                let change = Change::new(self.request, values, &self.effective, &guess, removal);
+                if change.values != *values && changes.iter().all(|it| it.values != change.values) {
+                    changes.push(change);
+                }
+                if changes.len() == MAX_TRIALS {
+                    return changes;
+                }
+            }
+        }
+        changes
+    }
+
+    /// Changes the values to meet a goal, or returns why not.
+    fn pursue(&mut self, goal: &Goal<'_>) -> Result<Option<Reason>, Failure> {
+        if goal.is_met(&self.current) {
+            return Ok(None);
+        }
+        let duplicates = |it: &Render| it.objects.values().filter(|it| it.has_duplicate_key).count();
+        let (mut tried, mut with_effects, mut rejected) = (Vec::new(), Vec::new(), None);
+        for change in self.changes(goal) {
+            let name = change.name();
+            match self.attempt(&change.values)? {
+                Ok(render) if goal.is_met(&render) && duplicates(&render) <= duplicates(&self.current) => {
+                    if self.effects(&render).list.is_empty() {
+                        return Ok(self.accept(change, render));
+                    }
+                    with_effects.push((change, render));
+                }
+                // A schema also rejects keys that we made up, which says nothing about the edit.
+                Err(output) if tried.is_empty() && change.guess.iter().all(|it| get(&self.effective, &it.0).is_some()) => {
+                    rejected = Some((name.clone(), output));
+                }
+                _ => {}
+            }
+            if !tried.contains(&name) {
+                tried.push(name);
+            }
+        }
+        if !with_effects.is_empty() {
+            // The time may have been the same in the first two renders.
+            self.render_again()?;
+        }
+        let best = with_effects.into_iter().min_by_key(|(_, render)| {
+            let effects = self.effects(render);
+            (effects.is_harmful, effects.list.len())
+        });
+        let template = goal.template.clone();
+        Ok(match (best, rejected) {
+            (Some((change, render)), _) => self.accept(change, render),
+            (None, Some((value, output))) => {
+                self.found.errors.push(output);
+                Some(Reason::Rejected { template, value })
+            }
+            (None, None) => Some(Reason::NoValue { template, tried }),
+        })
+    }
+
+    /// Takes a change that meets its goal, or returns what forbids it.
+    fn accept(&mut self, change: Change, render: Render) -> Option<Reason> {
+        let (value, effects) = (change.name(), self.effects(&render));
+        if let Some(layer) = change.shadowed_by {
+            return Some(Reason::Shadowed { value, layer });
+        }
+        if effects.is_harmful || !(effects.list.is_empty() || self.request.allows_side_effects) {
+            return Some(Reason::SideEffects { value, effects });
+        }
+        for (path, value) in &change.guess {
+            set(&mut self.effective, path, Some(value).filter(|it| !it.is_null()));
+        }
+        let note = |list: &Path| format!("the list {} is copied whole, so it no longer follows the chart or lower values", dotted(list));
+        self.found.notes.extend(change.copied.iter().map(note));
+        self.found.changed.extend(change.paths());
+        self.found.side_effects.extend(effects.list);
+        self.found.values = change.values;
+        self.current = render;
+        None
+    }
+
+    /// Drops each key of ours, at or above a changed one, without which the release means the same.
+    fn drop_overrides(&mut self) -> Result<(), Failure> {
+        let Request { writable, marked, .. } = *self.request;
+        let changed = self.found.changed.clone();
+        let paths = changed.iter().flat_map(|path| (1..=path.len()).map(|depth| &path[..depth]));
+        let mut tried = Vec::new();
+        for path in paths.filter(|it| is_ours(it, marked)) {
+            let mut values = self.found.values.clone();
+            if let Some(layer) = values.layers.get_mut(writable) {
+                delete(layer, path, marked);
+            }
+            if values == self.found.values || tried.contains(&values) {
+                continue;
+            }
+            match self.attempt(&values)? {
+                Ok(render) if self.means_the_same(&render) => {
+                    self.found.values = values;
+                    self.current = render;
+                }
+                _ => tried.push(values),
+            }
+        }
+        Ok(())
+    }
+
+    fn means_the_same(&self, render: &Render) -> bool {
+        let mut changes = self.current.changes(render).into_iter();
+        self.effects(render).list.is_empty()
+            && changes.all(|(key, manifest, field)| !manifest.is_hook() || self.random.explains(key, manifest, &field))
+    }
+}
