@@ -10,7 +10,7 @@ use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
-use testkit::{Kubeconfig, Tool, Tools, Workbench};
+use testkit::{Kubeconfig, Workbench};
 
 /// The version that rendering without a cluster assumes.
 const KUBERNETES: &str = "1.36.0";
@@ -25,7 +25,7 @@ pub struct Helm {
 impl Helm {
     /// Builds Helm if necessary.
     pub fn new() -> Result<Self> {
-        let program = Tools::ensure(&[Tool::Helm])?.path(Tool::Helm)?.to_owned();
+        let program = testkit::tools::helm::program()?;
         Ok(Self {
             program,
             workbench: Workbench::new("helm")?,

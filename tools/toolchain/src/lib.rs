@@ -11,6 +11,7 @@
 mod build;
 mod conda;
 mod go;
+pub mod helm;
 pub mod key_servers;
 pub mod machine;
 mod module;

@@ -38,6 +38,8 @@ pub struct ReleaseName {
 pub enum ChartSource {
     /// A directory of the repository.
     Git(FolderPath),
+    /// The same without its own `values.yaml`, which the lowest layer replaces.
+    GitTemplates(FolderPath),
     /// A chart repository or an OCI registry.
     Remote {
         repository: String,

@@ -29,6 +29,7 @@ const PURE: &[&str] = &[
     "sops",
     "manifests",
     "planning",
+    "helm",
     "kustomize",
     "label-selector",
     "yaml",

@@ -63,6 +63,11 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "sops", about: "the commands with PGP, SSH, Vault, AWS KMS and key groups", steps: &[
         Program("ip", "iproute2"), Program("unshare", "util-linux"), Tests("e2e", "suite_sops::", &[]),
     ] },
+    Suite { name: "helm", about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
+        Tests("e2e", "helm::", &[("HELM_MAJOR", "3"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
+        Tests("e2e", "helm::", &[("HELM_MAJOR", "4"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
+        UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", "4")]),
+    ] },
     Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services; prints API requests", steps: &[
         GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
     ] },

@@ -1,0 +1,143 @@
+//! Runs Helm within limits of time, output and memory.
+#![allow(clippy::disallowed_methods, reason = "only Helm can render a chart")]
+
+use std::io::{self, Read, Write};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use helm::Failure;
+
+use crate::render_failed;
+
+pub(crate) const RENDER: Limits = Limits { seconds: 30, output_mib: 32, memory_mib: 1024 };
+/// The index of a large repository takes much memory.
+pub(crate) const DOWNLOAD: Limits = Limits { seconds: 120, output_mib: 32, memory_mib: 4096 };
+const INSTALL: &str = "install Helm 3.16 or newer, or name it with --helm-program";
+const CHECK: &str = "check the chart and its values with `helm template`";
+
+pub(crate) struct Limits {
+    seconds: u64,
+    output_mib: u64,
+    memory_mib: u64,
+}
+
+/// The program, whose version is checked at its first use.
+pub(crate) struct Helm {
+    program: PathBuf,
+    checked: OnceLock<Result<(), Failure>>,
+}
+
+impl Helm {
+    pub(crate) fn new(program: Option<PathBuf>) -> Self {
+        Self { program: program.unwrap_or_else(|| "helm".into()), checked: OnceLock::new() }
+    }
+
+    pub(crate) fn command(&self) -> Result<Command, Failure> {
+        self.checked.get_or_init(|| self.check()).clone()?;
+        Ok(Command::new(&self.program))
+    }
+
+    fn check(&self) -> Result<(), Failure> {
+        let mut command = Command::new(&self.program);
+        command.args(["version", "--short"]);
+        let problem = match run(command, String::new(), &RENDER).map(|it| version(&it)) {
+            Ok(Some(found)) if found >= (3, 16) => return Ok(()),
+            Ok(Some((major, minor))) => format!("has the version {major}.{minor}"),
+            Err(failure) if failure.output.is_none() => return Err(failure),
+            Ok(None) | Err(_) => "prints no version of Helm".to_owned(),
+        };
+        Err(render_failed(format!("{} {problem}", self.program.display()), INSTALL))
+    }
+}
+
+/// Returns the standard output. A failure has an `output` only if the program ended by itself.
+pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Result<String, Failure> {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().map_err(|error| {
+        render_failed(format!("cannot run {}: {error}", command.get_program().display()), INSTALL)
+    })?;
+    if let Some(mut pipe) = child.stdin.take() {
+        // If Helm stops reading, its exit status says why.
+        thread::spawn(move || pipe.write_all(input.as_bytes()));
+    }
+    supervise(&mut child, limits).unwrap_or_else(|error| {
+        drop(child.kill().and_then(|()| child.wait()));
+        Err(render_failed(format!("Helm was stopped: {error}"), CHECK))
+    })
+}
+
+fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Failure>> {
+    let readers = [read(child.stdout.take(), limits.output_mib), read(child.stderr.take(), limits.output_mib)];
+    let started = Instant::now();
+    let status = loop {
+        if readers.iter().all(JoinHandle::is_finished) && let Some(status) = child.try_wait()? {
+            break status;
+        }
+        if started.elapsed().as_secs() >= limits.seconds {
+            return Err(io::Error::other(format!("it ran for more than {} seconds", limits.seconds)));
+        }
+        if resident_kib(child).is_some_and(|kib| kib > limits.memory_mib << 10) {
+            return Err(io::Error::other(format!("it used more than {} MiB of memory", limits.memory_mib)));
+        }
+        thread::sleep(Duration::from_millis(5));
+    };
+    let [output, errors] = readers.map(|it| it.join().map_err(|_| io::Error::other("its output was lost")));
+    let (output, errors) = (output??, errors??);
+    if status.code().is_none() {
+        return Err(io::Error::other(status.to_string()));
+    }
+    if status.success() {
+        return Ok(Ok(output));
+    }
+    Ok(Err(Failure {
+        output: Some(errors.trim().chars().take(4000).collect()),
+        ..render_failed("Helm reported an error".to_owned(), CHECK)
+    }))
+}
+
+/// Reads a pipe. Closing it at the limit ends the writer.
+fn read(pipe: Option<impl Read + Send + 'static>, mib: u64) -> JoinHandle<io::Result<String>> {
+    thread::spawn(move || {
+        let mut pipe = pipe.ok_or(io::ErrorKind::BrokenPipe)?.take((mib << 20) + 1);
+        let mut bytes = Vec::new();
+        pipe.read_to_end(&mut bytes)?;
+        if pipe.limit() == 0 {
+            return Err(io::Error::other(format!("it printed more than {mib} MiB")));
+        }
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    })
+}
+
+/// Known only on Linux.
+fn resident_kib(child: &Child) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).ok()?;
+    status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()
+}
+
+fn version(printed: &str) -> Option<(u32, u32)> {
+    let mut numbers = printed.trim().trim_start_matches('v').split(['.', '+', '-']);
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_is_stopped_at_each_limit() {
+        for (program, limits, expected) in [
+            ("sleep", Limits { seconds: 0, ..RENDER }, "0 seconds"),
+            ("sleep", Limits { memory_mib: 0, ..RENDER }, "0 MiB of memory"),
+            ("yes", Limits { output_mib: 1, ..RENDER }, "printed more than 1 MiB"),
+        ] {
+            let mut command = Command::new(program);
+            command.arg("600");
+            let failure = run(command, String::new(), &limits).unwrap_err();
+            assert!(failure.message.contains(expected), "{}", failure.message);
+            assert_eq!(failure.output, None);
+        }
+    }
+}
