@@ -137,7 +137,7 @@ impl SecretGuard {
     }
 
     /// Returns the values of substituted Secrets in the fields that would be written in plain text.
-    fn secrets_in(&self, object: &DesiredObject) -> Vec<&String> {
+    pub(crate) fn secrets_in(&self, object: &DesiredObject) -> Vec<&String> {
         if object.is_sensitive() {
             return Vec::new();
         }

@@ -3,10 +3,12 @@
 //! `manifests` decides from files and objects alone, so some of its results depend on facts that it lacks. This crate
 //! has those [`questions`] answered and plans again. Before that, [`compare`] reduces live objects to what editors
 //! changed and to [`doubts`], which are reported. The [`guard`] of the commands and the operator's check of
-//! [`substituted`] values keep out secrets that an applier filled in.
+//! [`substituted`] values keep out secrets that an applier filled in. Edits of the output of [`charts`] become
+//! Helm values.
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
+mod charts;
 pub mod compare;
 mod doubts;
 mod guard;
@@ -17,6 +19,7 @@ mod substituted;
 #[cfg(test)]
 mod tests;
 
+pub use charts::{Helm, HelmReport};
 pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason};
 pub use planner::{Error, Input, Plan, Planner};

@@ -8,6 +8,7 @@ use manifests::plan::{report_reset_accounts, report_unknown_scaling};
 use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
 use model::{FileTree, ReadError};
 
+use crate::charts::{self, Helm, HelmReport};
 use crate::compare::{History, keep_edits};
 use crate::doubts::{self, Doubt};
 use crate::guard::{SecretGuard, Withheld, leave_out};
@@ -27,6 +28,8 @@ pub struct Planner<'a> {
     /// Without it, questions about live objects stay open.
     pub cluster: Option<&'a mut dyn Cluster>,
     pub guard: Option<&'a SecretGuard>,
+    /// With it, edits of chart output become values. The policy must have `edits_helm_values`.
+    pub helm: Option<Helm<'a>>,
     /// The commits of a working copy. With them, people own the folder even if it is not shared.
     pub history: Option<&'a dyn History>,
     /// What the reduction of a snapshot has left to report.
@@ -53,6 +56,8 @@ pub struct Plan<'p> {
     pub policy: Cow<'p, Policy>,
     /// The objects that the guard took out. The outcome does not name them, and their documents stay.
     pub withheld: Vec<Withheld>,
+    /// One for each edited release.
+    pub helm: Vec<HelmReport>,
 }
 
 /// Why there is no plan.
@@ -81,6 +86,7 @@ impl<'a> Planner<'a> {
             encryption: None,
             cluster: None,
             guard: None,
+            helm: None,
             history: None,
             doubts: Vec::new(),
             prune_limit: None,
@@ -97,6 +103,7 @@ impl<'a> Planner<'a> {
             policy: Cow::Borrowed(policy),
             unlisted: Vec::new(),
         };
+        let chart_output = charts::take_out(&mut self, &mut inputs.intents, policy)?;
         let withheld = self.select(&mut inputs.intents, policy)?;
         let trial = self.try_doubts(policy)?;
         let mut outcome = self.pass(&inputs)?;
@@ -123,6 +130,7 @@ impl<'a> Planner<'a> {
                 &mut |served, namespace, name| cluster.list(served, namespace, name),
             )?;
         }
+        let helm = charts::plan(&mut self, chart_output, policy, &mut outcome)?;
         if let Some(guard) = self.guard {
             guard.redact(&mut outcome);
         }
@@ -130,6 +138,7 @@ impl<'a> Planner<'a> {
             outcome,
             policy: inputs.policy,
             withheld,
+            helm,
         })
     }
 

@@ -147,6 +147,19 @@ impl FieldPath {
         self.0.starts_with(&other.0)
     }
 
+    /// Returns the path of the map or list that holds the field.
+    pub fn parent(&self) -> Option<Self> {
+        self.0.split_last().map(|(_, rest)| Self(rest.to_vec()))
+    }
+
+    /// Returns the field's key, unless it is a list item.
+    pub fn key(&self) -> Option<&str> {
+        match self.0.last()? {
+            Step::Key(key) => Some(key),
+            Step::Item(_) => None,
+        }
+    }
+
     /// Returns the field's value.
     pub fn get<'a>(&self, object: &'a Value) -> Option<&'a Value> {
         get(object, &self.0)

@@ -62,6 +62,15 @@ impl Ownership {
         )
     }
 
+    /// Counts the `helm` program as an applier.
+    #[must_use]
+    pub fn with_helm(mut self) -> Self {
+        for manager in &mut self.0 {
+            manager.is_applier |= matches!(manager.name.as_str(), "helm" | "helm.exe");
+        }
+        self
+    }
+
     /// Returns the manifest of the last `kubectl apply`, or null.
     pub fn last_applied(&self) -> Value {
         let manifest = self

@@ -1,1 +1,115 @@
 //! The documents and files that hold the values of a release.
+//!
+//! `repository` reads the objects that [`releases`] are made of, by `flux`, `argocd` and `inflated` (kustomize's
+//! `helmCharts`). `layer` chooses where to write, `write` does it, and `check` verifies the result. `rewrite` knows what
+//! changes a chart's output after Helm.
+
+mod argocd;
+mod check;
+mod flux;
+mod inflated;
+mod layer;
+mod release;
+mod repository;
+mod rewrite;
+#[cfg(test)]
+mod tests;
+mod write;
+
+use std::collections::BTreeMap;
+
+use manifests::Folder;
+use model::{FileTree, ReadError, RepoPath};
+use serde_json::Value;
+
+use crate::{ChartSource, ReleaseName};
+pub use layer::Target;
+pub use release::{Release, installed_as};
+use repository::Repository;
+pub use write::{Stop, Workspace, Written};
+
+/// What the files do not say. Not `Debug`, because manifests may hold passwords.
+#[derive(Default, Clone)]
+pub struct Settings {
+    pub releases: Vec<PlainRelease>,
+    pub allows_side_effects: bool,
+    /// Live Applications of this repository, and Flux's chart sources.
+    pub cluster_objects: Vec<Value>,
+    /// A release without an entry is compared with its render.
+    pub deployed: BTreeMap<ReleaseName, Deployed>,
+}
+
+/// A release that the user names. One without files yields to a document.
+#[derive(Debug, Clone)]
+pub struct PlainRelease {
+    pub namespace: Option<String>,
+    pub name: String,
+    pub chart: ChartSource,
+    /// Lowest first.
+    pub values_files: Vec<RepoPath>,
+}
+
+/// The manifests that were applied for a release.
+#[derive(Clone)]
+pub enum Deployed {
+    Known { current: String, older: Vec<String> },
+    /// They cannot be read, for this reason.
+    Unreadable(String),
+}
+
+/// Returns the releases of a folder that is up to date with the tree. Renders nothing.
+///
+/// # Errors
+/// Fails if file content cannot be read.
+pub fn releases(folder: &Folder, tree: FileTree<'_>, settings: &Settings) -> Result<Vec<Release>, ReadError> {
+    let repository = Repository::read(folder, tree, settings)?;
+    let mut found = inflated::of_folder(folder, tree)?;
+    found.extend(repository.releases_of(&repository.own)?);
+    let mut add_applications = |objects| {
+        let mut more = repository.releases_of(objects)?;
+        more.retain(|it| {
+            it.storage_namespace.is_none()
+                && it.files().iter().any(|file| folder.path().contains(file))
+                && found.iter().all(|known| known.owner != it.owner)
+        });
+        found.extend(more);
+        Ok::<_, ReadError>(())
+    };
+    add_applications(&repository.live)?;
+    if repository::has_other_yaml(folder, tree) {
+        add_applications(repository.everywhere()?)?;
+    }
+    for plain in &settings.releases {
+        let release = Release::plain(plain, tree)?;
+        if !found.iter().any(|it| it.is_named(&release.name) || release.is_named(&it.name)) {
+            found.push(release);
+        } else if !plain.values_files.is_empty() {
+            for known in found.iter_mut().filter(|it| release.is_named(&it.name) || it.is_named(&release.name)) {
+                known.refuse("it has a document, which says what its values are", "do not name values files for it");
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the releases of one Application, with the files of a tree.
+///
+/// # Errors
+/// Fails if file content cannot be read.
+pub fn of_application(application: &Value, tree: FileTree<'_>) -> Result<Vec<Release>, ReadError> {
+    argocd::releases(&repository::Object::new(application.clone(), None, false), tree)
+}
+
+/// Returns a string, or the empty one for anything else.
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns the first of the values that is a string with content.
+fn first_text<'v>(values: &[&'v Value]) -> Option<&'v str> {
+    values.iter().map(|it| text(it)).find(|it| !it.is_empty())
+}
+
+fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}

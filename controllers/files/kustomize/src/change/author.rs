@@ -27,7 +27,7 @@ use crate::{BuildError, Cache, Id, PatchMode, Render, build_with};
 use yaml::encoding;
 
 /// The first line of a patch that is ours.
-const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
+pub const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
 
 /// New content by path; `None` deletes the file.
 pub(super) type Files = BTreeMap<RepoPath, Option<Vec<u8>>>;

@@ -54,8 +54,19 @@ pub(super) fn mark_patch(file: &RepoPath, before: &[u8], after: &mut Vec<u8>) {
     });
 }
 
+/// Marks the keys that an edit has added to a text, where comments are possible.
+pub fn mark_keys(before: &str, after: String) -> String {
+    let keys = |old: &Value, new: &Value| {
+        let empty = Value::from([Value::Null]);
+        let mut added = additions(if old.get(0).is_some() { old } else { &empty }, new);
+        added.retain(|path| matches!(path.last(), Some(Step::Key(_))));
+        added
+    };
+    mark(before, &after, keys).unwrap_or(after)
+}
+
 /// Returns the marked keys and items of a file.
-pub(super) fn marked(file: &RepoPath, text: &str) -> Vec<Steps> {
+pub fn marked(file: &RepoPath, text: &str) -> Vec<Steps> {
     let mut found = marked_in(text);
     if is_kustomization(file) && text.contains(MARKER) {
         let documents = documents(text);
@@ -74,7 +85,7 @@ pub(super) fn marked(file: &RepoPath, text: &str) -> Vec<Steps> {
 }
 
 /// Returns the documents of a file, with the inline patches of a kustomization parsed.
-pub(super) fn expanded(file: &RepoPath, text: &str) -> Value {
+pub fn expanded(file: &RepoPath, text: &str) -> Value {
     let mut all = documents(text);
     for path in inline_patches(&all)
         .iter()
@@ -87,7 +98,8 @@ pub(super) fn expanded(file: &RepoPath, text: &str) -> Value {
     all
 }
 
-pub(super) fn at<'v>(value: &'v Value, path: &[Step]) -> Option<&'v Value> {
+/// Returns the value at a path.
+pub fn at<'v>(value: &'v Value, path: &[Step]) -> Option<&'v Value> {
     path.iter().try_fold(value, |value, step| match step {
         Step::Key(key) => value.get(key),
         Step::Item(at) => value.get(*at),
@@ -98,7 +110,8 @@ fn at_mut<'v>(value: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
     super::text::find(value, path)
 }
 
-pub(super) fn children(value: &Value) -> Vec<(Step, &Value)> {
+/// Returns the keys or items of a value.
+pub fn children(value: &Value) -> Vec<(Step, &Value)> {
     match value {
         Value::Object(fields) => fields
             .iter()

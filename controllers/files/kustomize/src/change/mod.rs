@@ -16,7 +16,7 @@ mod entry;
 mod generated;
 mod image;
 mod list;
-mod marker;
+pub mod marker;
 mod merge_patch;
 mod normalizer;
 mod operations;
@@ -49,6 +49,7 @@ use route::Router;
 use target::{DesiredValue, Edit};
 use trial::{Expected, Trial};
 
+pub use author::HEADER as PATCH_HEADER;
 pub use normalizer::Normalizer;
 pub use refuse::supplied;
 pub use source::way_in;

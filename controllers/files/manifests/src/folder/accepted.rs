@@ -23,7 +23,7 @@ pub(crate) struct NameTemplate<'a> {
 
 impl<'a> AcceptedFolder<'a> {
     /// Whether a file holds a sensitive object or an encrypted document.
-    pub(crate) fn holds_secret(&self, path: &RepoPath) -> bool {
+    pub fn holds_secret(&self, path: &RepoPath) -> bool {
         self.0.holds_secret(path)
     }
 
@@ -195,7 +195,7 @@ impl<'a> AcceptedFolder<'a> {
     }
 
     /// Returns the dependency graph of the kustomizations.
-    pub(crate) fn graph(&self) -> &'a Graph {
+    pub fn graph(&self) -> &'a Graph {
         self.0.builds.graph()
     }
 
@@ -252,6 +252,11 @@ impl<'a> AcceptedFolder<'a> {
     /// Returns the entries that the folder was read from.
     pub fn files(&self) -> &Files {
         &self.0.files
+    }
+
+    /// Whether the folder's ignore rules hide a file.
+    pub fn ignores(&self, path: &RepoPath) -> bool {
+        self.shadow(path).is_some()
     }
 
     /// Returns the ignore pattern that matches a path, if any.

@@ -30,7 +30,7 @@ fn of_application(document: &Value) -> Vec<Option<RepoPath>> {
 
 /// Resolves a name: against another source where it begins with a reference, against the root of the repository
 /// where it begins with a slash, and otherwise against the path of its source.
-fn of_source(source: &Value, name: &str) -> Option<RepoPath> {
+pub fn of_source(source: &Value, name: &str) -> Option<RepoPath> {
     if name.contains("://") {
         return None;
     }
@@ -54,7 +54,7 @@ fn of_release(document: &Value) -> Vec<Option<RepoPath>> {
 }
 
 /// Joins two paths and resolves `..`. Returns `None` if the result leaves the repository.
-fn resolve(folder: &str, name: &str) -> Option<RepoPath> {
+pub fn resolve(folder: &str, name: &str) -> Option<RepoPath> {
     let mut parts = Vec::new();
     for part in folder.split('/').chain(name.split('/')) {
         match part {

@@ -19,7 +19,7 @@ mod classify;
 mod contents;
 mod digest;
 mod document;
-mod helm;
+pub mod helm;
 mod index;
 mod inputs;
 mod issue;

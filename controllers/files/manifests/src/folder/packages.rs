@@ -110,11 +110,14 @@ fn is_jsonnet(name: &str) -> bool {
 }
 
 impl Folder {
-    /// Returns the files of the charts in subfolders, if those are skipped.
+    /// Returns the files of the charts that are skipped.
     pub(super) fn skipped_chart_files(&self) -> Vec<RepoPath> {
         let charts = self.packages.charts.iter().map(RepoPath::parent);
+        let is_chart = self.usage.accepts_charts && charts.clone().any(|it| it == self.path);
+        let own = CHART_DIRECTORIES.iter().filter(|_| is_chart);
+        let own = own.filter_map(|it| FolderPath::new(self.path.join(it).ok()?.as_str()).ok());
         let charts = charts.filter(|it| self.usage.skips_other_files && *it != self.path);
-        let files = charts.flat_map(|it| self.files.changes_since_below(&Files::default(), &it));
+        let files = charts.chain(own).flat_map(|it| self.files.changes_since_below(&Files::default(), &it));
         files.map(|it| it.path).collect()
     }
 
@@ -122,7 +125,8 @@ impl Folder {
     /// Jsonnet and no manifests.
     pub(super) fn name_packages(&self, issues: &mut Vec<Refusal>) {
         let packages = &self.packages;
-        let charts = packages.charts.iter().chain(&packages.enclosing);
+        let charts = packages.charts.iter().filter(|_| !self.usage.accepts_charts);
+        let charts = charts.chain(&packages.enclosing);
         let mut charts = charts.filter(|path| self.is_in_effect(path)).peekable();
         let jsonnet = self.jsonnet_file();
         if charts.peek().is_none() && jsonnet.is_none() {

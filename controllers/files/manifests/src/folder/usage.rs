@@ -13,6 +13,8 @@ pub struct Usage {
     pub is_owned: bool,
     /// Whether charts and files without readable documents are skipped, as opposed to refusing the folder.
     pub skips_other_files: bool,
+    /// Whether the folder may be a chart, or have nothing but charts.
+    pub accepts_charts: bool,
     /// Whether symbolic links and submodules that no build reads are skipped too.
     pub skips_links: bool,
     /// The directories that its appliers build.
@@ -23,6 +25,12 @@ impl Folder {
     /// Sets how the folder is used. Call [`update`](Self::update) next.
     pub fn set_usage(&mut self, usage: Usage) {
         self.usage = usage;
+    }
+
+    /// Returns the documents that are applied as they are written, without a build.
+    pub fn plain_documents(&self) -> impl Iterator<Item = &super::Document> {
+        self.documents()
+            .filter(|it| self.builds.part(&it.path) == Part::Alone && !self.is_undeployed(&it.path))
     }
 
     /// Whether a faulty file is skipped.
@@ -85,7 +93,7 @@ impl AcceptedFolder<'_> {
     }
 
     /// Whether every applier is known to use another build.
-    pub(crate) fn is_unapplied_build(&self, root: &FolderPath) -> bool {
+    pub fn is_unapplied_build(&self, root: &FolderPath) -> bool {
         let applied = &self.0.usage.applied;
         !applied.is_empty()
             && applied

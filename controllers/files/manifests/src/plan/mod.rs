@@ -86,10 +86,10 @@ pub use outcome::{
     Scaled,
 };
 pub use policy::{Mode, Policy, PruneMode};
-pub use scaling::{accept_scaling_by, report_unknown_scaling, with_manual_scaling};
+pub use scaling::{accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling};
 pub use unwritten::{Differences, OpaqueDigests, OpaqueValues, report_reset_accounts};
 pub use versions::in_other_versions;
-pub use wanted::as_stored;
+pub use wanted::{as_stored, wanted_whole};
 
 /// Plans a batch of intents on the files of one commit. `folder` is the index of the policy's folder at an earlier
 /// commit, or [`Folder::new`]; it is updated incrementally to this commit. Outside the folder, only SOPS configurations

@@ -33,6 +33,8 @@ pub struct Policy {
     pub sharing: Option<Sharing>,
     /// Set by `diff` and `pull`: people own the folder, and upserts are listed objects, not events.
     pub is_working_copy: bool,
+    /// Whether edits of chart output become values, so that charts and values files do not refuse the folder.
+    pub edits_helm_values: bool,
     /// Which changes are captured.
     pub capture: Arc<model::Capture>,
     /// The kinds that documents can be joined with.
@@ -60,6 +62,7 @@ impl Policy {
             placement: Placement::default(),
             sharing: None,
             is_working_copy: false,
+            edits_helm_values: false,
             capture: Arc::default(),
             catalog: catalog.into(),
             defaults: Defaults::builtin(),
@@ -73,7 +76,8 @@ impl Policy {
     pub fn usage(&self) -> Usage {
         Usage {
             is_owned: self.sharing.is_some() || self.is_working_copy,
-            skips_other_files: self.follows_owner(),
+            skips_other_files: self.follows_owner() || self.edits_helm_values,
+            accepts_charts: self.edits_helm_values,
             skips_links: self.is_working_copy,
             applied: self
                 .applier_builds()

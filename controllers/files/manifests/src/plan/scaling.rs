@@ -53,13 +53,7 @@ pub fn with_manual_scaling(
     if differing.is_empty() && left_out.is_empty() {
         return None;
     }
-    let served = ServedType {
-        type_id: TypeId::new("autoscaling", "horizontalpodautoscalers"),
-        version: "v2".to_owned(),
-        kind: "HorizontalPodAutoscaler".to_owned(),
-        namespaced: true,
-        sensitive: false,
-    };
+    let served = autoscaler_type();
     let mut autoscalers = BTreeMap::new();
     let mut intents = intents.to_vec();
     let mut has_changed = false;
@@ -81,7 +75,7 @@ pub fn with_manual_scaling(
                 });
         if listed
             .as_ref()
-            .is_ok_and(|all| !all.iter().any(|one| targets(one, object)))
+            .is_ok_and(|all| !all.iter().any(|one| scales(one, object)))
         {
             *object = Arc::new(object.scaled_by_hand());
             has_changed = true;
@@ -113,7 +107,19 @@ pub fn report_unknown_scaling(
     }
 }
 
-fn targets(autoscaler: &DesiredObject, workload: &DesiredObject) -> bool {
+/// Returns the type of the autoscalers that are asked about.
+pub fn autoscaler_type() -> ServedType {
+    ServedType {
+        type_id: TypeId::new("autoscaling", "horizontalpodautoscalers"),
+        version: "v2".to_owned(),
+        kind: "HorizontalPodAutoscaler".to_owned(),
+        namespaced: true,
+        sensitive: false,
+    }
+}
+
+/// Whether an autoscaler targets a workload.
+pub fn scales(autoscaler: &DesiredObject, workload: &DesiredObject) -> bool {
     let autoscaler = Value::Object(autoscaler.value());
     let target = &autoscaler["spec"]["scaleTargetRef"];
     target["kind"] == *workload.served().kind && target["name"] == workload.id().name.as_str()

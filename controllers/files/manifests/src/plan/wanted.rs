@@ -74,7 +74,7 @@ pub fn as_stored(document: &Value, served: &ServedType) -> Value {
 }
 
 /// Returns the value that makes the document match the whole object, whichever fields changed.
-pub(super) fn wanted_whole(
+pub fn wanted_whole(
     document: &Value,
     desired: &DesiredObject,
     defaults: &Defaults,

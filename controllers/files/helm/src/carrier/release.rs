@@ -1,0 +1,228 @@
+//! A release, and the objects that belong to it.
+
+use std::sync::Arc;
+
+use model::{ApplierOwner, DesiredObject, FileTree, IssueKind, ReadError, RepoPath};
+use serde_json::Value;
+
+use super::layer::{Field, Layer, Place};
+use super::repository::Object;
+use super::rewrite::Rewrite;
+use super::{PlainRelease, text};
+use crate::{Chart, ChartSource, Failure, Parameter, Program, ReleaseName, RenderRequest, Values};
+
+/// Flux shortens a longer name with a hash.
+const MAX_NAME_LENGTH: usize = 53;
+
+/// A chart with its values. Not `Debug`, because values may hold passwords.
+#[derive(Clone)]
+pub struct Release {
+    /// The namespace is empty if the files do not give it.
+    pub name: ReleaseName,
+    pub owner: Option<ApplierOwner>,
+    /// Where its release Secrets are, if Helm installs it.
+    pub storage_namespace: Option<String>,
+    pub chart: ChartSource,
+    /// The file of its document or `helmCharts` entry.
+    pub file: Option<RepoPath>,
+    pub(super) object: Option<Arc<Object>>,
+    /// Lowest first.
+    pub(super) layers: Vec<Layer>,
+    /// Whether the chart's own `values.yaml` is left out.
+    pub(super) replaces_defaults: bool,
+    /// Each with its place, if it can be written.
+    pub(super) parameters: Vec<(Parameter, Option<Field>)>,
+    /// The paths that something unreadable sets above every layer, each with its description.
+    pub(super) hidden_paths: Vec<(String, String)>,
+    pub(super) rewrites: Vec<Rewrite>,
+    /// What a kustomization puts before and after the names of its objects.
+    pub(super) affixes: (String, String),
+    /// Why no edit of it can be proven.
+    pub(super) problem: Option<Failure>,
+}
+
+impl Release {
+    pub(super) fn new(namespace: &str, name: &str, chart: ChartSource) -> Self {
+        Self {
+            name: ReleaseName { namespace: known(namespace), name: name.to_owned() },
+            owner: None,
+            storage_namespace: None,
+            chart,
+            file: None,
+            object: None,
+            layers: Vec::new(),
+            replaces_defaults: false,
+            parameters: Vec::new(),
+            hidden_paths: Vec::new(),
+            rewrites: Vec::new(),
+            affixes: Default::default(),
+            problem: None,
+        }
+    }
+
+    pub(super) fn plain(plain: &PlainRelease, tree: FileTree<'_>) -> Result<Self, ReadError> {
+        let mut release = Self::new(plain.namespace.as_deref().unwrap_or_default(), &plain.name, plain.chart.clone());
+        release.storage_namespace = Some(release.name.namespace.clone());
+        release.add_defaults(tree, plain.values_files.is_empty())?;
+        for file in &plain.values_files {
+            release.add_file(tree, file)?;
+        }
+        Ok(release)
+    }
+
+    pub(super) fn set_carrier(&mut self, object: &Arc<Object>, owner: ApplierOwner) {
+        self.owner = Some(owner);
+        self.file.clone_from(&object.file);
+        self.object = Some(Arc::clone(object));
+        if object.value.get("sops").is_some() {
+            self.refuse("its document is encrypted", "make the change with sops");
+        }
+    }
+
+    pub(super) fn refuse(&mut self, reason: &str, remedy: &str) {
+        let message = format!("the values of release {} cannot be edited: {reason}", self.name.name);
+        self.problem.get_or_insert(not_writable(message, remedy));
+    }
+
+    /// Returns its values files.
+    pub fn files(&self) -> Vec<&RepoPath> {
+        let files = self.layers.iter().filter_map(|it| match &it.place {
+            Place::File(path) | Place::Defaults { path, .. } => Some(path),
+            Place::Entry { .. } | Place::Map(_) | Place::Text(_) | Place::Hidden(_) => None,
+        });
+        files.collect()
+    }
+
+    /// Whether it is an entry of `helmCharts`, whose objects have no mark.
+    pub fn is_inflated(&self) -> bool {
+        self.owner.is_none() && self.file.is_some()
+    }
+
+    /// Whether some of its values cannot be read, and so may be secret.
+    pub fn has_hidden_values(&self) -> bool {
+        let is_hidden = |it: &Layer| matches!(it.place, Place::Hidden(_)) || it.value.to_string().contains("${");
+        !self.hidden_paths.is_empty() || self.layers.iter().any(is_hidden)
+    }
+
+    /// Whether this is the other release, possibly with other values.
+    pub fn is(&self, other: &Self) -> bool {
+        (&self.name, &self.owner, &self.file, &self.chart) == (&other.name, &other.owner, &other.file, &other.chart)
+    }
+
+    pub(super) fn is_named(&self, name: &ReleaseName) -> bool {
+        self.name.name == name.name && ["", &name.namespace].contains(&self.name.namespace.as_str())
+    }
+
+    /// Whether an object's labels or annotations name this release.
+    pub fn marks(&self, object: &DesiredObject) -> bool {
+        use ApplierOwner::{ArgoCd, HelmRelease, Manager};
+        match (&self.owner, object.applier()) {
+            _ if self.is_inflated() => false,
+            (Some(HelmRelease { namespace, name }), Some(HelmRelease { namespace: live, name: live_name })) => {
+                name == live_name && (namespace.is_empty() || namespace == live)
+            }
+            (Some(ArgoCd { instance }), Some(ArgoCd { instance: live })) => {
+                let (namespace, name) = live.split_once('_').unwrap_or(("", live));
+                name == instance && self.object.as_ref().is_some_and(|it| it.is("Application", namespace, name))
+            }
+            (None, Some(ArgoCd { instance })) => *instance == self.name.name,
+            (None | Some(HelmRelease { .. }), None | Some(Manager { .. })) | (None, Some(HelmRelease { .. })) => {
+                installed_as(object).is_some_and(|it| self.is_named(&it))
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns its name, with what the files leave open taken from one of its objects.
+    pub fn name_for(&self, object: &DesiredObject) -> ReleaseName {
+        let mut name = self.name.clone();
+        let installed = installed_as(object);
+        if let Some(installed) = &installed
+            && (name.name.len() > MAX_NAME_LENGTH || name.name.contains("${"))
+        {
+            name.name.clone_from(&installed.name);
+        }
+        if name.namespace.is_empty() {
+            let own = object.id().namespace.as_ref().map_or("default", |it| it.as_str());
+            name.namespace = installed.map_or(own.to_owned(), |it| it.namespace);
+        }
+        name
+    }
+
+    /// Returns the name that a rendered object has in the cluster.
+    pub fn live_name(&self, manifest: &Value) -> String {
+        [&self.affixes.0, text(&manifest["metadata"]["name"]), &self.affixes.1].concat()
+    }
+
+    /// Returns one value for each layer. The chart's own file is empty unless it is written.
+    pub(super) fn values(&self, written: Option<usize>) -> Values {
+        let layers = self.layers.iter().enumerate().map(|(at, it)| match it.place {
+            Place::Defaults { .. } if written != Some(at) => Value::Object(serde_json::Map::new()),
+            _ => it.value.clone(),
+        });
+        Values {
+            layers: layers.collect(),
+            parameters: self.parameters.iter().map(|(it, _)| it.clone()).collect(),
+        }
+    }
+
+    /// Gets its chart for a search that changes this layer.
+    ///
+    /// # Errors
+    /// Fails if the chart cannot be had.
+    pub fn load(
+        &self,
+        program: &mut dyn Program,
+        tree: FileTree<'_>,
+        name: &ReleaseName,
+        written: Option<usize>,
+    ) -> Result<Arc<Chart>, Failure> {
+        let place = written.and_then(|at| self.layers.get(at)).map(|it| &it.place);
+        match &self.chart {
+            ChartSource::Git(path) if self.replaces_defaults || matches!(place, Some(Place::Defaults { .. })) => {
+                program.load(name, &ChartSource::GitTemplates(path.clone()), tree)
+            }
+            source => program.load(name, source, tree),
+        }
+    }
+
+    /// Renders it as the files have it.
+    ///
+    /// # Errors
+    /// Fails if the chart cannot be had or rendered.
+    pub fn render(&self, program: &mut dyn Program, tree: FileTree<'_>) -> Result<String, Failure> {
+        let mut name = self.name.clone();
+        if name.namespace.is_empty() {
+            name.namespace = "default".to_owned();
+        }
+        self.render_as(program, tree, &name)
+    }
+
+    /// Like [`render`](Self::render), with a name from [`name_for`](Self::name_for).
+    ///
+    /// # Errors
+    /// Fails if the chart cannot be had or rendered.
+    pub fn render_as(&self, program: &mut dyn Program, tree: FileTree<'_>, release: &ReleaseName) -> Result<String, Failure> {
+        let chart = self.load(program, tree, release, None)?;
+        program.render(&chart, &RenderRequest { release, values: &self.values(None), prints_values: false })
+    }
+}
+
+/// Returns the release that Helm's annotations name.
+pub fn installed_as(object: &DesiredObject) -> Option<ReleaseName> {
+    let value = Value::Object(object.value());
+    let read = |key: &str| value["metadata"]["annotations"][key].as_str().map(str::to_owned);
+    Some(ReleaseName {
+        namespace: read("meta.helm.sh/release-namespace")?,
+        name: read("meta.helm.sh/release-name")?,
+    })
+}
+
+/// Returns a namespace, or the empty one if the applier substitutes it.
+pub(super) fn known(namespace: &str) -> String {
+    if namespace.contains("${") { String::new() } else { namespace.to_owned() }
+}
+
+pub(super) fn not_writable(message: String, remedy: &str) -> Failure {
+    Failure { issue: IssueKind::HelmValuesNotWritable, message, remedy: remedy.to_owned(), output: None }
+}

@@ -1,0 +1,190 @@
+//! Reads the objects that describe releases: as the folder builds them, as they are written elsewhere, and live.
+
+use std::cell::OnceCell;
+use std::sync::Arc;
+
+use manifests::folder::helm::resolve;
+use manifests::kustomize::FILE_NAMES;
+use manifests::yaml::position::Position;
+use manifests::{Folder, yaml};
+use model::{Content, FileEntry, FileTree, Files, FolderPath, ReadError, RepoPath};
+use serde_json::Value;
+
+use super::{Release, Settings, argocd, flux, text};
+
+const KINDS: [&str; 5] = ["HelmRelease", "Application", "HelmRepository", "OCIRepository", "HelmChart"];
+
+pub(super) struct Object {
+    pub(super) value: Value,
+    /// The file of its document or generator. A live object has none.
+    pub(super) file: Option<RepoPath>,
+    /// The files that may supply its fields.
+    pub(super) inputs: Arc<[RepoPath]>,
+    /// Its name at each stage of its build.
+    pub(super) names: Vec<String>,
+    /// Whether it is an object of the folder, which the planner can edit.
+    pub(super) is_own: bool,
+}
+
+impl Object {
+    pub(super) fn new(value: Value, file: Option<&RepoPath>, is_own: bool) -> Arc<Self> {
+        Arc::new(Self {
+            names: vec![text(&value["metadata"]["name"]).to_owned()],
+            inputs: file.into_iter().cloned().collect(),
+            file: file.cloned(),
+            value,
+            is_own,
+        })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        text(&self.value["metadata"]["name"])
+    }
+
+    pub(super) fn namespace(&self) -> &str {
+        text(&self.value["metadata"]["namespace"])
+    }
+
+    pub(super) fn is(&self, kind: &str, namespace: &str, name: &str) -> bool {
+        self.value["kind"] == kind
+            && self.name() == name
+            && (namespace.is_empty() || ["", namespace].contains(&self.namespace()))
+    }
+}
+
+pub(super) struct Repository<'a> {
+    pub(super) tree: FileTree<'a>,
+    pub(super) own: Vec<Arc<Object>>,
+    pub(super) live: Vec<Arc<Object>>,
+    everywhere: OnceCell<Vec<Arc<Object>>>,
+}
+
+impl<'a> Repository<'a> {
+    pub(super) fn read(folder: &Folder, tree: FileTree<'a>, settings: &Settings) -> Result<Self, ReadError> {
+        let mut own = objects_of(folder, tree, &KINDS)?;
+        if own.iter().any(|it| it.value["spec"]["valuesFrom"].is_array()) {
+            own.extend(objects_of(folder, tree, &["ConfigMap"])?);
+        }
+        let live = settings.cluster_objects.iter().map(|it| Object::new(it.clone(), None, false));
+        Ok(Self { tree, own, live: live.collect(), everywhere: OnceCell::new() })
+    }
+
+    /// Returns the documents of the whole repository, without building them. The first call reads every YAML file.
+    pub(super) fn everywhere(&self) -> Result<&[Arc<Object>], ReadError> {
+        if let Some(known) = self.everywhere.get() {
+            return Ok(known);
+        }
+        let mut found = Vec::new();
+        for path in self.tree.files.paths().iter().filter(|it| is_yaml(it)) {
+            let content = read(self.tree, path)?.filter(|it| KINDS.iter().any(|kind| it.contains(kind)));
+            let all = yaml::values(&content.unwrap_or_default()).unwrap_or_default().into_iter();
+            let wanted = all.filter(|it| KINDS.contains(&text(&it["kind"])));
+            found.extend(wanted.map(|it| Object::new(it, Some(path), false)));
+        }
+        found.retain(|it| !it.name().is_empty() && !it.name().contains("{{"));
+        Ok(self.everywhere.get_or_init(|| found))
+    }
+
+    /// Returns the spec of the Flux source that a reference names, or null unless there is exactly one.
+    pub(super) fn source(&self, reference: &Value, namespace: &str) -> Result<Value, ReadError> {
+        let namespace = reference["namespace"].as_str().unwrap_or(namespace);
+        let find = |objects: &[Arc<Object>]| {
+            let named = objects.iter().filter(|it| it.is(text(&reference["kind"]), namespace, text(&reference["name"])));
+            let mut specs = named.map(|it| &it.value["spec"]);
+            specs.next().filter(|first| specs.all(|it| it == *first)).cloned()
+        };
+        Ok(match find(&self.own).or_else(|| find(&self.live)) {
+            Some(spec) => spec,
+            None => find(self.everywhere()?).unwrap_or_default(),
+        })
+    }
+
+    pub(super) fn releases_of(&self, objects: &[Arc<Object>]) -> Result<Vec<Release>, ReadError> {
+        let mut found = Vec::new();
+        for object in objects {
+            match (text(&object.value["apiVersion"]).split('/').next(), text(&object.value["kind"])) {
+                (Some("helm.toolkit.fluxcd.io"), "HelmRelease") => found.push(flux::release(object, self)?),
+                (Some("argoproj.io"), "Application") => found.extend(argocd::releases(object, self.tree)?),
+                _ => {}
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn objects_of(folder: &Folder, tree: FileTree<'_>, kinds: &[&str]) -> Result<Vec<Arc<Object>>, ReadError> {
+    let mut found = Vec::new();
+    let plain = Vec::from_iter(folder.plain_documents().filter(|it| kinds.contains(&it.kind())));
+    for of_file in plain.chunk_by(|a, b| a.path == b.path) {
+        let values = documents(tree, &of_file[0].path)?;
+        found.extend(of_file.iter().filter_map(|it| {
+            let value = Position { document: it.index, item: it.item }.get(&values)?;
+            Some(Object::new(value.into_owned(), Some(&it.path), true))
+        }));
+    }
+    let accepted = folder.accept().ok();
+    for (root, render) in folder.renders() {
+        let Some(graph) = accepted.filter(|it| !it.is_unapplied_build(root)).map(|it| it.graph()) else {
+            continue;
+        };
+        let readers = graph.reached_from(root).into_iter().filter_map(|it| graph.get(it));
+        let patches = Vec::from_iter(readers.flat_map(|it| it.patch_files()));
+        for object in render.objects.iter().filter(|it| kinds.contains(&it.id.kind.as_str())) {
+            let file = render.source(object);
+            let mut inputs = Vec::from_iter(patches.iter().copied().chain(file).cloned());
+            inputs.sort();
+            inputs.dedup();
+            found.push(Arc::new(Object {
+                value: object.node.to_value(),
+                file: file.cloned(),
+                inputs: inputs.into(),
+                names: object.previous.iter().chain([&object.id]).map(|it| it.name.clone()).collect(),
+                is_own: true,
+            }));
+        }
+    }
+    Ok(found)
+}
+
+/// Whether the folder has a file that an Application elsewhere may take values from.
+pub(super) fn has_other_yaml(folder: &Folder, tree: FileTree<'_>) -> bool {
+    let Ok(accepted) = folder.accept() else {
+        return true;
+    };
+    let graph = accepted.graph();
+    let patches = Vec::from_iter(graph.folders().filter_map(|it| graph.get(it)).flat_map(|it| it.patch_files()));
+    let files = tree.files.changes_since_below(&Files::default(), folder.path());
+    files.iter().map(|it| &it.path).any(|it| {
+        is_yaml(it) && accepted.documents_of(it).is_none_or(<[_]>::is_empty) && !patches.contains(&it)
+    })
+}
+
+fn is_yaml(path: &RepoPath) -> bool {
+    let name = path.file_name();
+    (name.ends_with(".yaml") || name.ends_with(".yml")) && !name.starts_with('.') && !FILE_NAMES.contains(&name)
+}
+
+pub(super) fn bytes(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<Arc<[u8]>>, ReadError> {
+    let Some(FileEntry::Regular { content, .. }) = tree.files.get(path) else {
+        return Ok(None);
+    };
+    Ok(match tree.contents.read(content)? {
+        Content::Bytes(bytes) => Some(bytes),
+        Content::TooLarge { .. } => None,
+    })
+}
+
+/// Returns the text of a regular file.
+pub(super) fn read(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<String>, ReadError> {
+    Ok(bytes(tree, path)?.and_then(|it| Some(yaml::encoding::manifest_text(path.file_name(), &it)?.into_owned())))
+}
+
+pub(super) fn documents(tree: FileTree<'_>, path: &RepoPath) -> Result<Vec<Value>, ReadError> {
+    Ok(yaml::values(&read(tree, path)?.unwrap_or_default()).unwrap_or_default())
+}
+
+/// Returns a directory if it has a chart.
+pub(super) fn chart_at(tree: FileTree<'_>, directory: &str) -> Option<FolderPath> {
+    let file = resolve(directory, "Chart.yaml")?;
+    tree.files.get(&file).map(|_| file.parent())
+}

@@ -1,0 +1,128 @@
+use manifests::folder::built_in_types;
+use manifests::kustomize::PatchMode;
+use manifests::{Mode, Policy, TypeCatalog};
+use model::{FilesInMemory, FolderPath, Sensitivity};
+use serde_json::json;
+
+use super::*;
+
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: web\nspec:\n  interval: 1m\n";
+const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata:\n  name: web\nspec:\n  source:\n    path: chart\n";
+const WITH_FILE: &str = "    helm:\n      valueFiles: [/prod/values.yaml]\n";
+const CHART: (&str, &str) = ("chart/Chart.yaml", "name: web\n");
+const BASE: (&str, &str) = ("base/kustomization.yaml", "resources:\n- web.yaml\n");
+const OVERLAY: (&str, &str) = ("prod/kustomization.yaml", "resources:\n- ../base\n");
+
+fn repository(files: &[(&str, &str)]) -> FilesInMemory {
+    files.iter().map(|(path, text)| (RepoPath::new(*path).unwrap(), text.as_bytes().to_vec())).collect()
+}
+
+/// Sets `tag` for the first release of `prod`, or drops it if it is ours. Returns the file or the reason for refusing.
+fn write_tag(files: &mut FilesInMemory, tag: Option<&str>) -> Result<String, String> {
+    let catalog = TypeCatalog::from_iter(&built_in_types(&Sensitivity::default()));
+    let mut policy = Policy::new(FolderPath::new("prod").unwrap(), catalog);
+    policy.edits_helm_values = true;
+    policy.kustomize.patches = PatchMode::Author;
+    let (mut folder, tree, settings) = (Folder::new(policy.folder.clone()), files.tree(), &Settings::default());
+    manifests::plan(&mut folder, tree, &[], &policy, Mode::Inspect, None).unwrap();
+    let releases = &releases(&folder, tree, settings).unwrap();
+    let written = releases[0].target(tree, &policy.folder).and_then(|target| {
+        let mut values = target.values.clone();
+        let layer = values.layers[target.writable].as_object_mut().unwrap();
+        layer.retain(|key, _| !target.marked.contains(&vec![key.clone()]));
+        layer.extend(tag.map(|it| ("tag".to_owned(), json!(it))));
+        Workspace { folder: &folder, tree, policy: &policy, settings, releases }.write(&releases[0], &target, &values)
+    });
+    let written = written.map_err(|stop| match stop {
+        Stop::Read(error) => error.to_string(),
+        Stop::Refused(failure) => failure.message,
+    })?;
+    for (path, bytes) in written.files {
+        match bytes {
+            Some(bytes) => files.put(&path, bytes),
+            None => files.remove(&path),
+        }
+    }
+    Ok(written.layer_file.map(|it| it.to_string()).unwrap_or_default())
+}
+
+#[track_caller]
+fn assert_written_and_undone(files: &[(&str, &str)], expected: &str) {
+    let mut edited = repository(files);
+    let file = write_tag(&mut edited, Some("1.10")).unwrap();
+    assert!(file.starts_with(expected), "{file}");
+    write_tag(&mut edited, None).unwrap();
+    assert_eq!(edited.escaped(), repository(files).escaped());
+}
+
+#[track_caller]
+fn assert_refused(files: &[(&str, &str)], expected: &str) {
+    let reason = write_tag(&mut repository(files), Some("v2")).unwrap_err();
+    assert!(reason.contains(expected), "{reason}");
+}
+
+#[test]
+fn an_inline_field_is_created_and_removed_again() {
+    assert_written_and_undone(&[("prod/web.yaml", RELEASE)], "prod/web.yaml");
+    assert_written_and_undone(&[("prod/web.yaml", APPLICATION), CHART], "prod/web.yaml");
+    assert_written_and_undone(&[("prod/kustomization.yaml", "helmCharts:\n- name: web\n")], "prod/kustomization.yaml");
+}
+
+#[test]
+fn a_file_of_an_application_elsewhere_keeps_its_form() {
+    let application = [APPLICATION, WITH_FILE].concat();
+    for text in ["a: 1 # mine\r\n", "\u{feff}---\na: 1\n", "# nothing yet\n", "{}\n"] {
+        assert_written_and_undone(&[("argocd/web.yaml", &application), ("prod/values.yaml", text), CHART], "prod/values.yaml");
+    }
+}
+
+#[test]
+fn an_overlay_gets_a_patch() {
+    for values in ["", "  values:\n    a: 1\n"] {
+        assert_written_and_undone(&[("base/web.yaml", &[RELEASE, values].concat()), BASE, OVERLAY], "prod/");
+    }
+}
+
+#[test]
+fn a_generated_config_map_is_written_unless_a_secret_follows_it() {
+    let kustomization = "namespace: shop\nresources: [web.yaml]\nconfigurations: [names.yaml]\nconfigMapGenerator:\n- name: web\n  files: [values.yaml]\n";
+    let names = "nameReference:\n- kind: ConfigMap\n  fieldSpecs:\n  - {kind: HelmRelease, path: spec/valuesFrom/name}\n";
+    for (more, expected) in [("", "prod/values.yaml"), ("  - {kind: Secret, name: other}\n", "prod/web.yaml")] {
+        let release = [RELEASE, "  valuesFrom:\n  - {kind: ConfigMap, name: web}\n", more].concat();
+        let files = [("prod/kustomization.yaml", kustomization), ("prod/names.yaml", names), ("prod/web.yaml", &release), ("prod/values.yaml", "a: 1\n")];
+        assert_written_and_undone(&files, expected);
+    }
+}
+
+#[test]
+fn a_path_that_a_secret_sets_is_refused() {
+    let release = [RELEASE, "  valuesFrom:\n  - {kind: Secret, name: pin, targetPath: tag}\n"].concat();
+    assert_refused(&[("prod/web.yaml", &release)], "Secret pin sets tag");
+}
+
+#[test]
+fn an_automated_line_is_edited_and_never_shadowed() {
+    let release = [RELEASE, "  values:\n    tag: v1 # {\"$imagepolicy\": \"flux:web:tag\"}\n"].concat();
+    write_tag(&mut repository(&[("prod/web.yaml", &release)]), Some("v2")).unwrap();
+    assert_refused(&[("base/web.yaml", &release), BASE, OVERLAY], "$imagepolicy");
+}
+
+#[test]
+fn a_file_that_others_read_is_refused() {
+    let application = [APPLICATION, WITH_FILE].concat();
+    let files = [("prod/web.yaml", &*application), ("test/web.yaml", &application), ("prod/values.yaml", "a: 1\n"), CHART];
+    assert_refused(&files, "also read by release web in test/web.yaml");
+    let overlay = "resources: [../prod]\n";
+    let files = [("prod/kustomization.yaml", "helmCharts:\n- name: web\n"), ("a/kustomization.yaml", overlay), ("b/kustomization.yaml", overlay)];
+    assert_refused(&files, "the build a, the build b");
+}
+
+#[test]
+fn values_that_cannot_be_read_are_not_written() {
+    let application = [APPLICATION, WITH_FILE].concat();
+    for (text, expected) in [("a: [", "does not parse"), ("a: 1\n---\nb: 1\n", "several documents"), ("- a\n", "not a map")] {
+        assert_refused(&[("prod/web.yaml", &application), ("prod/values.yaml", text), CHART], expected);
+    }
+    assert_written_and_undone(&[("prod/web.yaml", &application), ("prod/values.yaml", "sops: {mac: x}\n"), CHART], "prod/web.yaml");
+    assert_refused(&[("prod/kustomization.yaml", "helmCharts:\n- {name: web, valuesMerge: replace}\n")], "has valuesMerge");
+}

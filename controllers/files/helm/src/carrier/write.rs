@@ -1,0 +1,242 @@
+//! Writes proven values: objects through the planner, files and strings through the YAML editor.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use manifests::kustomize::FILE_NAMES;
+use manifests::kustomize::change::{PATCH_HEADER, marker};
+use manifests::yaml::{self, Step, encoding};
+use manifests::{FileContent, Folder, Intent, Mode, Policy};
+use model::{FileTree, FolderPath, LiveObject, Namespace, ReadError, RepoPath, ServedType, TypeId};
+use serde_json::{Map, Value};
+
+use super::layer::{Field, Place, parse};
+use super::release::not_writable;
+use super::repository::{Object, bytes, read};
+use super::{Release, Settings, Target, text};
+use crate::{Failure, Values};
+
+pub(super) const BY_HAND: &str = "make the change in Git";
+
+/// Why nothing is written for a release.
+pub enum Stop {
+    Read(ReadError),
+    Refused(Failure),
+}
+
+impl From<ReadError> for Stop {
+    fn from(error: ReadError) -> Self {
+        Self::Read(error)
+    }
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Self {
+        Self::Refused(failure)
+    }
+}
+
+pub(super) fn stop(reason: impl Into<String>, remedy: &str) -> Stop {
+    not_writable(reason.into(), remedy).into()
+}
+
+/// A folder that is up to date with a tree, and its releases.
+pub struct Workspace<'a> {
+    pub folder: &'a Folder,
+    pub tree: FileTree<'a>,
+    pub policy: &'a Policy,
+    pub settings: &'a Settings,
+    pub releases: &'a [Release],
+}
+
+/// The result of writing a release's values.
+#[derive(Default)]
+pub struct Written {
+    /// New content; `None` removes the file.
+    pub files: BTreeMap<RepoPath, Option<Vec<u8>>>,
+    /// The file that has the changed layer.
+    pub layer_file: Option<RepoPath>,
+    /// The file of each changed parameter.
+    pub parameter_files: BTreeMap<String, RepoPath>,
+    /// The builds outside the folder that change too.
+    pub shared_builds: BTreeSet<FolderPath>,
+    pub notes: Vec<String>,
+}
+
+impl Workspace<'_> {
+    /// Returns the files that give a release exactly these values.
+    ///
+    /// # Errors
+    /// Fails with the reason if they cannot or must not be written.
+    pub fn write(&self, release: &Release, target: &Target, values: &Values) -> Result<Written, Stop> {
+        let mut written = Written::default();
+        // All of these are in one object: only an Application has parameters that can be written.
+        let mut fields: Vec<(&Field, Option<Value>)> = Vec::new();
+        let new = &values.layers[target.writable];
+        let has_changed = *new != target.values.layers[target.writable];
+        let inline = Some(new.clone()).filter(|it| !(target.is_ours && is_empty(it)));
+        match release.layers.get(target.writable).map(|it| &it.place) {
+            _ if !has_changed => {}
+            Some(Place::File(path) | Place::Defaults { path, .. }) => {
+                self.edit_file(path, &mut written, |it| it.clone_from(new))?;
+            }
+            Some(Place::Entry { file, path }) => self.edit_file(file, &mut written, |it| put(it, path, inline))?,
+            Some(Place::Map(field)) => fields.push((field, inline)),
+            Some(Place::Text(field)) => {
+                let edited = edit_text(text(field.get()), |it| it.clone_from(new));
+                fields.push((field, Some(edited.map_err(|it| stop(it, BY_HAND))?.into())));
+            }
+            Some(Place::Hidden(_)) | None => return Err(no_layer(release)),
+        }
+        let mut names = Vec::new();
+        for ((old, field), new) in release.parameters.iter().zip(&values.parameters) {
+            match field {
+                _ if old == new => continue,
+                Some(field) if !new.value.contains('$') => fields.push((field, Some(new.value.clone().into()))),
+                _ => return Err(stop(format!("{} is set by targetPath, or by a parameter that has a $ or is not in the folder", old.name), BY_HAND)),
+            }
+            names.push(old.name.clone());
+        }
+        if let Some(object) = fields.first().map(|(field, _)| Arc::clone(&field.object)) {
+            let mut value = object.value.clone();
+            for (field, new) in fields {
+                put(&mut value, &field.path, new);
+            }
+            let file = self.edit_object(&object, value, &mut written)?;
+            written.parameter_files.extend(names.into_iter().map(|it| (it, file.clone())));
+            written.layer_file.get_or_insert(file);
+        }
+        self.check(release, target, values, &mut written)?;
+        Ok(written)
+    }
+
+    fn edit_file(&self, path: &RepoPath, written: &mut Written, change: impl FnOnce(&mut Value)) -> Result<(), Stop> {
+        if self.folder.accept().is_ok_and(|it| it.ignores(path)) {
+            return Err(stop(format!(".gittargetignore hides {path}"), "remove that rule"));
+        }
+        let before = read(self.tree, path)?.unwrap_or_default();
+        let after = edit_text(&before, change).map_err(|it| stop(format!("{path}: {it}"), BY_HAND))?;
+        let after = encoding::file_text(path.file_name(), &before, after);
+        let after = after.ok_or_else(|| stop(format!("{path} would no longer be JSON"), BY_HAND))?;
+        let original = bytes(self.tree, path)?.unwrap_or_default();
+        written.files.insert(path.clone(), Some(encoded(&original, after)));
+        written.layer_file = Some(path.clone());
+        Ok(())
+    }
+
+    /// Plans a user's edit of an object. Returns the file that takes it.
+    fn edit_object(&self, object: &Object, mut value: Value, written: &mut Written) -> Result<RepoPath, Stop> {
+        let fields = model::fields::diff(&object.value, &value, &[]).all();
+        let served = served(&value);
+        let cannot = || stop(format!("{} {} cannot be edited to have that value", text(&object.value["kind"]), object.name()), BY_HAND);
+        let mut policy = self.policy.clone();
+        if policy.catalog.find(&served.type_id.group, &served.kind).is_some_and(|it| it.sensitive) {
+            return Err(stop(format!("{} is a sensitive kind", served.kind), BY_HAND));
+        }
+        Arc::make_mut(&mut policy.catalog).insert(&served);
+        policy.serialize_namespace = None;
+        if object.namespace().is_empty() {
+            // Any namespace identifies the document, and none is written.
+            policy.default_namespace = Namespace::new("of-the-applier").ok();
+            value["metadata"]["namespace"] = policy.default_namespace.as_ref().map(Namespace::as_str).into();
+        }
+        let live = LiveObject { served: Arc::new(served), value: value.as_object().cloned().unwrap_or_default() };
+        let edit = model::sanitize::sanitize(&live).map_err(|_| cannot())?;
+        let intent = Intent::Upsert(Arc::new(edit.with_applier(None).restricted_to(Some(fields))));
+        let outcome = manifests::plan(&mut self.folder.clone(), self.tree, &[intent], &policy, Mode::Preview, None)?;
+        if let Some(refusal) = outcome.refusals().chain(outcome.differences.omitted.values()).next() {
+            let at = refusal.at.as_ref().map(|it| format!("{}: ", it.path)).unwrap_or_default();
+            return Err(stop(at + &refusal.message, &refusal.remedy));
+        }
+        let paths = outcome.edits.iter().map(|it| &it.path);
+        let file = paths.min_by_key(|it| FILE_NAMES.contains(&it.file_name())).ok_or_else(cannot)?.clone();
+        for edit in outcome.edits {
+            let content = match edit.content {
+                FileContent::Plain(after) if object.inputs.contains(&edit.path) => Some(self.marked(&edit.path, after)?),
+                FileContent::Plain(after) => Some(after),
+                FileContent::Removed => None,
+                FileContent::Encrypted(_) => return Err(cannot()),
+            };
+            written.files.insert(edit.path, content);
+        }
+        written.shared_builds.extend(outcome.shared_builds);
+        Ok(file)
+    }
+
+    /// Marks the keys that are new in a document. The planner does that for kustomizations.
+    fn marked(&self, path: &RepoPath, after: Vec<u8>) -> Result<Vec<u8>, ReadError> {
+        let before = read(self.tree, path)?;
+        let before = before.filter(|it| !FILE_NAMES.contains(&path.file_name()) && !it.starts_with(PATCH_HEADER.trim_end()));
+        let marked = before.zip(encoding::decode(&after)).map(|(before, it)| marker::mark_keys(&before, it.into_owned()));
+        Ok(marked.map(|it| encoded(&after, it)).unwrap_or(after))
+    }
+}
+
+fn no_layer(release: &Release) -> Stop {
+    let hidden = release.layers.iter().rev().find_map(|it| match &it.place {
+        Place::Hidden(description) => Some(description),
+        _ => None,
+    });
+    let reason = match (hidden, release.files().pop().or(release.file.as_ref())) {
+        (Some(hidden), _) => format!("{hidden} is not read, and may override it"),
+        (None, Some(file)) => format!("{file} is outside of the folder"),
+        (None, None) => "the release has no values file".to_owned(),
+    };
+    stop(reason, "give the release a values file in the folder as its last layer")
+}
+
+/// The plurals of HelmRelease, Application and ConfigMap are regular.
+fn served(object: &Value) -> ServedType {
+    let (api_version, kind) = (text(&object["apiVersion"]), text(&object["kind"]));
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    ServedType {
+        type_id: TypeId::new(group, kind.to_lowercase() + "s"),
+        version: version.to_owned(),
+        kind: kind.to_owned(),
+        namespaced: true,
+        sensitive: false,
+    }
+}
+
+fn encoded(original: &[u8], text: String) -> Vec<u8> {
+    encoding::encode_like(original, &text).unwrap_or_else(|| text.into_bytes())
+}
+
+fn is_empty(value: &Value) -> bool {
+    value.as_object().is_some_and(Map::is_empty)
+}
+
+/// Sets a field, or removes it together with the maps that this leaves empty.
+fn put(value: &mut Value, path: &[Step], new: Option<Value>) {
+    match path {
+        [] => *value = new.unwrap_or(Map::new().into()),
+        [Step::Item(at), rest @ ..] => {
+            if let Some(item) = value.get_mut(*at) {
+                put(item, rest, new);
+            }
+        }
+        [Step::Key(key), rest @ ..] => {
+            let mut map = value.as_object_mut().map(std::mem::take).unwrap_or_default();
+            let is_removal = new.is_none();
+            put(map.entry(key).or_insert(Value::Null), rest, new);
+            map.retain(|name, it| !(is_removal && name == key && is_empty(it)));
+            *value = map.into();
+        }
+    }
+}
+
+/// Changes the one document of a text, which may have only comments before or after.
+fn edit_text(before: &str, change: impl FnOnce(&mut Value)) -> Result<String, String> {
+    let (index, mut value) = parse(before)?;
+    change(&mut value);
+    let ending = if before.contains("\r\n") { "\r\n" } else { "\n" };
+    let after = match (index, value.as_object()) {
+        (None, Some(map)) => {
+            let gap = if before.is_empty() || before.ends_with('\n') { "" } else { ending };
+            [before, gap, &yaml::canonical(map).replace('\n', ending)].concat()
+        }
+        _ => yaml::edit(before, &[(0, &value)]).map_err(|it| it.to_string())?,
+    };
+    let comments = after.trim_end().strip_suffix("{}").filter(|it| is_empty(&value) && it.contains('#'));
+    Ok(marker::mark_keys(before, comments.unwrap_or(&after).to_owned()))
+}
