@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
+use super::charts::HelmFlags;
 use super::cluster::ClusterFlags;
 
 /// The exit codes in `analyze --help`.
@@ -73,7 +74,7 @@ pub(crate) struct ComparisonFlags {
     /// Remove the documents of objects that the cluster lacks.
     #[arg(long, conflicts_with = "selector")]
     pub(crate) prune: bool,
-    /// Exit with 5 if a document cannot be compared, or its object is not in the cluster.
+    /// Exit with 5 if a document or a Helm release is not compared, or an object is not in the cluster.
     #[arg(long, conflicts_with = "selector")]
     pub(crate) strict: bool,
     /// Also take what Flux or Argo CD wrote, except where they are known to substitute values.
@@ -98,6 +99,8 @@ pub(crate) struct ComparisonFlags {
     /// The sops program, for PGP, KMS, Vault, SSH keys and key groups. Defaults to the one on PATH.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) sops: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) helm: HelmFlags,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = ComparisonOutput::Text)]
     pub(crate) output: ComparisonOutput,
@@ -199,6 +202,14 @@ pub struct Plan {
     /// The sops program, for PGP, KMS, Vault, SSH keys and key groups. It may use the network; by default none is run.
     #[arg(long, value_name = "PROGRAM")]
     pub sops: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) helm: HelmFlags,
+    /// With --helm: the Kubernetes version that charts see. Defaults to Helm's.
+    #[arg(long, value_name = "VERSION")]
+    pub kube_version: Option<String>,
+    /// With --helm: further APIs that charts see, as GROUP/VERSION or GROUP/VERSION/KIND.
+    #[arg(long, value_name = "API", value_delimiter = ',')]
+    pub api_versions: Vec<String>,
     /// Change the files instead of only printing what would change.
     #[arg(long)]
     pub write: bool,

@@ -6,9 +6,11 @@
 //!
 //! Reading order: `commands`, `arguments`, `disk` and `write` (files), `objects` (input objects), `question`
 //! (validated options), `plan`, `analyze`, `report` and `explained` (JSON), then `pull` (also `diff`) and `init`.
+//! `charts` adds Helm to the commands that plan; `progress` and `interrupt` deal with the terminal.
 
 mod analyze;
 pub mod arguments;
+mod charts;
 mod checkout;
 mod cluster;
 pub mod commands;
@@ -16,10 +18,12 @@ mod completion;
 mod disk;
 mod explained;
 mod init;
+mod interrupt;
 mod key_service;
 mod objects;
 pub mod panic_hook;
 mod plan;
+mod progress;
 mod pull;
 mod question;
 mod report;

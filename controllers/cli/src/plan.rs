@@ -13,15 +13,17 @@ use planning::{Input, Planner};
 use rand::Rng as _;
 
 use super::arguments::{Plan, PlanOutput};
+use super::charts::{Helm, HelmSettings, ReleaseReport, add_releases};
 use super::disk::{Disk, check_folder, unread};
 use super::objects::Types;
-use super::question::ask;
+use super::progress::Progress;
+use super::question::{Question, ask};
 use super::report::{
     self, DecisionReport, EditReport, FolderReport, LayoutReport, LeftOutReport, ObjectReport,
     PlanReport,
 };
 use super::write::write_all;
-use super::{Problem, Verdict, complain, print};
+use super::{Problem, Verdict, complain, interrupt, print};
 
 pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     let question = ask(arguments)?;
@@ -34,13 +36,17 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         ..Planner::new(&mut folder, disk.tree())
     };
     let encryption = question.encryption.as_ref();
-    let outcome = plan_live_objects(planner, &question.intents, policy, encryption)?.outcome;
+    let planning::Plan { outcome, helm, .. } = match arguments.helm.is_on() {
+        true => plan_with_helm(planner, &question, arguments)?,
+        false => plan_live_objects(planner, &question.intents, policy, encryption)?,
+    };
     let mut stale = BTreeMap::new();
     if let Some(encryption) = &question.encryption {
         let found = folder.stale_recipients(disk.tree(), &encryption.recipients);
         stale.clone_from(found.map_err(unread)?);
     }
     let mut report = report(policy, &question.types, disk.tree(), &outcome)?;
+    add_releases(&mut report, helm);
     report.refusals.extend(question.refused);
     report.left_out.splice(..0, question.left_out);
     if question.without_managers > 0 {
@@ -61,9 +67,23 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     };
     answer(&report, arguments.output)?;
     if arguments.write {
-        write_all(&arguments.repository, &outcome.edits)?;
+        interrupt::after_writing(|| write_all(&arguments.repository, &outcome.edits))?;
     }
     Ok(verdict)
+}
+
+fn plan_with_helm<'p>(planner: Planner<'_>, question: &'p Question, arguments: &Plan) -> Result<planning::Plan<'p>, Problem> {
+    let HelmSettings { planner: settings, mut runner } = arguments.helm.settings(&arguments.repository)?;
+    runner.kube_version.clone_from(&arguments.kube_version);
+    runner.api_versions.clone_from(&arguments.api_versions);
+    interrupt::install()?;
+    let progress = Progress::start("reading the folder".to_owned());
+    let planner = Planner {
+        helm: Some(planning::Helm { program: &mut Helm::new(runner, progress.into()), settings: &settings }),
+        prune_limit: planner.prune_limit,
+        ..Planner::new(planner.folder, planner.tree)
+    };
+    Ok(plan_live_objects(planner, &question.intents, &question.policy, question.encryption.as_ref())?)
 }
 
 /// Plans with this machine's clock and randomness. One plan serves for showing and for writing.
@@ -83,6 +103,7 @@ pub(super) fn plan_live_objects<'p>(
         }),
         // The cast shortens the lifetime to that of `random`.
         cluster: planner.cluster.map(|it| it as _),
+        helm: planner.helm.map(|it| planning::Helm { program: it.program, settings: it.settings }),
         ..planner
     };
     planner.plan(intents, policy).map_err(|error| match error {
@@ -211,6 +232,7 @@ pub(super) fn report(
             .collect(),
         counts: outcome.counts().into(),
         stale_recipient_files: Vec::new(),
+        helm: Vec::new(),
         diagnostics,
     })
 }
@@ -298,14 +320,16 @@ fn decision(one: &manifests::plan::ObjectDecision, is_omitted: bool) -> Decision
 
 fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
     if output == PlanOutput::Json {
-        return print_json(report);
+        return print_json(report, &report.helm);
     }
     print_remarks(report);
     let diff: String = report.edits.iter().map(|edit| edit.diff.as_str()).collect();
     print(&diff)
 }
 
-pub(super) fn print_json(report: &impl serde::Serialize) -> Result<(), Problem> {
+/// Prints a report, and on standard error what Helm said about these releases.
+pub(super) fn print_json(report: &impl serde::Serialize, releases: &[ReleaseReport]) -> Result<(), Problem> {
+    releases.iter().filter_map(ReleaseReport::error_line).for_each(|it| complain(&it));
     print(&(serde_json::to_string_pretty(report).context("cannot print the report")? + "\n"))
 }
 
@@ -317,6 +341,7 @@ fn print_remarks(report: &PlanReport) {
     for refusal in &report.refusals {
         refusal.lines().iter().for_each(|line| complain(line));
     }
+    report.helm.iter().flat_map(ReleaseReport::lines).for_each(|it| complain(&it));
     for kept in &report.retained {
         complain(&kept.line());
     }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use ::crds::GitTarget;
 use anyhow::{Context as _, Result};
 use manifests::{Encryption, Intent, Policy};
-use model::fields::{Ownership, as_edit};
-use model::{Applier, DesiredObject, FolderPath, LeftOut, Namespace, ResourceId};
+use model::fields::{Ownership, Replaced, as_edit, diff_by_name};
+use model::{Applier, DesiredObject, FieldPath, FolderPath, LeftOut, Namespace, ResourceId};
 use serde_json::{Map, Value, json};
 use sops::Identities;
 
@@ -57,12 +57,15 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
     let (file, path) = (arguments.target.as_deref(), arguments.path.as_deref());
     let target = file.map(|file| target(file, path)).transpose()?;
     let policy = policy(arguments, target.as_ref(), &types)?;
-    if !arguments.before.is_empty() && policy.sharing.is_none() {
+    if !arguments.before.is_empty() && policy.sharing.is_none() && !policy.edits_helm_values {
         return Err(
-            "--before needs --applier, or a --target with capture: Edits"
+            "--before needs --applier, --helm, or a --target with capture: Edits"
                 .to_owned()
                 .into(),
         );
+    }
+    if !policy.edits_helm_values && (arguments.kube_version.is_some() || !arguments.api_versions.is_empty()) {
+        return Err("--kube-version and --api-versions need --helm".to_owned().into());
     }
     let mut question = Question {
         intents: Vec::new(),
@@ -89,7 +92,10 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
             match question.given(object) {
                 Given::Desired(mut object) => {
                     if let Some(before) = before.get(object.id()) {
-                        object = Arc::new(as_edit(before, &object));
+                        object = Arc::new(match before.ownership().managers(&FieldPath::default()).is_empty() && arguments.helm.is_on() {
+                            true => as_edit_of_applied(before, &object),
+                            false => as_edit(before, &object),
+                        });
                     }
                     question.intents.push(Intent::Upsert(object));
                 }
@@ -130,6 +136,17 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
     }
 }
 
+/// Returns an edit of an object without field managers, all of whose fields count as applied.
+fn as_edit_of_applied(before: &DesiredObject, after: &DesiredObject) -> DesiredObject {
+    let [old, new] = [before, after].map(DesiredObject::value_with_withheld);
+    let fields = diff_by_name(&old, &new);
+    let replaced = fields.iter().filter(|_| !after.is_sensitive()).filter_map(|field| {
+        Some(Replaced { field: field.clone(), value: Some(field.get(&old)?.clone()) })
+    });
+    let replaced = replaced.collect();
+    as_edit(before, after).restricted_to(Some(fields)).with_replaced(replaced)
+}
+
 fn applier(arguments: &Plan) -> Result<Option<Applier>, String> {
     let parse = |text: &String| {
         Applier::parse(text)
@@ -156,13 +173,15 @@ impl Question {
     }
 
     fn classify(&mut self, object: Map<String, Value>) -> Given {
-        if self.policy.sharing.is_none() {
+        let (is_shared, has_helm) = (self.policy.sharing.is_some(), self.policy.edits_helm_values);
+        if !is_shared && !has_helm {
             return self.types.given(object, &self.policy);
         }
         let ownership = Ownership::of(&object);
+        let ownership = if has_helm { ownership.with_helm() } else { ownership };
         match self.types.given(object, &self.policy) {
             Given::Desired(object) => {
-                let is_other = object
+                let is_other = is_shared && object
                     .applier()
                     .is_some_and(|mark| self.applier.as_ref().is_none_or(|it| !it.owns(mark)));
                 let object = Arc::unwrap_or_clone(object).with_ownership(&ownership);
@@ -189,7 +208,7 @@ impl Question {
                     .get("metadata")
                     .is_some_and(|it| it["managedFields"].is_array());
                 match self.classify(object) {
-                    Given::Desired(object) if has_managers => {
+                    Given::Desired(object) if has_managers || self.policy.edits_helm_values => {
                         found.insert(object.id().clone(), object);
                     }
                     Given::Desired(_) => {
@@ -314,6 +333,7 @@ fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result
     let folder = FolderPath::new(path.trim_end_matches('/'))
         .map_err(|error| format!("{option}: {error}"))?;
     let mut policy = Policy::new(folder, types.catalog());
+    policy.edits_helm_values = arguments.helm.is_on();
     policy.sharing = applier(arguments)?.map(|_| model::Sharing {
         substitutes: arguments.applier_substitutes,
         ..model::Sharing::default()

@@ -9,6 +9,7 @@ use model::{Actor, FileTree, FolderPath, Layout, LayoutMode, Refusal, RefusalSco
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::charts::ReleaseReport;
 use super::explained::{ExplanationReport, FixReport, SupplierReport};
 
 /// The result of checking one folder.
@@ -212,6 +213,8 @@ pub(super) struct PlanReport {
     /// Encrypted files that keep other recipients than their creation rule, or the target, names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) stale_recipient_files: Vec<String>,
+    /// The Helm releases whose objects were edited.
+    pub(super) helm: Vec<ReleaseReport>,
     pub(super) diagnostics: Vec<String>,
 }
 

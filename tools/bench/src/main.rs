@@ -16,7 +16,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result};
 use clap::{Parser, value_parser};
 
-use running::{admission, diff, folder, load, operator, program_or_build, scale};
+use running::{admission, diff, folder, helm, load, operator, program_or_build, scale};
 use toolchain::{Tool, Tools};
 
 /// Measure what planning costs in folders of growing size.
@@ -41,6 +41,9 @@ struct Arguments {
     /// Measure `diff` of 5,000 objects instead, beside `kubectl get -o yaml` and `kubectl diff`, and above 30 and 300 builds.
     #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "admission", "part", "in_process"])]
     diff: bool,
+    /// Measure `diff --helm` of 100 releases instead, or as many as `--documents` says, of which one is edited.
+    #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "admission", "diff", "part", "in_process"])]
+    helm: bool,
     /// The rate of edits in the large installation.
     #[arg(long, requires = "scale", default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
     edits_per_second: u32,
@@ -74,6 +77,7 @@ fn run(arguments: &Arguments) -> Result<()> {
         || arguments.scale
         || arguments.admission
         || arguments.diff
+        || arguments.helm
         || arguments.load
     {
         Tools::announce(&[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl])?;
@@ -90,6 +94,8 @@ fn run(arguments: &Arguments) -> Result<()> {
         admission::run(program)
     } else if arguments.diff {
         diff::run(documents, program)
+    } else if arguments.helm {
+        helm::run(documents, program)
     } else if arguments.load {
         load::run(documents, program)
     } else if !arguments.in_process {

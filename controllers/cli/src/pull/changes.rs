@@ -87,6 +87,7 @@ pub(super) fn describe(
             let mut managers: Vec<_> = fields.iter().flat_map(|it| owners.managers(it)).collect();
             managers.retain(|it| {
                 run.policy.capture.writer(&Author::Operator, Some(it)) == Origin::Editor
+                    && !(*it == "helm" && run.releases.is_some())
             });
             for entry in object["metadata"]["managedFields"]
                 .as_array()

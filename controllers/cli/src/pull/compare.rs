@@ -7,17 +7,19 @@ use manifests::{
     Decision, FileEdit, Folder, FolderVerdict, Mode, Outcome, PruneMode, redacted_diff,
 };
 use model::{FileTree, Files, FolderPath, Layout, RepoPath};
-use planning::Planner;
+use planning::{HelmReport, Planner};
 
 use super::builds::{Build, Builds, Neighbours, first_issue};
 use super::live::Live;
 use super::output::listed;
 use super::planning::Planning;
+use super::releases::{self, Released};
 use super::scope::{self, Guess, Selection};
 use super::sharing::Appliers;
 use super::{Run, changes, keys};
 use crate::Problem;
 use crate::arguments::ComparisonOutput;
+use crate::charts::{add_releases, title};
 use crate::checkout::Checkout;
 use crate::disk::unread;
 use crate::plan::{plan_live_objects, report};
@@ -41,6 +43,8 @@ struct Part {
     changes: Vec<ChangeReport>,
     notes: Vec<String>,
     appliers: Appliers,
+    released: Released,
+    helm: Vec<HelmReport>,
     is_complete: bool,
 }
 
@@ -100,11 +104,13 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
         changes: Vec::new(),
         notes: Vec::new(),
         appliers: Appliers::default(),
+        released: Released::default(),
+        helm: Vec::new(),
         is_complete: true,
     };
     let (mut reports, mut written, mut unpruned, mut roots) =
         (builds.others, BTreeSet::new(), Vec::new(), Vec::new());
-    for mut build in builds.deployed {
+    let mut add = |mut build: Build| {
         let planned = match plan(run, &mut build, &builds.neighbours) {
             Ok(part) => obstacle(run, &build, &part.outcome, &written).map_or(Ok(part), Err),
             Err(Problem::Input(problems)) => Err(problems.join("; ")),
@@ -130,6 +136,12 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
                 &problem,
             )),
         }
+        Ok(())
+    };
+    builds.deployed.into_iter().try_for_each(&mut add)?;
+    if let Some(releases) = run.releases {
+        releases::builds_for_the_rest(run, releases)?.into_iter().try_for_each(add)?;
+        reports.retain(|it| it.state != BuildState::Skipped || !releases.covers(run, &it.path));
     }
     if !roots.is_empty() {
         all.outcome.layout = Layout::Ambiguous { roots };
@@ -154,6 +166,7 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
             || has(BuildState::Unreadable)
             || (run.flags.strict && has_skipped));
     reports.sort_by(|a, b| a.path.cmp(&b.path));
+    reports.dedup_by(|a, b| (&a.path, a.state) == (&b.path, b.state));
     Ok((all, reports))
 }
 
@@ -203,10 +216,9 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
         .or(build.namespace.as_ref());
     let guess = scope::assume_namespace(&mut folder, tree, &mut policy, given, cluster)?;
     notes.extend(guess.iter().map(Guess::note));
-    if let Some(file) = &run.file {
-        build.only = scope::objects_of_file(&folder, tree, file, run.types)?;
-    }
-    let selection = Selection::of(&folder, build, run, &mut notes)?;
+    let releases = select(run, build, &folder)?;
+    let tree = FileTree { files: &build.files, ..run.tree };
+    let selection = Selection::of(&folder, build, run, !releases.is_empty(), &mut notes)?;
     let skips = selection.skips_kinds;
     let encryption = keys::for_folder(run, &checkout)?;
     let mut planning = Planning {
@@ -218,12 +230,17 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
         folder,
         policy,
         encryption,
+        released: Released::default(),
+        helm: Vec::new(),
     };
     let mut live = Live::read(selection, &mut planning, neighbours)?;
     if let Some(guess) = &guess {
         guess.check(&live, flags)?;
     }
     let appliers = Appliers::find(&live, &planning)?;
+    planning.released = Released::read(run, releases, &mut live);
+    let groups = planning.released.objects.keys().map(|it| &*it.type_id.group);
+    planning.policy.defaults = run.lists.defaults(groups.collect());
     let outcome = planning.run(&mut live, &appliers)?;
     let is_absent = live.documented.is_empty() && !outcome.retained.is_empty();
     let is_renamed = is_absent && !build.appliers.is_empty();
@@ -240,13 +257,33 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
             && !live.is_ambiguous
             && !is_unreadable
             && !is_renamed
-            && !(flags.strict && (skips || has_skipped(&live, &outcome))),
+            && !planning.released.has_failed
+            && !(flags.strict && (skips || planning.released.has_skipped() || has_skipped(&live, &outcome))),
         changes: changes::describe(&mut planning, &live, &outcome)?,
         outcome,
         live,
         notes,
         appliers,
+        released: planning.released,
+        helm: planning.helm,
     })
+}
+
+/// Narrows a build to the path's file, and returns its releases, whose files it gains.
+fn select(run: &Run<'_>, build: &mut Build, folder: &Folder) -> Result<Vec<helm::carrier::Release>, Problem> {
+    let only = run.file.as_ref().map(|file| scope::objects_of_file(folder, run.tree, file, run.types));
+    let mut problem = None;
+    match only {
+        Some(Ok(only)) => build.only = only,
+        // A values file has no objects.
+        Some(Err(error)) => (build.only, problem) = (Some(BTreeSet::new()), Some(error)),
+        None => {}
+    }
+    let releases = releases::of_build(run, build, folder)?;
+    if run.releases.is_some() && !releases.is_empty() {
+        build.files = releases::with_inputs(run, build, &releases);
+    }
+    problem.filter(|_| releases.is_empty()).map_or(Ok(releases), Err)
 }
 
 fn is_other_generation(one: &ObjectDecision) -> bool {
@@ -299,6 +336,8 @@ impl Part {
         self.changes.extend(part.changes);
         self.notes.extend(part.notes);
         self.appliers.extend(part.appliers);
+        self.released.extend(part.released);
+        self.helm.extend(part.helm);
         self.is_complete &= part.is_complete;
     }
 
@@ -314,6 +353,8 @@ impl Part {
             changes,
             notes,
             appliers,
+            released,
+            helm,
             is_complete,
         } = self;
         if let FolderVerdict::Accepted(facts) = &mut outcome.folder {
@@ -330,6 +371,11 @@ impl Part {
             }
         }
         plan.diagnostics.extend([notes, appliers.notes()].concat());
+        plan.diagnostics.extend(released.notes());
+        if helm.iter().any(|it| !it.values.is_empty() && released.server_side.contains(&title(&it.release))) {
+            plan.diagnostics.push("Helm no longer owns the edited fields alone, so run helm upgrade with --force-conflicts".to_owned());
+        }
+        add_releases(&mut plan, helm);
         keep_first(&mut plan.diagnostics, Clone::clone);
         keep_first(&mut live.unlisted, |it| it.message.clone());
         keep_first(&mut live.left_out, |it| {

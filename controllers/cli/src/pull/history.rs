@@ -31,12 +31,7 @@ impl History for Commits<'_> {
                 .unwrap_or_default()
         };
         let (own, around) = (log(&checkout.folder), log(&self.inputs));
-        let mut blobs = Blobs {
-            checkout,
-            ids: BTreeMap::new(),
-            names: BTreeMap::new(),
-            read: RefCell::default(),
-        };
+        let mut blobs = Blobs::new(checkout);
         for commit in own
             .lines()
             .chain(around.lines().filter(|it| !own.contains(it)))
@@ -62,12 +57,7 @@ pub(super) fn visit_recent(
     mut visit: impl FnMut(FileTree<'_>),
 ) {
     let log = checkout.git(&[&["rev-list", "--max-count=10", "HEAD", "--"], directories].concat());
-    let mut blobs = Blobs {
-        checkout,
-        ids: BTreeMap::new(),
-        names: BTreeMap::new(),
-        read: RefCell::default(),
-    };
+    let mut blobs = Blobs::new(checkout);
     for commit in log.unwrap_or_default().lines() {
         let files = blobs.list(commit, directories, &|_| false);
         visit(FileTree {
@@ -75,6 +65,13 @@ pub(super) fn visit_recent(
             contents: &blobs,
         });
     }
+}
+
+/// Reads the files of one commit.
+pub(super) fn at_commit<T>(checkout: &Checkout, commit: &str, read: impl FnOnce(FileTree<'_>) -> T) -> T {
+    let mut blobs = Blobs::new(checkout);
+    let files = blobs.list(commit, &[], &|_| false);
+    read(FileTree { files: &files, contents: &blobs })
 }
 
 /// A blob has the same id in every commit, so that only changed files are read again.
@@ -85,7 +82,11 @@ struct Blobs<'a> {
     read: RefCell<BTreeMap<ContentId, Content>>,
 }
 
-impl Blobs<'_> {
+impl<'a> Blobs<'a> {
+    fn new(checkout: &'a Checkout) -> Self {
+        Self { checkout, ids: BTreeMap::new(), names: BTreeMap::new(), read: RefCell::default() }
+    }
+
     fn list(
         &mut self,
         commit: &str,

@@ -15,7 +15,7 @@ use model::{
     ServedType, TypeId,
 };
 
-use super::progress::Progress;
+use crate::progress::Progress;
 use crate::cluster::Cluster;
 
 const MAX_CONCURRENT_LISTS: usize = 8;

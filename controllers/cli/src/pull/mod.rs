@@ -2,24 +2,24 @@
 //!
 //! `builds` finds what to compare, and `compare` plans each build: `scope` chooses the collections, `lists` reads them,
 //! `live` and `unwanted` select the objects, `sharing` finds the appliers, `keys` the keys, `history` the earlier commits,
-//! `planning` runs the planner, and `changes` names the results. `output`, `progress` and `interrupt` deal with the terminal.
+//! `releases` the objects of Helm releases; `planning` runs the planner, and `changes` names the results. `output` prints them.
 
 mod builds;
 mod changes;
 mod compare;
 mod history;
-mod interrupt;
 mod keys;
 mod lists;
 mod live;
 mod output;
 mod planning;
-mod progress;
+mod releases;
 mod scope;
 mod sharing;
 mod unwanted;
 
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use applier_api::Deployment;
@@ -30,9 +30,10 @@ use manifests::kustomize::PatchMode;
 use manifests::{Encryption, Folder, Policy};
 use model::{FileTree, FolderPath, RepoPath, RepositoryUrl};
 
+use self::builds::Kinds;
 use self::compare::Comparison;
 use self::lists::Lists;
-use self::progress::Progress;
+use self::releases::Releases;
 use crate::analyze::read_folder;
 use crate::arguments::{ComparisonFlags, ComparisonOutput, Diff, Pull};
 use crate::checkout::Checkout;
@@ -40,9 +41,10 @@ use crate::cluster::Cluster;
 use crate::disk::{Disk, check_folder, unread};
 use crate::objects::{Types, parse_sensitivity, read_standard_input_once};
 use crate::plan::print_json;
+use crate::progress::Progress;
 use crate::report::{Change, PullReport};
 use crate::write::write_all;
-use crate::{Problem, Verdict, question};
+use crate::{Problem, Verdict, interrupt, question};
 
 /// What the builds of one command share.
 struct Run<'a> {
@@ -56,11 +58,14 @@ struct Run<'a> {
     tree: FileTree<'a>,
     cluster: &'a Cluster,
     types: &'a Types,
+    kinds: Kinds<'a>,
     lists: Lists<'a>,
     deployments: Vec<Deployment>,
     policy: Policy,
     encryption: Encryption,
     progress: &'a Progress,
+    /// Present with `--helm`.
+    releases: Option<&'a Releases>,
 }
 
 impl Run<'_> {
@@ -101,7 +106,7 @@ pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
         ..
     } = compare(&arguments.comparison)?;
     match arguments.comparison.output {
-        ComparisonOutput::Json => print_json(&report)?,
+        ComparisonOutput::Json => print_json(&report, &report.plan.helm)?,
         ComparisonOutput::Text => output::diff(&report, counts)?,
     }
     Ok(if !report.plan.folder.accepted {
@@ -146,7 +151,7 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
         uncommitted: uncommitted.iter().map(ToString::to_string).collect(),
     };
     match arguments.comparison.output {
-        ComparisonOutput::Json => print_json(&report)?,
+        ComparisonOutput::Json => print_json(&report, &report.diff.plan.helm)?,
         ComparisonOutput::Text => output::pull(&report, counts)?,
     }
     let plan = &report.diff.plan;
@@ -211,10 +216,11 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         question::apply_target(&mut policy, target, &types)?;
     }
     policy.is_working_copy = true;
+    policy.edits_helm_values = flags.helm.is_on();
     // `--new` imports objects of any age.
     Arc::make_mut(&mut policy.capture).since = None;
 
-    let progress = Progress::start("reading the folder".to_owned());
+    let progress = Rc::new(Progress::start("reading the folder".to_owned()));
     let disk = match checkout.root.exists() {
         true => Disk::read_around(&checkout.root, &checkout.folder)?,
         false => Disk::default(),
@@ -238,6 +244,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         tree: disk.tree(),
         cluster: &cluster,
         types: &types,
+        kinds: builds::kinds(&cluster),
         lists: Lists::new(&cluster, &progress),
         deployments: cluster
             .block_on(applier_api::deployments(&cluster.client))
@@ -245,6 +252,9 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         policy,
         encryption,
         progress: &progress,
+        releases: None,
     };
+    let releases = flags.helm.is_on().then(|| Releases::read(&run, &progress)).transpose()?;
+    let run = Run { releases: releases.as_ref(), ..run };
     compare::compare(&run, is_one_folder, notes)
 }

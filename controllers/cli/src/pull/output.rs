@@ -183,6 +183,7 @@ fn remarks(report: &DiffReport) -> Vec<String> {
     });
     issues
         .chain(plan.refusals.iter().flat_map(|it| it.lines()))
+        .chain(plan.helm.iter().flat_map(|it| it.lines()))
         .chain(grouped)
         .chain(
             plan.retained

@@ -6,12 +6,13 @@ use anyhow::Result;
 use manifests::plan::EncryptReason;
 use manifests::{Decision, Encryption, Folder, Intent, Outcome, Policy};
 use model::{DesiredObject, FileTree, FolderPath, Layout, Namespace, RefusalCode, ServedType};
-use planning::{Plan, Planner, SecretGuard, Withheld, WithheldReason};
+use planning::{HelmReport, Plan, Planner, SecretGuard, Withheld, WithheldReason};
 
 use super::Run;
 use super::builds::{Build, stable};
 use super::history::Commits;
 use super::live::{Live, left_out};
+use super::releases::Released;
 use super::sharing::Appliers;
 use crate::checkout::Checkout;
 use crate::cluster::Cluster;
@@ -28,6 +29,9 @@ pub(super) struct Planning<'a> {
     pub(super) folder: Folder,
     pub(super) policy: Policy,
     pub(super) encryption: Encryption,
+    pub(super) released: Released,
+    /// What the last plan has made of the edited releases.
+    pub(super) helm: Vec<HelmReport>,
 }
 
 impl Planning<'_> {
@@ -93,7 +97,10 @@ impl Planning<'_> {
             inputs: self.inputs(),
             is_hidden: &is_hidden,
         };
+        let releases = run.releases.filter(|_| asks_cluster && !self.released.objects.is_empty());
+        let mut helm = releases.map(|it| (it.program.borrow_mut(), it.settings.borrow()));
         let planner = Planner {
+            helm: helm.as_mut().map(|(program, settings)| planning::Helm { program: &mut **program, settings }),
             cluster: lookups.as_mut().map(|it| it as _),
             guard: Some(guard),
             history: Some(&commits),
@@ -136,13 +143,16 @@ impl Planning<'_> {
     }
 
     fn plan_all(&mut self, live: &Live, guard: &SecretGuard) -> Result<(Outcome, Vec<Withheld>)> {
-        let intents = [live.upserts(), live.sweeps()].concat();
+        let released = self.released.objects.values().cloned().map(Intent::Upsert);
+        let intents = [live.upserts(), released.collect(), live.sweeps()].concat();
         let Plan {
             outcome,
             policy,
             withheld,
+            helm,
         } = self.plan(&intents, guard, true)?;
         self.policy = policy.into_owned();
+        self.helm = helm;
         Ok((outcome, withheld))
     }
 

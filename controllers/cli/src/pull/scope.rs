@@ -19,6 +19,8 @@ use crate::disk::unread;
 use crate::objects::Types;
 use crate::report::UnlistedReport;
 
+const NO_RELEASE: &str = "the folder has no documents, and no Application of your remotes reads it; name its release with --helm-chart and --helm-values";
+
 /// The collections to list.
 #[derive(Default)]
 pub(super) struct Selection {
@@ -170,6 +172,7 @@ impl Selection {
         folder: &Folder,
         build: &Build,
         run: &Run<'_>,
+        has_releases: bool,
         notes: &mut Vec<String>,
     ) -> Result<Self, Problem> {
         let Run {
@@ -187,8 +190,11 @@ impl Selection {
             .filter(|id| build.compares(id))
             .map(|id| (&id.type_id, id.namespace.as_ref()))
             .collect();
-        let is_export = kinds.is_empty() && build.only.is_none();
-        let reads_all_types = is_export || (flags.new && (only.is_some() || flags.all_namespaces));
+        let is_export = kinds.is_empty() && build.only.is_none() && !has_releases;
+        if is_export && run.releases.is_some() {
+            return Err(NO_RELEASE.to_owned().into());
+        }
+        let reads_all_types = is_export || (flags.new && !kinds.is_empty() && (only.is_some() || flags.all_namespaces));
         let reads_cluster = reads_all_types && flags.all_namespaces;
         let namespaces = match only {
             Some(only) => BTreeSet::from([only.clone()]),
@@ -257,7 +263,7 @@ impl Selection {
             *group != model::VIEWS_GROUP
                 && (reads_all_types || unknown.iter().any(|it| it.0 == *group))
         });
-        if collections.is_empty() && stale.is_empty() {
+        if collections.is_empty() && stale.is_empty() && !has_releases {
             let problem = match only {
                 Some(only) => {
                     format!("the folder has no object in namespace {only}; pass --new to add them")

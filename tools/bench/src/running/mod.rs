@@ -1,9 +1,10 @@
 //! Benchmarks of the running operator: `operator` measures one edit at a time, `load` many at once, `scale` a large
-//! installation, and `admission` the webhook. `folder` generates what it mirrors. `diff` measures that command.
+//! installation, and `admission` the webhook. `folder` generates what it mirrors. `diff` and `helm` measure that command.
 
 pub(crate) mod admission;
 pub(crate) mod diff;
 pub(crate) mod folder;
+pub(crate) mod helm;
 pub(crate) mod load;
 pub(crate) mod operator;
 pub(crate) mod scale;

@@ -51,6 +51,13 @@ impl Candidate {
         }
     }
 
+    /// Whether one of its kustomizations has `helmCharts`, whose objects only Helm can name.
+    pub(super) fn inflates_charts(&self, tree: FileTree<'_>) -> bool {
+        let files = self.inputs.iter().filter(|it| FILE_NAMES.contains(&it.file_name()));
+        let mut documents = files.filter_map(|it| yaml::values(&text(tree, it).ok()?).ok()).flatten();
+        documents.any(|it| it["helmCharts"][0].is_object())
+    }
+
     /// Whether all its files are at the paths of an export.
     pub(super) fn is_export(&self) -> bool {
         self.own.iter().all(|it| it.parent() != self.folder)
@@ -107,7 +114,7 @@ impl Candidate {
 const IGNORE_RULES: &str = ".gittargetignore";
 
 /// Returns a folder and those above it, nearest first.
-pub(super) fn ancestors(folder: FolderPath) -> impl Iterator<Item = FolderPath> {
+pub(in crate::pull) fn ancestors(folder: FolderPath) -> impl Iterator<Item = FolderPath> {
     std::iter::successors(Some(folder), |it| Some(it.as_repo_path()?.parent()))
 }
 
@@ -115,7 +122,7 @@ pub(super) fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
     folder == above || folder.as_repo_path().is_some_and(|it| above.contains(it))
 }
 
-pub(super) fn has_file(files: &Files, folder: &FolderPath, names: &[&str]) -> bool {
+pub(in crate::pull) fn has_file(files: &Files, folder: &FolderPath, names: &[&str]) -> bool {
     files
         .folder(folder)
         .is_some_and(|it| names.iter().any(|name| it.get(name).is_some()))

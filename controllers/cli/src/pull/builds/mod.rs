@@ -14,10 +14,11 @@ use model::{
     ApplierOwner, Files, FolderPath, Namespace, ObjectName, Refusal, RepoPath, ResourceId, TypeId,
 };
 
-pub(super) use self::candidates::documents;
-use self::candidates::{Candidate, ancestors, has_file, is_in, is_yaml};
+pub(super) use self::candidates::{ancestors, documents, has_file};
+use self::candidates::{Candidate, is_in, is_yaml};
 use self::choice::{Evidence, Fit, choose, is_telling};
 use self::survey::Sighting;
+pub(super) use self::survey::{Document, Kinds, kinds};
 use super::Run;
 use super::output::listed;
 use crate::disk::unread;
@@ -37,6 +38,8 @@ pub(super) struct Build {
     pub(super) only: Option<BTreeSet<ResourceId>>,
     /// The objects that may come from several builds, with the names of those.
     pub(super) contested: BTreeMap<ResourceId, String>,
+    /// Whether it is only there for the values files of releases without a document.
+    pub(super) is_for_values: bool,
 }
 
 /// The builds below a path.
@@ -104,6 +107,8 @@ impl Build {
             match ancestors(file.parent()).find(|at| readers.iter().any(|it| it.folder == *at)) {
                 Some(nearest) => folder = nearest,
                 None => {
+                    let chart = ancestors(file.parent()).find(|it| has_file(&files, it, &["Chart.yaml"]));
+                    folder = chart.filter(|_| run.releases.is_some()).unwrap_or(folder);
                     files = Files::default();
                     for it in readers
                         .iter()
@@ -131,6 +136,7 @@ impl Build {
             may_prune: true,
             only: None,
             contested: BTreeMap::new(),
+            is_for_values: false,
         })
     }
 }
@@ -293,6 +299,7 @@ impl Builds {
             }
             // A build that shares files with an applier's is another environment of it.
             let may_run = is_deployed || (!is_base && candidate.inputs.is_disjoint(&named));
+            let is_only_charts = !seen.objects.iter().any(is_telling) && candidate.inflates_charts(run.tree);
             let other = match seen.problem {
                 Some(_) if may_run && !is_deployed && !named.is_empty() => {
                     Some((BuildState::Skipped, UNNAMED.to_owned()))
@@ -300,6 +307,7 @@ impl Builds {
                 Some(problem) if may_run => Some((BuildState::Unreadable, problem)),
                 _ if is_ambiguous => Some((BuildState::Ambiguous, AMBIGUOUS.to_owned())),
                 _ if !is_deployed && is_base => continue,
+                _ if !is_deployed && may_run && is_only_charts => Some((BuildState::Skipped, ONLY_CHARTS.to_owned())),
                 _ if !is_deployed => Some((BuildState::NotDeployed, String::new())),
                 _ if seen.namespaces.len() > 1 => Some((
                     BuildState::Ambiguous,
@@ -308,6 +316,7 @@ impl Builds {
                         listed(&seen.namespaces)
                     ),
                 )),
+                _ if is_only_charts => None,
                 _ if seen.objects.is_empty() => {
                     Some((BuildState::Skipped, NO_MANIFESTS.to_owned()))
                 }
@@ -370,6 +379,7 @@ impl Builds {
                     || (has_namespace && (folder == top || (is_sole && !is_base))),
                 only: Some(only),
                 contested,
+                is_for_values: false,
             });
         }
         builds
@@ -393,8 +403,9 @@ fn has_twins(evidence: &[Evidence]) -> bool {
 const AMBIGUOUS: &str =
     "the objects may come from another build; pass the path of the one that this cluster runs";
 const UNNAMED: &str = "no applier names it, and it cannot be read; pass its path to see why";
+const ONLY_CHARTS: &str = "no applier names it, and it has only helmCharts; pass its path and --helm";
 const NO_MANIFESTS: &str =
-    "an applier names it, but it is a chart or has no manifests that can be compared";
+    "an applier names it, but it is a chart, which needs --helm, or has no manifests that can be compared";
 
 fn readers_by_file(all: &[Candidate]) -> BTreeMap<&RepoPath, Vec<usize>> {
     let mut readers = BTreeMap::<_, Vec<_>>::new();
@@ -412,8 +423,7 @@ fn gather<'a>(
     top: &FolderPath,
     all: &[Candidate],
 ) -> (Vec<Sighting<'a>>, Vec<Evidence>) {
-    let (kinds, readers, mut namings) = (
-        survey::kinds(run),
+    let (readers, mut namings) = (
         readers_by_file(all),
         survey::namings(run, graph, top),
     );
@@ -426,7 +436,7 @@ fn gather<'a>(
             .flatten();
         let readers: BTreeSet<_> = readers.copied().filter(|it| *it != at).collect();
         let appliers = namings.remove(&candidate.folder).unwrap_or_default();
-        let seen = Sighting::of(run, &kinds, candidate, appliers, !readers.is_empty());
+        let seen = Sighting::of(run, candidate, appliers, !readers.is_empty());
         evidence.push(Evidence {
             is_named: !seen.appliers.is_empty(),
             is_export: candidate.is_export(),

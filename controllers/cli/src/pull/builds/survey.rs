@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::candidates::{Candidate, api_version, is_in, subfolders};
 use super::choice::Fit;
 use super::stable;
+use crate::cluster::Cluster;
 use crate::pull::lists::Listed;
 use crate::pull::{Run, history, unwanted};
 
@@ -69,19 +70,26 @@ fn last_applied(live: &LiveObject) -> Value {
 }
 
 /// A document of a kind that can be compared.
-struct Document<'a> {
-    served: &'a ServedType,
+pub(in crate::pull) struct Document<'a> {
+    pub(in crate::pull) served: &'a ServedType,
     value: Value,
 }
 
-impl Document<'_> {
+impl<'a> Document<'a> {
+    pub(in crate::pull) fn of(value: Value, kinds: &Kinds<'a>) -> Option<Self> {
+        let (group, version) = api_version(&value);
+        let versions = kinds.get(&(group.to_owned(), value["kind"].as_str()?.to_owned()))?;
+        let served = versions.iter().min_by_key(|it| *it.version != *version)?;
+        Some(Self { served, value })
+    }
+
     fn namespace(&self) -> Option<&str> {
         self.value["metadata"]["namespace"]
             .as_str()
             .filter(|it| !it.is_empty())
     }
 
-    fn id(&self, default: &Namespace) -> Option<ResourceId> {
+    pub(in crate::pull) fn id(&self, default: &Namespace) -> Option<ResourceId> {
         let namespace = self
             .served
             .namespaced
@@ -106,11 +114,11 @@ impl Document<'_> {
 }
 
 /// The versions of each group and kind.
-pub(super) type Kinds<'a> = BTreeMap<(String, String), Vec<&'a ServedType>>;
+pub(in crate::pull) type Kinds<'a> = BTreeMap<(String, String), Vec<&'a ServedType>>;
 
-pub(super) fn kinds<'a>(run: &Run<'a>) -> Kinds<'a> {
+pub(in crate::pull) fn kinds(cluster: &Cluster) -> Kinds<'_> {
     let mut kinds = Kinds::new();
-    for (type_id, versions) in run.cluster.discovery.catalog.types() {
+    for (type_id, versions) in cluster.discovery.catalog.types() {
         for it in versions.iter().filter(|it| it.followability.is_watched()) {
             kinds
                 .entry((type_id.group.to_string(), it.served.kind.clone()))
@@ -124,7 +132,6 @@ pub(super) fn kinds<'a>(run: &Run<'a>) -> Kinds<'a> {
 impl<'a> Sighting<'a> {
     pub(super) fn of(
         run: &Run<'_>,
-        kinds: &Kinds<'_>,
         candidate: &Candidate,
         mut appliers: Vec<Naming<'a>>,
         is_base: bool,
@@ -157,13 +164,7 @@ impl<'a> Sighting<'a> {
                 };
             }
         };
-        let document = |value: Value| {
-            let (group, version) = api_version(&value);
-            let versions = kinds.get(&(group.to_owned(), value["kind"].as_str()?.to_owned()))?;
-            let served = versions.iter().min_by_key(|it| *it.version != *version)?;
-            Some(Document { served, value })
-        };
-        let documents: Vec<_> = values.into_iter().filter_map(document).collect();
+        let documents: Vec<_> = values.into_iter().filter_map(|it| Document::of(it, &run.kinds)).collect();
         let bare: Vec<_> = documents
             .iter()
             .filter(|it| it.served.namespaced && it.namespace().is_none())

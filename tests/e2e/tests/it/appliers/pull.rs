@@ -8,7 +8,7 @@ use super::client::{CONFIG_MAP, SECRET};
 use super::folder::{Folder, Options};
 use super::suite::Suite;
 use super::transformations::{deployment, kustomization};
-use crate::pull::{Cli, root};
+use crate::pull::{Cli, helm, root};
 
 /// Also stops Argo CD's self-heal, which would revert the live edits.
 fn install(folder: &Folder) -> (Cli, GitClone) {
@@ -196,4 +196,31 @@ pub(super) fn the_root_stands_for_the_builds_that_flux_applies(suite: &'static S
         cli.run("pull --prune", 0).0,
         "delete clusters/staging/old.yaml\n"
     );
+}
+
+pub(super) fn pull_writes_the_values_file_of_an_application_that_git_lacks(suite: &'static Suite) {
+    let folder = Folder::applied(suite, Options::default());
+    let clone = folder.colleague.lock().unwrap().clone();
+    for (path, text) in helm::FILES {
+        clone.write(path, text).unwrap();
+    }
+    clone.commit("Add a chart").unwrap();
+    clone.push().unwrap();
+    let source = json!({"path": "chart", "directory": null, "targetRevision": folder.tip(), "helm": {"releaseName": "web", "valueFiles": ["../values/prod.yaml"]}});
+    let automated = json!({"prune": false, "selfHeal": false});
+    suite.client.patch(&folder.applier_path(), json!({"spec": {"source": source, "syncPolicy": {"automated": automated}}}));
+    folder.wait("the chart's sync", || {
+        let status = &folder.applier()["status"];
+        ensure!(status["history"].to_string().contains("prod.yaml") && status["resources"].to_string().contains("Deployment"));
+        Ok(())
+    });
+    let (cli, _) = install(&folder);
+    cli.install_helm();
+    clone.git(&["remote", "add", "applied", &folder.url]).unwrap();
+    cli.run("diff values --helm --helm-program absent --strict", 0);
+
+    suite.client.kubectl.run(&["scale", "deployment/web", "--replicas=3", "-n", &folder.name]).unwrap();
+    assert_eq!(cli.run("pull values --helm", 0).0, "modify values/prod.yaml\n");
+    assert_eq!(clone.read("values/prod.yaml").unwrap(), helm::VALUES.replace('2', "3"));
+    cli.run("diff values --helm", 0);
 }

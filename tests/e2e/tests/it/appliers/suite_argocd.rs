@@ -61,6 +61,7 @@ super::tests! { ignore = "suite argocd";
     tracking::a_new_target_keeps_the_commits_after_a_pinned_tag,
     tracking::a_child_that_is_deleted_without_cascade_keeps_its_document,
     pull::pull_takes_a_removal_but_does_not_revert_an_unapplied_commit,
+    pull::pull_writes_the_values_file_of_an_application_that_git_lacks,
 }
 
 fn secret(purpose: &str, data: Value) -> Value {

@@ -2,6 +2,7 @@
 
 mod access;
 mod files;
+pub(crate) mod helm;
 mod namespaces;
 pub(crate) mod root;
 

@@ -39,6 +39,7 @@ fn listen() -> io::Result<()> {
         let state = STATE.lock().unwrap_or_else(PoisonError::into_inner);
         complain(&format!("\ninterrupted; {state}"));
         crate::key_service::clean_up();
+        helm_runner::clean_up();
         std::process::exit(128 + received.as_raw_value());
     };
     std::thread::Builder::new().spawn::<_, ()>(wait).map(drop)

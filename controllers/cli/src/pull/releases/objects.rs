@@ -1,0 +1,172 @@
+//! Lists the live objects of a build's releases, and finds what was deployed for the edited ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use helm::carrier::{Deployed, Release};
+use helm::search::manifests;
+use helm::{ChartSource, Failure};
+use model::capture::Origin;
+use model::fields::Ownership;
+use model::{Author, Collection, DesiredObject, FieldPath, Namespace, ResourceId, Scope, Selector};
+use serde_json::Value;
+
+use super::stored::Revisions;
+use super::{Releases, application};
+use crate::charts::title;
+use crate::complain;
+use crate::pull::Run;
+use crate::pull::builds::Document;
+use crate::pull::live::{Live, left_out};
+use crate::pull::output::listed;
+use crate::pull::unwanted::label;
+use crate::report::ObjectReport;
+
+/// What the cluster has of some releases.
+#[derive(Default)]
+pub(in crate::pull) struct Released {
+    pub(in crate::pull) objects: BTreeMap<ResourceId, Arc<DesiredObject>>,
+    /// The releases that are not compared, by reason.
+    skipped: BTreeMap<String, BTreeSet<String>>,
+    /// Whether one of those is skipped although it may be deployed, or a flag names it.
+    pub(in crate::pull) has_failed: bool,
+    /// The releases that Helm itself applies on the server side.
+    pub(in crate::pull) server_side: BTreeSet<String>,
+}
+
+impl Released {
+    /// Lists the objects of the releases, and takes them out of `live`.
+    pub(in crate::pull) fn read(run: &Run<'_>, all: Vec<Release>, live: &mut Live) -> Self {
+        let mut released = Self::default();
+        for release in all {
+            let result = match run.releases {
+                Some(releases) => released.add(run, releases, &release, live),
+                None => Err("pass --helm".to_owned()),
+            };
+            if let Err(reason) = result {
+                released.skipped.entry(reason).or_default().insert(title(&release.name));
+            }
+        }
+        let reported: BTreeSet<_> = released.objects.keys().map(|it| Some(ObjectReport::of(it))).collect();
+        live.objects.retain(|it| !released.objects.contains_key(it.id()));
+        live.new.retain(|it| !released.objects.contains_key(it));
+        live.undocumented.retain(|it| !reported.contains(&it.object));
+        released
+    }
+
+    fn add(&mut self, run: &Run<'_>, releases: &Releases, release: &Release, live: &mut Live) -> Result<(), String> {
+        let name = &release.name;
+        let application = releases.application(release);
+        let stored = match release.storage_namespace.as_deref() {
+            Some("") => Revisions::read(run, &name.namespace, &name.name),
+            Some(namespace) => Revisions::read(run, namespace, &name.name),
+            None => Ok(None),
+        };
+        let version = match (&stored, application, &release.chart) {
+            // Flux appends the digest of an artifact.
+            (Ok(Some(stored)), ..) if release.owner.is_some() => stored.current.chart_version.split('+').next(),
+            (Ok(Some(stored)), ..) => Some(&*stored.current.chart_version),
+            (_, Some(application), ChartSource::Remote { name, .. }) => application::chart_version(application, name),
+            _ => None,
+        };
+        releases.program.borrow_mut().versions.extend(version.map(|it| (name.clone(), it.to_owned())));
+        let expected = match (&stored, application.and_then(application::resources)) {
+            (Ok(Some(stored)), _) => without_hooks(&stored.current.manifest),
+            (_, Some(resources)) => Ok(resources),
+            _ => release.render(&mut *releases.program.borrow_mut(), run.tree).and_then(|it| without_hooks(&it)),
+        };
+        let expected = expected.map_err(|failure| {
+            self.has_failed = true;
+            failure.output.inspect(|it| complain(&format!("release {}: helm: {}", title(name), it.trim())));
+            format!("{}; {}", failure.message, failure.remedy)
+        })?;
+        let objects = self.list(run, release, expected, live)?;
+        let deployed = match (stored, application) {
+            (Err(problem), _) => Some(Deployed::Unreadable(problem)),
+            (Ok(Some(stored)), _) => Some(Deployed::Known { older: stored.other_manifests(), current: stored.current.manifest }),
+            (Ok(None), Some(application)) if objects.iter().any(|it| has_editor(run, it)) => application::deployed(run, releases, application, release),
+            (Ok(None), _) => None,
+        };
+        releases.settings.borrow_mut().deployed.extend(deployed.map(|it| (name.clone(), it)));
+        self.objects.extend(objects.into_iter().map(|it| (it.id().clone(), Arc::new(it))));
+        Ok(())
+    }
+
+    /// Returns the selected objects among the expected ones, and reports the missing ones. Fails if all are missing.
+    fn list(&mut self, run: &Run<'_>, release: &Release, expected: Vec<Value>, live: &mut Live) -> Result<Vec<DesiredObject>, String> {
+        let flags = &run.flags.cluster;
+        let namespace = Namespace::new(&release.name.namespace).map_err(|error| error.to_string())?;
+        let documents = expected.into_iter().filter_map(|it| Document::of(it, &run.kinds));
+        let mut wanted = Vec::from_iter(documents.filter_map(|it| Some((it.id(&namespace)?, it.served))));
+        wanted.retain(|(id, _)| flags.namespace.is_none() || id.namespace == flags.namespace);
+        let scope = |id: &ResourceId| id.namespace.clone().map_or(Scope::Cluster, Scope::Namespace);
+        let lists = run.lists.get(wanted.iter().map(|(id, served)| (*served, scope(id))));
+        let (mut objects, mut missing) = (Vec::new(), Vec::new());
+        for ((id, served), list) in wanted.iter().zip(lists) {
+            let mut miss = |why| missing.push(left_out(id, &served.kind, format!("release {} has it, but {why}", title(&release.name))));
+            let entry = match list.map(|it| it.get(id).map(Rc::clone)) {
+                Ok(Some(entry)) => entry,
+                Ok(None) => {
+                    miss("the cluster does not");
+                    continue;
+                }
+                Err(problem) => {
+                    let collection = Collection { type_id: id.type_id.clone(), scope: scope(id), selector: Selector::everything() };
+                    live.finish(&collection, Err(problem));
+                    continue;
+                }
+            };
+            let found = entry.object();
+            let is_selected = flags.selector.as_ref().is_none_or(|it| it.matches(|key| label(&found, key)));
+            let Some(object) = run.policy.capture.sanitize(&found, true).ok().filter(|_| is_selected) else {
+                continue;
+            };
+            let object = object.with_ownership(&Ownership::of(&found.value));
+            if !release.is_inflated() && !release.marks(&object) {
+                miss("something else has deployed it");
+                continue;
+            }
+            let mut managers = found.value["metadata"]["managedFields"].as_array().into_iter().flatten();
+            if managers.any(|it| it["manager"] == "helm" && it["operation"] == "Apply") {
+                self.server_side.insert(title(&release.name));
+            }
+            live.listed.insert(id.clone(), entry);
+            objects.push(object);
+        }
+        if !wanted.is_empty() && missing.len() == wanted.len() {
+            self.has_failed |= release.owner.is_none();
+            return Err("not installed; check --context and -n".to_owned());
+        }
+        live.left_out.extend(missing);
+        Ok(objects)
+    }
+
+    pub(in crate::pull) fn has_skipped(&self) -> bool {
+        !self.skipped.is_empty()
+    }
+
+    /// Adds what the report shows of another build's releases.
+    pub(in crate::pull) fn extend(&mut self, other: Self) {
+        self.server_side.extend(other.server_side);
+        for (reason, names) in other.skipped {
+            self.skipped.entry(reason).or_default().extend(names);
+        }
+    }
+
+    pub(in crate::pull) fn notes(&self) -> impl Iterator<Item = String> {
+        self.skipped.iter().map(|(reason, names)| {
+            let subject = if names.len() == 1 { "release was" } else { "releases were" };
+            format!("{} {subject} not compared ({}): {reason}", names.len(), listed(names))
+        })
+    }
+}
+
+fn without_hooks(text: &str) -> Result<Vec<Value>, Failure> {
+    Ok(manifests(text)?.into_iter().filter(|it| !it.is_hook()).map(|it| it.value).collect())
+}
+
+fn has_editor(run: &Run<'_>, object: &DesiredObject) -> bool {
+    let is_editor = |it: &&str| run.policy.capture.writer(&Author::Operator, Some(it)) == Origin::Editor;
+    object.ownership().managers(&FieldPath::default()).iter().any(is_editor)
+}
