@@ -33,6 +33,7 @@ mod front_proxy;
 mod gitea;
 mod github_app;
 mod guides;
+mod helm;
 mod hosts;
 mod http_faults;
 mod informer;
