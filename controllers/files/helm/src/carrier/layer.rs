@@ -8,6 +8,7 @@ use model::{FileTree, FolderPath, ReadError, RepoPath};
 use serde_json::{Value, json};
 
 use super::repository::{Object, bytes, read};
+use super::values_text::parse;
 use super::{Release, Stop, text};
 use crate::{ChartSource, Values};
 
@@ -91,9 +92,9 @@ impl Release {
     }
 
     pub(super) fn add_text(&mut self, place: Place, description: &str, text: &str) {
-        match parse(text) {
-            Ok((_, value)) if value["sops"].get("mac").is_some() => self.add_hidden(format!("the encrypted {description}")),
-            Ok((_, value)) => self.add(place, &value),
+        match parse(text).map(Option::unwrap_or_default) {
+            Ok(value) if value["sops"].get("mac").is_some() => self.add_hidden(format!("the encrypted {description}")),
+            Ok(value) => self.add(place, &value),
             Err(problem) => {
                 self.refuse(&format!("{description} {problem}"), "make it one YAML map");
                 self.add(place, &Value::Null);
@@ -114,9 +115,9 @@ impl Release {
     pub(super) fn add_defaults(&mut self, tree: FileTree<'_>, is_writable: bool) -> Result<(), ReadError> {
         if let ChartSource::Git(chart) = &self.chart
             && let Ok(path) = chart.join("values.yaml")
-            && let Some(Ok((_, value))) = read(tree, &path)?.as_deref().map(parse)
+            && let Some(Ok(value)) = read(tree, &path)?.as_deref().map(parse)
         {
-            self.add(Place::Defaults { path, is_writable }, &value);
+            self.add(Place::Defaults { path, is_writable }, &value.unwrap_or_default());
         }
         Ok(())
     }
@@ -214,16 +215,4 @@ fn marked_keys(value: &Value, above: &[String], parts: &[Part]) -> Vec<Vec<Strin
         if is_ours(parts, &keys) { vec![keys] } else { marked_keys(below, &keys, parts) }
     });
     found.collect()
-}
-
-/// Returns the values of a text, with the index of their document if it has one.
-pub(super) fn parse(text: &str) -> Result<(Option<usize>, Value), String> {
-    let documents = yaml::read(text).map_err(|it| format!("does not parse at line {}", it.line))?;
-    let mut filled = documents.into_iter().enumerate().filter(|(_, it)| !it.is_empty);
-    match (filled.next(), filled.next()) {
-        (None, _) => Ok((None, Value::Null)),
-        (Some((0, it)), None) if it.value.is_object() || it.value.is_null() => Ok((Some(0), it.value)),
-        (Some((0, _)), None) => Err("is not a map".to_owned()),
-        _ => Err("has several documents, which Helm 3 and 4 read differently".to_owned()),
-    }
 }

@@ -1,7 +1,7 @@
 //! The documents and files that hold the values of a release.
 //!
 //! `repository` reads the objects that [`releases`] are made of, by `flux`, `argocd` and `inflated` (kustomize's
-//! `helmCharts`). `layer` chooses where to write, `write` does it, and `check` verifies the result. `rewrite` knows what
+//! `helmCharts`). `layer` chooses where to write, `write` does it with `values_text`, and `check` verifies the result. `rewrite` knows what
 //! changes a chart's output after Helm.
 
 mod argocd;
@@ -14,6 +14,7 @@ mod repository;
 mod rewrite;
 #[cfg(test)]
 mod tests;
+mod values_text;
 mod write;
 
 use std::collections::BTreeMap;
@@ -37,6 +38,8 @@ pub struct Settings {
     pub cluster_objects: Vec<Value>,
     /// A release without an entry is compared with its render.
     pub deployed: BTreeMap<ReleaseName, Deployed>,
+    /// The values in each release Secret. They only show whether the files lack some, such as those of `--set`.
+    pub stored_values: BTreeMap<ReleaseName, Value>,
 }
 
 /// A release that the user names. One without files yields to a document.

@@ -98,10 +98,11 @@ impl Release {
         self.owner.is_none() && self.file.is_some()
     }
 
-    /// Whether some of its values cannot be read, and so may be secret.
-    pub fn has_hidden_values(&self) -> bool {
+    /// Whether some of its values cannot be read, and so may be secret. `stored` are those that were deployed.
+    pub fn has_hidden_values(&self, stored: Option<&Value>) -> bool {
         let is_hidden = |it: &Layer| matches!(it.place, Place::Hidden(_)) || it.value.to_string().contains("${");
         !self.hidden_paths.is_empty() || self.layers.iter().any(is_hidden)
+            || (self.owner.is_none() && stored.is_some_and(|it| has_more_keys(it, &self.values(None).merged())))
     }
 
     /// Whether this is the other release, possibly with other values.
@@ -206,6 +207,11 @@ impl Release {
         let chart = self.load(program, tree, release, None)?;
         program.render(&chart, &RenderRequest { release, values: &self.values(None), prints_values: false })
     }
+}
+
+fn has_more_keys(value: &Value, other: &Value) -> bool {
+    let mut entries = value.as_object().into_iter().flatten();
+    entries.any(|(key, below)| other.get(key).is_none_or(|it| has_more_keys(below, it)))
 }
 
 /// Returns the release that Helm's annotations name.

@@ -52,7 +52,10 @@ fn assert_written_and_undone(files: &[(&str, &str)], expected: &str) {
     let file = write_tag(&mut edited, Some("1.10")).unwrap();
     assert!(file.starts_with(expected), "{file}");
     write_tag(&mut edited, None).unwrap();
-    assert_eq!(edited.escaped(), repository(files).escaped());
+    assert_eq!(edited.tree().files.len(), files.len());
+    for (path, text) in files {
+        assert_eq!(String::from_utf8_lossy(edited.bytes(&RepoPath::new(*path).unwrap()).unwrap()), *text);
+    }
 }
 
 #[track_caller]
@@ -71,7 +74,7 @@ fn an_inline_field_is_created_and_removed_again() {
 #[test]
 fn a_file_of_an_application_elsewhere_keeps_its_form() {
     let application = [APPLICATION, WITH_FILE].concat();
-    for text in ["a: 1 # mine\r\n", "\u{feff}---\na: 1\n", "# nothing yet\n", "{}\n"] {
+    for text in ["a: 1 # mine\r\n", "\u{feff}---\na: 1\n", "# nothing yet\n", "{}\n", ""] {
         assert_written_and_undone(&[("argocd/web.yaml", &application), ("prod/values.yaml", text), CHART], "prod/values.yaml");
     }
 }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use manifests::kustomize::FILE_NAMES;
 use manifests::kustomize::change::{PATCH_HEADER, marker};
-use manifests::yaml::{self, Step, encoding};
+use manifests::yaml::{Step, encoding};
 use manifests::{FileContent, Folder, Intent, Mode, Policy};
 use model::{FileTree, FolderPath, LiveObject, Namespace, ReadError, RepoPath, ServedType, TypeId};
 use serde_json::{Map, Value};
 
-use super::layer::{Field, Place, parse};
+use super::layer::{Field, Place};
 use super::release::not_writable;
 use super::repository::{Object, bytes, read};
-use super::{Release, Settings, Target, text};
+use super::{Release, Settings, Target, text, values_text};
 use crate::{Failure, Values};
 
 pub(super) const BY_HAND: &str = "make the change in Git";
@@ -83,7 +83,7 @@ impl Workspace<'_> {
             Some(Place::Entry { file, path }) => self.edit_file(file, &mut written, |it| put(it, path, inline))?,
             Some(Place::Map(field)) => fields.push((field, inline)),
             Some(Place::Text(field)) => {
-                let edited = edit_text(text(field.get()), |it| it.clone_from(new));
+                let edited = values_text::edit(text(field.get()), false, |it| it.clone_from(new));
                 fields.push((field, Some(edited.map_err(|it| stop(it, BY_HAND))?.into())));
             }
             Some(Place::Hidden(_)) | None => return Err(no_layer(release)),
@@ -115,7 +115,7 @@ impl Workspace<'_> {
             return Err(stop(format!(".gittargetignore hides {path}"), "remove that rule"));
         }
         let before = read(self.tree, path)?.unwrap_or_default();
-        let after = edit_text(&before, change).map_err(|it| stop(format!("{path}: {it}"), BY_HAND))?;
+        let after = values_text::edit(&before, encoding::is_json_name(path.file_name()), change).map_err(|it| stop(format!("{path}: {it}"), BY_HAND))?;
         let after = encoding::file_text(path.file_name(), &before, after);
         let after = after.ok_or_else(|| stop(format!("{path} would no longer be JSON"), BY_HAND))?;
         let original = bytes(self.tree, path)?.unwrap_or_default();
@@ -223,20 +223,4 @@ fn put(value: &mut Value, path: &[Step], new: Option<Value>) {
             *value = map.into();
         }
     }
-}
-
-/// Changes the one document of a text, which may have only comments before or after.
-fn edit_text(before: &str, change: impl FnOnce(&mut Value)) -> Result<String, String> {
-    let (index, mut value) = parse(before)?;
-    change(&mut value);
-    let ending = if before.contains("\r\n") { "\r\n" } else { "\n" };
-    let after = match (index, value.as_object()) {
-        (None, Some(map)) => {
-            let gap = if before.is_empty() || before.ends_with('\n') { "" } else { ending };
-            [before, gap, &yaml::canonical(map).replace('\n', ending)].concat()
-        }
-        _ => yaml::edit(before, &[(0, &value)]).map_err(|it| it.to_string())?,
-    };
-    let comments = after.trim_end().strip_suffix("{}").filter(|it| is_empty(&value) && it.contains('#'));
-    Ok(marker::mark_keys(before, comments.unwrap_or(&after).to_owned()))
 }

@@ -5,6 +5,8 @@
 
 mod reduce;
 mod select;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 
@@ -128,7 +130,7 @@ impl<'a> Work<'a> {
             marked: &target.marked,
             edits: &self.edits,
             applied: &self.applied,
-            has_hidden_values: release.has_hidden_values(),
+            has_hidden_values: release.has_hidden_values(workspace.settings.stored_values.get(&self.group.name)),
             policy: workspace.policy,
             allows_side_effects: workspace.settings.allows_side_effects,
         };

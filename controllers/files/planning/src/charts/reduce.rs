@@ -166,7 +166,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
             Some(fields) => edit.only(fields),
             None => edit,
         });
-        let may_copy_secret = object.changed_fields().is_none() && work.applied.is_empty() && release.has_hidden_values();
+        let may_copy_secret = object.changed_fields().is_none() && work.applied.is_empty() && release.has_hidden_values(None);
         if may_copy_secret {
             distrust_lists(&mut edit);
         }

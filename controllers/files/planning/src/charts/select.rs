@@ -126,7 +126,7 @@ impl Selector<'_> {
             [] if has_document => Selection::Other,
             [] if is_installed && object.changed_fields().is_some_and(|it| !it.is_empty()) => unknown(object).into(),
             [] if is_installed => Selection::Decided(left_out()),
-            [] if is_foreign || !is_edited() => Selection::Other,
+            [] if is_foreign || !(is_edited() || self.policy.is_working_copy) => Selection::Other,
             [] => self.by_render(object.id(), &self.indexes(Release::is_inflated)),
             _ if !is_edited() => Selection::Decided(Decision::NoChange),
             [first, ..] => match self.by_render(object.id(), &marked) {
