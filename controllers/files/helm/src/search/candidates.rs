@@ -82,15 +82,20 @@ pub(super) fn list(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value, random:
         };
         // These words are in too many keys. What is directly inside them is guessed as a new key.
         if ["spec", "template", "metadata"].contains(&name) {
-            list.new_key(old, new);
+            list.new_key(rendered, old, new);
             break;
         }
         list.same_name(name, old, new, start);
+        // The entries of a ConfigMap are often variables, or come from a value that is named after it.
+        if name == "data" {
+            list.same_name(goal.key.name.rsplit('-').next().unwrap_or_default(), old, new, -1);
+            list.same_name("env", old, new, 0);
+        }
         if !["labels", "annotations", "env", "data", "containers", "initContainers", "volumes", "volumeMounts"].contains(&name) && !random.overlaps(&goal.key, &around) {
             list.whole(name, old, new);
         }
         if let Some(container) = around.parent().filter(|it| at(rendered, it).get("image").is_some()) {
-            list.new_key(at(rendered, &container), at(&edited, &container));
+            list.new_key(rendered, at(rendered, &container), at(&edited, &container));
             start = -3;
         }
     }
@@ -220,7 +225,9 @@ impl<'a> Candidates<'a> {
             let tag = join(parent, key);
             let start = if old.repository_in(map).is_some() { 3 } else { 0 } - i32::from(!self.known.paths.contains_key(&tag));
             let score = start + score(self.known, &context, &tag);
-            self.found.extend(image::guess(parent, map, key, old, new).map(|it| (score, it)));
+            let digest = Some("digest").filter(|it| self.known.paths.contains_key(&join(parent, it)));
+            let guesses = [digest, None].into_iter().filter_map(|digest| image::guess(parent, map, (key, digest), old, new));
+            self.found.extend(guesses.map(|it| (score, it)));
         }
     }
 
@@ -263,14 +270,16 @@ impl<'a> Candidates<'a> {
     }
 
     /// Guesses that the chart reads a field of a spec or a container from a map that does not mention it.
-    fn new_key(&mut self, old: &Value, new: &Value) {
+    fn new_key(&mut self, object: &Value, old: &Value, new: &Value) {
         let changed = children(new).into_iter().find(|(key, it)| old[key] != **it);
         let Some((name, new)) = changed.filter(|it| it.0 != "containers") else {
             return;
         };
+        let (is_workload, kind) = (has_image(object), words(object["kind"].as_str().unwrap_or_default()));
         let forms = forms(&Value::Null, &old[&name], new);
         for (path, held) in &self.known.paths {
-            if !held.is_object() || !self.known.is_owned(keys(path)) || self.is_spelled_out(path, held) {
+            let describes_object = || if is_workload { has_image(held) } else { path.len() < 3 && kind.is_subset(&words(&path.join(" "))) };
+            if !held.is_object() || !self.known.is_owned(keys(path)) || !describes_object() || self.is_spelled_out(path, held) {
                 continue;
             }
             for (rank, form) in (0..).zip(&forms) {
@@ -291,9 +300,13 @@ impl<'a> Candidates<'a> {
     }
 }
 
+fn has_image(value: &Value) -> bool {
+    children(value).iter().any(|(key, it)| key == "image" || has_image(it))
+}
+
 fn is_part_of(part: &Value, whole: &Value) -> bool {
     !is_empty(part) && match part {
-        Value::Object(map) => map.iter().all(|(key, it)| whole.get(key) == Some(it)),
+        Value::Object(map) => map.iter().all(|(key, it)| whole.get(key) == Some(it) || text_of(it).is_some_and(|text| whole[key] == text)),
         _ => part.is_array() && items(part).iter().all(|it| items(whole).contains(it)),
     }
 }

@@ -1,6 +1,6 @@
 //! Writes a guess into the layers and parameters.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Request;
 use super::path::{Path, dotted, get, is_empty, keys, set};
@@ -48,7 +48,10 @@ impl Change {
                 set(layer, keys, list);
                 change.copied.push(keys.to_vec());
             }
-            if value.is_null() && (removal == Removal::Delete || keys != path) {
+            let holds_ours = !is_ours(path, request.marked) && request.marked.iter().any(|it| it.starts_with(path));
+            if value.is_null() && removal == Removal::Delete && holds_ours {
+                set(layer, path, Some(&json!({})));
+            } else if value.is_null() && (removal == Removal::Delete || keys != path) {
                 delete(layer, path, request.marked);
             } else {
                 set(layer, path, Some(value));

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::SideEffect;
 use super::goal::Goal;
 use super::image::Image;
+use super::path::items;
 use super::render::{Key, Random, Render, agree, ancestors, at, field_name};
 
 #[derive(Default)]
@@ -22,7 +23,6 @@ pub(super) fn between(before: &Render, after: &Render, goals: &[Goal<'_>], rando
         let (old, new) = (before.value(key), after.value(key));
         let own = || goals.iter().filter(|it| it.key == *key);
         let is_edited = own().any(|it| it.field.overlaps(&field));
-        let is_live = |state: &Value| state.is_object() && own().next().is_some_and(|it| it.is_live(state, &field));
         let is_wanted = if is_edited {
             own().any(|it| field.starts_with(&it.field) && it.is_met(after))
         } else {
@@ -30,7 +30,7 @@ pub(super) fn between(before: &Render, after: &Render, goals: &[Goal<'_>], rando
                 || random.explains(key, manifest, &field)
                 || (manifest.is_hook() && after.objects.get(key).is_some_and(|it| it.is_hook()) && old.is_object())
                 || follows(key, &field, (before, after), goals)
-                || (is_live(old) && is_live(new) && !own().any(|it| it.is_chosen_by_cluster(&field)))
+                || own().next().is_some_and(|it| it.is_respelled(old, new, &field))
         };
         if !is_wanted {
             effects.is_harmful |= is_edited || loses(at(old, &field), at(new, &field)) || field.starts_with(&selector);
@@ -38,6 +38,16 @@ pub(super) fn between(before: &Render, after: &Render, goals: &[Goal<'_>], rando
         }
     }
     effects
+}
+
+/// Counts the mounts that make a workload invalid.
+pub(super) fn mounts_without_volume(object: &Value) -> usize {
+    let spec = object.pointer("/spec/jobTemplate/spec").unwrap_or(&object["spec"]);
+    let pod = spec.pointer("/template/spec").unwrap_or(spec);
+    let claims = items(&spec["volumeClaimTemplates"]).iter().map(|it| &it["metadata"]);
+    let names: Vec<_> = claims.chain(items(&pod["volumes"])).map(|it| &it["name"]).collect();
+    let containers = items(&pod["containers"]).iter().chain(items(&pod["initContainers"]));
+    containers.flat_map(|it| items(&it["volumeMounts"])).filter(|it| !names.contains(&&it["name"])).count()
 }
 
 fn loses(old: &Value, new: &Value) -> bool {

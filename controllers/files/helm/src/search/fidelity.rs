@@ -12,6 +12,12 @@ use super::path::items;
 use super::reason::Reason;
 use super::render::{Key, agree, ancestors, at};
 
+/// Returns the list whose other items are checked. A field of a container does not depend on the other containers.
+pub(super) fn edited_list(field: &FieldPath) -> Option<FieldPath> {
+    let list = ancestors(field).find(|it| it.key().is_none())?.parent()?;
+    (list.key() != Some("containers") || field.key().is_none()).then_some(list)
+}
+
 /// The states of one object, all in the notation of the render.
 pub(super) struct Fidelity<'a> {
     object: &'a DesiredObject,
@@ -61,9 +67,7 @@ impl<'a> Fidelity<'a> {
 
     /// Returns what the applier has in the edited list, and the render lacks.
     fn foreign_items(&self, field: &FieldPath) -> Vec<FieldPath> {
-        let list = ancestors(field).find(|it| it.key().is_none()).and_then(|item| item.parent());
-        // A field of a container has a value of its own, so the other containers do not matter.
-        let Some(list) = list.filter(|it| it.key() != Some("containers") || field.key().is_none()) else {
+        let Some(list) = edited_list(field) else {
             return Vec::new();
         };
         let mut fields = diff_by_name(self.target, self.live);

@@ -1,7 +1,7 @@
 //! Turns an edit into the differences that the values must make.
 
 use manifests::plan::{Defaults, wanted_whole};
-use model::fields::{copy_fields, diff_by_name, may_replace};
+use model::fields::{copy_fields, diff_by_name, may_replace, put};
 use model::{DesiredObject, FieldPath};
 use serde_json::Value;
 
@@ -26,9 +26,13 @@ pub(super) struct Goal<'a> {
 }
 
 impl Goal<'_> {
-    /// Returns whether a rendered field means what the live object has.
-    pub(super) fn is_live(&self, rendered: &Value, field: &FieldPath) -> bool {
-        agree(rendered, &wanted_whole(rendered, self.object, self.defaults), field)
+    /// Returns whether two renders of a field both mean what the live object has.
+    pub(super) fn is_respelled(&self, old: &Value, new: &Value, field: &FieldPath) -> bool {
+        let is_live = |it: &Value| it.is_object() && agree(it, &wanted_whole(it, self.object, self.defaults), field);
+        // A field that is not compared, such as an excluded one, matches anything.
+        let mut other = new.clone();
+        put(&mut other, field, "(other)".into());
+        is_live(old) && is_live(new) && !is_live(&other) && !self.is_chosen_by_cluster(field)
     }
 
     pub(super) fn is_met(&self, render: &Render) -> bool {
@@ -42,7 +46,7 @@ impl Goal<'_> {
     }
 
     /// Returns whether a render can match the live field without giving it, as one that omits a node port does.
-    pub(super) fn is_chosen_by_cluster(&self, field: &FieldPath) -> bool {
+    fn is_chosen_by_cluster(&self, field: &FieldPath) -> bool {
         let withheld = self.object.withheld().iter().map(|it| &it.path);
         let mut paths = withheld.chain(self.object.filled().iter().map(|it| &it.path));
         paths.any(|it| it.last().map(String::as_str) == field.key())

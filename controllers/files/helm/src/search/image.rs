@@ -26,8 +26,9 @@ impl<'a> Image<'a> {
     }
 }
 
-/// Returns the changes of the map at `path`, whose tag is under `tag_key`.
-pub(super) fn guess(path: &[String], map: &Value, tag_key: &str, old: &Image<'_>, new: &Image<'_>) -> Option<Guess> {
+/// Returns the changes of the map at `path`, whose tag is under `tag_key`. A first digest joins the tag, unless
+/// it has a `digest_key`.
+pub(super) fn guess(path: &[String], map: &Value, (tag_key, digest_key): (&str, Option<&str>), old: &Image<'_>, new: &Image<'_>) -> Option<Guess> {
     let key_of = |text: &str| map.as_object()?.iter().find(|it| !text.is_empty() && it.1 == text).map(|it| it.0.as_str());
     let mut guess = Guess::new();
     let mut set = |key: &str, text: &str| {
@@ -36,7 +37,7 @@ pub(super) fn guess(path: &[String], map: &Value, tag_key: &str, old: &Image<'_>
         }
     };
     if old.name != new.name {
-        let (key, prefix) = old.repository_in(map)?;
+        let (key, prefix) = old.repository_in(map).or(map.get("repository").map(|_| ("repository", "")))?;
         if let Some(rest) = new.name.strip_prefix(prefix) {
             set(key, rest);
         } else {
@@ -48,7 +49,7 @@ pub(super) fn guess(path: &[String], map: &Value, tag_key: &str, old: &Image<'_>
     }
     let [old_hash, new_hash] = [old, new].map(|it| it.digest.trim_start_matches("sha256:"));
     let mut tag = new.tag.to_owned();
-    if let Some(key) = key_of(old.digest).or(tag.is_empty().then_some("digest")).filter(|_| old_hash != new_hash || !old_hash.is_empty()) {
+    if let Some(key) = key_of(old.digest).or(digest_key.filter(|_| old_hash.is_empty() && !new_hash.is_empty())) {
         set(key, new.digest);
     } else if let Some(key) = key_of(old_hash) {
         set(key, new_hash);

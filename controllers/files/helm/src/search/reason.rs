@@ -17,6 +17,13 @@ pub(super) enum Reason {
 }
 
 impl Reason {
+    pub(super) fn may_depend_on_other_fields(&self) -> bool {
+        match self {
+            Self::SideEffects { effects, .. } => effects.is_harmful,
+            other => matches!(other, Self::Unsupported(_)),
+        }
+    }
+
     pub(super) fn refuse(&self, object: &DesiredObject, field: &FieldPath) -> FieldOutcome {
         let id = object.id();
         let (issue, why, remedy) = self.explain();

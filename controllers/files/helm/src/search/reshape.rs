@@ -3,7 +3,7 @@
 use manifests::yaml;
 use serde_json::{Map, Value, json};
 
-use super::path::{is_empty, items};
+use super::path::{children, is_empty, items, join, set};
 use super::text::{carry, setting, text_of, typed_like};
 
 /// Returns what `held` may become when what it renders goes from `old` to `new`, likeliest first.
@@ -16,12 +16,14 @@ pub(super) fn forms(held: &Value, old: &Value, new: &Value) -> Vec<Value> {
     }
     if sample.is_array() && (held.is_object() || is_empty(held)) {
         for is_short in [true, false] {
-            if let (Some(old), Some(new)) = (by_name(old, is_short), by_name(new, is_short)) {
+            if let (Some(old), Some(new)) = (by_name(old, is_short), by_name(new, is_short))
+                && children(&old).iter().all(|(name, it)| new[name] == **it || held.get(name).is_some())
+            {
                 forms.extend(patch(held, &old, &new));
             }
         }
     }
-    if sample.is_array() && held.is_array() && let (Some(old), Some(new)) = (names(old), names(new)) {
+    if sample.is_array() && (held.is_array() || held.is_null()) && let (Some(old), Some(new)) = (names(old), names(new)) {
         forms.extend(patch(held, &old, &new));
     }
     // Charts often declare an empty value with the wrong type, or take YAML as a text.
@@ -124,7 +126,7 @@ pub(super) fn parsed(text: &Value) -> Option<Value> {
         if let Some(name) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
             section = vec![name.to_owned()];
         } else if let Some((name, value)) = setting(line) {
-            super::path::set(&mut map, &super::path::join(&section, name), Some(&value.into()));
+            set(&mut map, &join(&section, name), Some(&value.into()));
         }
     }
     Some(map)

@@ -5,10 +5,11 @@ use serde_json::Value;
 use super::candidates::{self, Known};
 use super::change::{Change, Removal, delete, is_ours};
 use super::effects::{self, Effects};
+use super::fidelity::edited_list;
 use super::goal::{Goal, goals};
 use super::path::{Path, dotted, get, set};
 use super::reason::Reason;
-use super::render::{Random, Render};
+use super::render::{Random, Render, at};
 use super::{FieldOutcome, Found, Request, Verdict};
 use crate::{Failure, Program, RenderRequest, Values};
 
@@ -34,7 +35,14 @@ pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found,
     let renders = (&search.current, &search.random);
     let goals: Vec<_> = request.edits.iter().flat_map(|it| goals(request, it, renders, &mut search.found.fields)).collect();
     search.goals = &goals;
-    let reasons = goals.iter().map(|it| search.pursue(it)).collect::<Result<Vec<_>, _>>()?;
+    let mut reasons = goals.iter().map(|it| search.pursue(it)).collect::<Result<Vec<_>, _>>()?;
+    // What a later goal has written may be what an earlier one lacked.
+    let last_met = reasons.iter().rposition(Option::is_none).unwrap_or_default();
+    for (goal, reason) in goals.iter().zip(&mut reasons).take(last_met) {
+        if reason.as_ref().is_some_and(Reason::may_depend_on_other_fields) {
+            *reason = search.pursue(goal)?;
+        }
+    }
     search.drop_overrides()?;
     let mut found = search.found;
     for (goal, reason) in goals.iter().zip(reasons) {
@@ -121,7 +129,7 @@ impl Search<'_> {
             match self.attempt(&change.values)? {
                 Ok(render) if goal.is_met(&render) && duplicates(&render) <= duplicates(&self.current) => {
                     if self.effects(&render).list.is_empty() {
-                        return Ok(self.accept(change, render));
+                        return Ok(self.accept(goal, change, render));
                     }
                     with_effects.push((change, render));
                 }
@@ -145,7 +153,7 @@ impl Search<'_> {
         });
         let template = goal.template.clone();
         Ok(match (best, rejected) {
-            (Some((change, render)), _) => self.accept(change, render),
+            (Some((change, render)), _) => self.accept(goal, change, render),
             (None, Some((value, output))) => {
                 self.found.errors.push(output);
                 Some(Reason::Rejected { template, value })
@@ -155,10 +163,18 @@ impl Search<'_> {
     }
 
     /// Takes a change that meets its goal, or returns what forbids it.
-    fn accept(&mut self, change: Change, render: Render) -> Option<Reason> {
+    fn accept(&mut self, goal: &Goal<'_>, change: Change, render: Render) -> Option<Reason> {
         let (value, effects) = (change.name(), self.effects(&render));
         if let Some(layer) = change.shadowed_by {
             return Some(Reason::Shadowed { value, layer });
+        }
+        let is_list_checked = edited_list(&goal.field).is_some() || at(self.current.value(&goal.key), &goal.field).is_array();
+        if self.request.has_hidden_values && !change.copied.is_empty() && !is_list_checked {
+            return Some(Reason::Unsupported("its value is in a list, and a copy could replace that list of a Secret"));
+        }
+        let [old, new, live] = [self.current.value(&goal.key), render.value(&goal.key), &goal.target].map(effects::mounts_without_volume);
+        if new > old.max(live) {
+            return Some(Reason::Unsupported("without the rest of the edit, a mount would lack its volume"));
         }
         if effects.is_harmful || !(effects.list.is_empty() || self.request.allows_side_effects) {
             return Some(Reason::SideEffects { value, effects });
