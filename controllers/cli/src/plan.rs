@@ -83,7 +83,12 @@ fn plan_with_helm<'p>(planner: Planner<'_>, question: &'p Question, arguments: &
         prune_limit: planner.prune_limit,
         ..Planner::new(planner.folder, planner.tree)
     };
-    Ok(plan_live_objects(planner, &question.intents, &question.policy, question.encryption.as_ref())?)
+    let mut plan = plan_live_objects(planner, &question.intents, &question.policy, question.encryption.as_ref())?;
+    if let manifests::FolderVerdict::Accepted(facts) = &mut plan.outcome.folder {
+        // Values are written without a CRD, and an object that needs one is refused by name.
+        facts.unknown_kinds = 0;
+    }
+    Ok(plan)
 }
 
 /// Plans with this machine's clock and randomness. One plan serves for showing and for writing.

@@ -1,5 +1,6 @@
 //! What `plan`, `diff` and `pull` share for Helm: the flags, the program and the report.
 
+mod context;
 mod flags;
 mod report;
 

@@ -51,6 +51,9 @@ pub(crate) fn add_releases(report: &mut PlanReport, releases: Vec<HelmReport>) {
         let release = title(&one.release);
         report.refusals.extend(one.more_refusals.iter().map(|it| RefusalReport::of(it, ExplanationReport::default())));
         report.diagnostics.extend(one.notes.iter().map(|it| format!("release {release}: {it}")));
+        for edit in report.edits.iter_mut().filter(|edit| one.values.iter().any(|it| it.1.as_str() == edit.path)) {
+            super::context::hide_if_secret(&mut edit.diff);
+        }
         let values = one.values.into_iter().map(|(path, file)| ValueReport { path, file: file.to_string() });
         let effects = one.side_effects.into_iter().map(|it| SideEffectReport { kind: it.kind, name: it.name, field: it.field });
         report.helm.push(ReleaseReport {

@@ -238,7 +238,7 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
         guess.check(&live, flags)?;
     }
     let appliers = Appliers::find(&live, &planning)?;
-    planning.released = Released::read(run, releases, &mut live);
+    planning.released = Released::read(run, releases, &appliers, &mut live);
     let groups = planning.released.objects.keys().map(|it| &*it.type_id.group);
     planning.policy.defaults = run.lists.defaults(groups.collect());
     let outcome = planning.run(&mut live, &appliers)?;

@@ -118,6 +118,10 @@ impl Appliers {
             .any(|it| it.contains(id, kind))
     }
 
+    pub(super) fn applies_folder(&self, owner: &ApplierOwner) -> bool {
+        self.own.contains_key(owner)
+    }
+
     pub(super) fn names(&self) -> Vec<String> {
         self.own.keys().map(ToString::to_string).collect()
     }

@@ -54,9 +54,11 @@ pub(in crate::pull) fn of_build(run: &Run<'_>, build: &Build, folder: &Folder) -
     Ok(all)
 }
 
-fn is_carrier(id: &ResourceId, release: &Release) -> bool {
+pub(super) fn is_carrier(id: &ResourceId, release: &Release) -> bool {
     match (&*id.type_id.resource, &release.owner) {
-        ("helmreleases", Some(ApplierOwner::HelmRelease { name, .. })) => id.name.as_str() == name,
+        ("helmreleases", Some(ApplierOwner::HelmRelease { namespace, name })) => {
+            id.name.as_str() == name && id.namespace.as_ref().is_some_and(|it| ["", it.as_str()].contains(&&**namespace))
+        }
         ("applications", Some(ApplierOwner::ArgoCd { instance })) => id.name.as_str() == instance,
         _ => false,
     }

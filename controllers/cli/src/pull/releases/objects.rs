@@ -12,6 +12,7 @@ use model::fields::Ownership;
 use model::{Author, Collection, DesiredObject, FieldPath, Namespace, ResourceId, Scope, Selector};
 use serde_json::Value;
 
+use super::homes::is_carrier;
 use super::stored::Revisions;
 use super::{Releases, application};
 use crate::charts::title;
@@ -20,6 +21,7 @@ use crate::pull::Run;
 use crate::pull::builds::Document;
 use crate::pull::live::{Live, left_out};
 use crate::pull::output::listed;
+use crate::pull::sharing::Appliers;
 use crate::pull::unwanted::label;
 use crate::report::ObjectReport;
 
@@ -37,12 +39,15 @@ pub(in crate::pull) struct Released {
 
 impl Released {
     /// Lists the objects of the releases, and takes them out of `live`.
-    pub(in crate::pull) fn read(run: &Run<'_>, all: Vec<Release>, live: &mut Live) -> Self {
+    pub(in crate::pull) fn read(run: &Run<'_>, all: Vec<Release>, appliers: &Appliers, live: &mut Live) -> Self {
         let mut released = Self::default();
         for release in all {
-            let result = match run.releases {
-                Some(releases) => released.add(run, releases, &release, live),
-                None => Err("pass --helm".to_owned()),
+            let carrier = live.objects.iter().find(|it| live.documented.contains(it.id()) && is_carrier(it.id(), &release));
+            let other = carrier.and_then(|it| it.applier()).filter(|it| it.kind().is_some() && !appliers.applies_folder(it));
+            let result = match (run.releases, other) {
+                (Some(_), Some(other)) if !run.flags.ignore_appliers => Err(format!("{other} applies it from another folder; pass that folder, or --ignore-appliers")),
+                (Some(releases), _) => released.add(run, releases, &release, live),
+                (None, _) => Err("pass --helm".to_owned()),
             };
             if let Err(reason) = result {
                 released.skipped.entry(reason).or_default().insert(title(&release.name));
@@ -82,6 +87,9 @@ impl Released {
             format!("{}; {}", failure.message, failure.remedy)
         })?;
         let objects = self.list(run, release, expected, live)?;
+        if let Ok(Some(stored)) = &stored {
+            releases.settings.borrow_mut().stored_values.insert(name.clone(), stored.current.values.clone());
+        }
         let deployed = match (stored, application) {
             (Err(problem), _) => Some(Deployed::Unreadable(problem)),
             (Ok(Some(stored)), _) => Some(Deployed::Known { older: stored.other_manifests(), current: stored.current.manifest }),
@@ -97,9 +105,18 @@ impl Released {
     fn list(&mut self, run: &Run<'_>, release: &Release, expected: Vec<Value>, live: &mut Live) -> Result<Vec<DesiredObject>, String> {
         let flags = &run.flags.cluster;
         let namespace = Namespace::new(&release.name.namespace).map_err(|error| error.to_string())?;
-        let documents = expected.into_iter().filter_map(|it| Document::of(it, &run.kinds));
+        let documents = expected.into_iter().filter_map(|mut it| {
+            *it.pointer_mut("/metadata/name")? = release.live_name(&it).into();
+            Document::of(it, &run.kinds)
+        });
         let mut wanted = Vec::from_iter(documents.filter_map(|it| Some((it.id(&namespace)?, it.served))));
-        wanted.retain(|(id, _)| flags.namespace.is_none() || id.namespace == flags.namespace);
+        // As with `helm -n`, the namespace of a release stands for all its objects.
+        if flags.namespace.as_ref().is_some_and(|it| *it != namespace) {
+            wanted.retain(|(id, _)| id.namespace == flags.namespace);
+            if wanted.is_empty() {
+                return Err("-n names another namespace".to_owned());
+            }
+        }
         let scope = |id: &ResourceId| id.namespace.clone().map_or(Scope::Cluster, Scope::Namespace);
         let lists = run.lists.get(wanted.iter().map(|(id, served)| (*served, scope(id))));
         let (mut objects, mut missing) = (Vec::new(), Vec::new());

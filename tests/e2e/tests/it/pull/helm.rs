@@ -1,7 +1,5 @@
 //! Live edits of releases that Helm has installed.
 
-use std::fs;
-
 use serde_json::{Value, json};
 
 use super::{Cli, Shop, run};
@@ -44,21 +42,21 @@ impl Cli {
     }
 }
 
-fn installed() -> Shop {
+fn committed() -> Shop {
     let shop = Shop::start();
     for (path, text) in FILES {
         shop.repository.write(path, text).unwrap();
     }
     shop.commit();
     shop.cli.install_helm();
-    shop.cli.helm(UPGRADE);
     shop
 }
 
 #[test]
 fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() {
-    let shop = installed();
+    let shop = committed();
     let cli = &shop.cli;
+    cli.helm(UPGRADE);
     // An unedited release needs no Helm.
     cli.run(&format!("diff --strict {FLAGS} --helm-program absent"), 0);
 
@@ -87,9 +85,11 @@ fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() 
 
 #[test]
 fn a_release_that_is_not_compared_is_counted() {
-    let shop = installed();
+    let shop = committed();
+    let rendered = shop.cli.helm("template web ./chart -f values/prod.yaml --api-versions apps/v1/Deployment");
+    shop.admin.run_with_input(&["apply", "-n", "shop", "--validate=false", "--server-side", "--field-manager=argocd-controller", "-f", "-"], &rendered).unwrap();
     let kustomization = "helmGlobals: {chartHome: .}\nhelmCharts:\n- {name: chart, releaseName: web, namespace: shop, valuesFile: values/prod.yaml}\n";
-    fs::write(shop.repository.path("kustomization.yaml"), kustomization).unwrap();
+    shop.repository.write("kustomization.yaml", kustomization).unwrap();
     let (_, remarks) = shop.cli.run("diff", 0);
     assert!(remarks.contains("1 release was not compared"), "{remarks}");
     shop.cli.run("diff --strict", 5);
