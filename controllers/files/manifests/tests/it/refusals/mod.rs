@@ -101,6 +101,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::ClusterGenerated => Some("unwritten changes"),
         RefusalCode::NoDocument | RefusalCode::UnreadableFile => Some("owned folders"),
         RefusalCode::ParentNotMerged => Some("pull requests"),
+        RefusalCode::HelmValues => Some("Helm values"),
         RefusalCode::ControllerOwned
         | RefusalCode::Leftover
         | RefusalCode::MissingField
@@ -149,6 +150,12 @@ fn issue_tested_in(issue: IssueKind) -> Option<&'static str> {
             Some("the tests of names that change")
         }
         IssueKind::HelmChart | IssueKind::Jsonnet => Some("the tests of packages"),
+        IssueKind::HelmNoValue
+        | IssueKind::HelmSideEffects
+        | IssueKind::HelmValuesNotWritable
+        | IssueKind::HelmChartUnavailable
+        | IssueKind::HelmRenderFailed
+        | IssueKind::HelmUnsupportedEdit => Some("Helm values"),
         IssueKind::UnresolvedKrm | IssueKind::OutOfScope => Some("the offline commands"),
     }
 }
