@@ -1,7 +1,6 @@
 //! Guesses which values are behind a field.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
 use model::fields::copy_fields;
 use serde_json::{Value, json};
@@ -9,55 +8,15 @@ use serde_json::{Value, json};
 use super::change::Guess;
 use super::goal::Goal;
 use super::image::{self, Image};
-use super::path::{Path, children, differences, dotted, get, is_empty, items, join, keys};
-use super::rank::{Words, score, words};
+use super::known::Known;
+use super::path::{Path, children, differences, get, is_empty, items, join, keys};
+use super::rank::{Words, context, score, words};
 use super::render::{Random, ancestors, at};
 use super::reshape::{forms, parsed};
 use super::text::{carry, changed_lines, setting, text_of, typed_like};
-use crate::{Chart, Values};
 
 /// Guesses below this score are not worth a render.
 const MIN_SCORE: i32 = -3;
-
-/// The paths that a chart is known to have.
-pub(super) struct Known<'a> {
-    pub effective: &'a Value,
-    values: &'a Values,
-    /// The effective values, and null for what only a template mentions.
-    paths: BTreeMap<Path, &'a Value>,
-    mentioned: BTreeSet<Path>,
-}
-
-impl<'a> Known<'a> {
-    pub(super) fn new(chart: &Chart, effective: &'a Value, values: &'a Values) -> Self {
-        let mut paths = BTreeMap::new();
-        for (prefix, text) in &chart.templates {
-            for rest in text.split(".Values.").skip(1) {
-                let name = rest.split(|it: char| !it.is_alphanumeric() && !"._)".contains(it)).next().unwrap_or_default();
-                let mut path = prefix.clone();
-                for key in name.split(['.', ')']).filter(|it| !it.is_empty()) {
-                    path.push(key.to_owned());
-                    paths.insert(path.clone(), &Value::Null);
-                }
-            }
-        }
-        let mentioned = paths.keys().cloned().collect();
-        let mut pending = vec![(Path::new(), effective)];
-        while let Some((path, value)) = pending.pop() {
-            pending.extend(children(value).into_iter().map(|(step, it)| (join(&path, &step), it)));
-            paths.insert(path, value);
-        }
-        // Helm overwrites a subchart's globals with those of its parent.
-        paths.retain(|path, _| path.iter().rposition(|it| it == "global").is_none_or(|at| at == 0 || get(effective, &path[at..]).is_none()));
-        Self { effective, values, paths, mentioned }
-    }
-
-    /// Returns whether the release sets the path, as opposed to the chart.
-    pub(super) fn is_owned(&self, path: &[String]) -> bool {
-        self.values.layers.iter().any(|it| get(it, path).is_some())
-            || self.values.parameters.iter().any(|it| it.name.starts_with(&dotted(path)))
-    }
-}
 
 /// Returns the guesses for a goal, best first.
 pub(super) fn list(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value, random: &Random) -> Vec<Guess> {
@@ -100,21 +59,6 @@ pub(super) fn list(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value, random:
         }
     }
     list.ranked().into_iter().map(|it| it.1).collect()
-}
-
-/// Returns the words of the object and the field, and of the part of the values that has the object's image.
-fn context(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value) -> Words {
-    let file = goal.template.split('/').skip(1).filter(|it| *it != "templates").collect::<Vec<_>>().join(" ");
-    let field = goal.field.to_string().replace("[name=", " ");
-    let kind = &goal.key.kind;
-    let mut context = words(&format!("{kind} {} {} {file} {field}", kind.to_lowercase(), goal.key.name));
-    if let Some(image) = rendered["spec"]["template"]["spec"]["containers"][0]["image"].as_str().map(Image::parse) {
-        let maps: Vec<_> = known.paths.iter().filter(|it| it.0.last().is_some_and(|key| key == "image") && image.repository_in(it.1).is_some()).collect();
-        if let [(path, _)] = maps[..] {
-            context.extend(words(&path[..path.len() - 1].join(" ")));
-        }
-    }
-    context
 }
 
 struct Candidates<'a> {

@@ -10,6 +10,7 @@ mod effects;
 mod fidelity;
 mod goal;
 mod image;
+mod known;
 mod path;
 mod rank;
 mod reason;

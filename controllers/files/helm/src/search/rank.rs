@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::candidates::Known;
+use serde_json::Value;
+
+use super::goal::Goal;
+use super::image::Image;
+use super::known::Known;
 use super::path::{get, is_empty, keys};
 
 pub(super) type Words = BTreeSet<String>;
@@ -32,6 +36,21 @@ pub(super) fn words(name: &str) -> Words {
         Some(word.to_owned())
     };
     spaced.split(|it: char| !it.is_alphabetic()).filter_map(word).collect()
+}
+
+/// Returns the words of the object and the field, and of the part of the values that has the object's image.
+pub(super) fn context(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value) -> Words {
+    let file = goal.template.split('/').skip(1).filter(|it| *it != "templates").collect::<Vec<_>>().join(" ");
+    let field = goal.field.to_string().replace("[name=", " ");
+    let kind = &goal.key.kind;
+    let mut context = words(&format!("{kind} {} {} {file} {field}", kind.to_lowercase(), goal.key.name));
+    if let Some(image) = rendered["spec"]["template"]["spec"]["containers"][0]["image"].as_str().map(Image::parse) {
+        let maps: Vec<_> = known.paths.iter().filter(|it| it.0.last().is_some_and(|key| key == "image") && image.repository_in(it.1).is_some()).collect();
+        if let [(path, _)] = maps[..] {
+            context.extend(words(&path[..path.len() - 1].join(" ")));
+        }
+    }
+    context
 }
 
 /// Returns how likely a path is behind a field with the words of `context`.

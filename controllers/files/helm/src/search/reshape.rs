@@ -51,7 +51,8 @@ fn patch(held: &Value, old: &Value, new: &Value) -> Option<Value> {
     if old.is_array() || new.is_array() {
         return patch_list(items(held), items(old), items(new)).map(Value::Array);
     }
-    if !new.is_object() && !(new.is_null() && old.is_object() && held.is_object() && held != old) {
+    let keeps_other_keys = new.is_null() && old.is_object() && held.is_object() && held != old;
+    if !new.is_object() && !keeps_other_keys {
         return Some(match (text_of(held), text_of(old), text_of(new)) {
             (Some(text), Some(old), Some(changed)) if !text.is_empty() => carry(&text, &old, &changed).map_or_else(|| new.clone(), |it| typed_like(held, &it)),
             _ => new.clone(),

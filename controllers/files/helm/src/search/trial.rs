@@ -2,11 +2,12 @@
 
 use serde_json::Value;
 
-use super::candidates::{self, Known};
+use super::candidates;
 use super::change::{Change, Removal, delete, is_ours};
 use super::effects::{self, Effects};
 use super::fidelity::edited_list;
 use super::goal::{Goal, goals};
+use super::known::Known;
 use super::path::{Path, dotted, get, set};
 use super::reason::Reason;
 use super::render::{Random, Render, at};
