@@ -181,7 +181,10 @@ impl Types {
         if is_never_mirrored(&live.served.type_id) {
             return Given::NeverMirrored(identity(&live).ok(), live.value);
         }
-        match policy.capture.sanitize(&live, policy.sharing.is_some() || policy.edits_helm_values) {
+        match policy
+            .capture
+            .sanitize(&live, policy.sharing.is_some() || policy.edits_helm_values)
+        {
             Ok(desired) => Given::Desired(Arc::new(desired)),
             Err(left_out) => Given::LeftOut(identity(&live).ok(), live.value, left_out),
         }

@@ -72,18 +72,33 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     Ok(verdict)
 }
 
-fn plan_with_helm<'p>(planner: Planner<'_>, question: &'p Question, arguments: &Plan) -> Result<planning::Plan<'p>, Problem> {
-    let HelmSettings { planner: settings, mut runner } = arguments.helm.settings(&arguments.repository)?;
+fn plan_with_helm<'p>(
+    planner: Planner<'_>,
+    question: &'p Question,
+    arguments: &Plan,
+) -> Result<planning::Plan<'p>, Problem> {
+    let HelmSettings {
+        planner: settings,
+        mut runner,
+    } = arguments.helm.settings(&arguments.repository)?;
     runner.kube_version.clone_from(&arguments.kube_version);
     runner.api_versions.clone_from(&arguments.api_versions);
     interrupt::install()?;
     let progress = Progress::start("reading the folder".to_owned());
     let planner = Planner {
-        helm: Some(planning::Helm { program: &mut Helm::new(runner, progress.into()), settings: &settings }),
+        helm: Some(planning::Helm {
+            program: &mut Helm::new(runner, progress.into()),
+            settings: &settings,
+        }),
         prune_limit: planner.prune_limit,
         ..Planner::new(planner.folder, planner.tree)
     };
-    let mut plan = plan_live_objects(planner, &question.intents, &question.policy, question.encryption.as_ref())?;
+    let mut plan = plan_live_objects(
+        planner,
+        &question.intents,
+        &question.policy,
+        question.encryption.as_ref(),
+    )?;
     if let manifests::FolderVerdict::Accepted(facts) = &mut plan.outcome.folder {
         // Values are written without a CRD, and an object that needs one is refused by name.
         facts.unknown_kinds = 0;
@@ -108,7 +123,10 @@ pub(super) fn plan_live_objects<'p>(
         }),
         // The cast shortens the lifetime to that of `random`.
         cluster: planner.cluster.map(|it| it as _),
-        helm: planner.helm.map(|it| planning::Helm { program: it.program, settings: it.settings }),
+        helm: planner.helm.map(|it| planning::Helm {
+            program: it.program,
+            settings: it.settings,
+        }),
         ..planner
     };
     planner.plan(intents, policy).map_err(|error| match error {
@@ -333,8 +351,14 @@ fn answer(report: &PlanReport, output: PlanOutput) -> Result<(), Problem> {
 }
 
 /// Prints a report, and on standard error what Helm said about these releases.
-pub(super) fn print_json(report: &impl serde::Serialize, releases: &[ReleaseReport]) -> Result<(), Problem> {
-    releases.iter().filter_map(ReleaseReport::error_line).for_each(|it| complain(&it));
+pub(super) fn print_json(
+    report: &impl serde::Serialize,
+    releases: &[ReleaseReport],
+) -> Result<(), Problem> {
+    releases
+        .iter()
+        .filter_map(ReleaseReport::error_line)
+        .for_each(|it| complain(&it));
     print(&(serde_json::to_string_pretty(report).context("cannot print the report")? + "\n"))
 }
 
@@ -346,7 +370,11 @@ fn print_remarks(report: &PlanReport) {
     for refusal in &report.refusals {
         refusal.lines().iter().for_each(|line| complain(line));
     }
-    report.helm.iter().flat_map(ReleaseReport::lines).for_each(|it| complain(&it));
+    report
+        .helm
+        .iter()
+        .flat_map(ReleaseReport::lines)
+        .for_each(|it| complain(&it));
     for kept in &report.retained {
         complain(&kept.line());
     }

@@ -64,8 +64,12 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
                 .into(),
         );
     }
-    if !policy.edits_helm_values && (arguments.kube_version.is_some() || !arguments.api_versions.is_empty()) {
-        return Err("--kube-version and --api-versions need --helm".to_owned().into());
+    if !policy.edits_helm_values
+        && (arguments.kube_version.is_some() || !arguments.api_versions.is_empty())
+    {
+        return Err("--kube-version and --api-versions need --helm"
+            .to_owned()
+            .into());
     }
     let mut question = Question {
         intents: Vec::new(),
@@ -92,10 +96,17 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
             match question.given(object) {
                 Given::Desired(mut object) => {
                     if let Some(before) = before.get(object.id()) {
-                        object = Arc::new(match before.ownership().managers(&FieldPath::default()).is_empty() && arguments.helm.is_on() {
-                            true => as_edit_of_applied(before, &object),
-                            false => as_edit(before, &object),
-                        });
+                        object = Arc::new(
+                            match before
+                                .ownership()
+                                .managers(&FieldPath::default())
+                                .is_empty()
+                                && arguments.helm.is_on()
+                            {
+                                true => as_edit_of_applied(before, &object),
+                                false => as_edit(before, &object),
+                            },
+                        );
                     }
                     question.intents.push(Intent::Upsert(object));
                 }
@@ -140,11 +151,19 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
 fn as_edit_of_applied(before: &DesiredObject, after: &DesiredObject) -> DesiredObject {
     let [old, new] = [before, after].map(DesiredObject::value_with_withheld);
     let fields = diff_by_name(&old, &new);
-    let replaced = fields.iter().filter(|_| !after.is_sensitive()).filter_map(|field| {
-        Some(Replaced { field: field.clone(), value: Some(field.get(&old)?.clone()) })
-    });
+    let replaced = fields
+        .iter()
+        .filter(|_| !after.is_sensitive())
+        .filter_map(|field| {
+            Some(Replaced {
+                field: field.clone(),
+                value: Some(field.get(&old)?.clone()),
+            })
+        });
     let replaced = replaced.collect();
-    as_edit(before, after).restricted_to(Some(fields)).with_replaced(replaced)
+    as_edit(before, after)
+        .restricted_to(Some(fields))
+        .with_replaced(replaced)
 }
 
 fn applier(arguments: &Plan) -> Result<Option<Applier>, String> {
@@ -178,12 +197,17 @@ impl Question {
             return self.types.given(object, &self.policy);
         }
         let ownership = Ownership::of(&object);
-        let ownership = if has_helm { ownership.with_helm() } else { ownership };
+        let ownership = if has_helm {
+            ownership.with_helm()
+        } else {
+            ownership
+        };
         match self.types.given(object, &self.policy) {
             Given::Desired(object) => {
-                let is_other = is_shared && object
-                    .applier()
-                    .is_some_and(|mark| self.applier.as_ref().is_none_or(|it| !it.owns(mark)));
+                let is_other = is_shared
+                    && object
+                        .applier()
+                        .is_some_and(|mark| self.applier.as_ref().is_none_or(|it| !it.owns(mark)));
                 let object = Arc::unwrap_or_clone(object).with_ownership(&ownership);
                 Given::Desired(Arc::new(if is_other {
                     object.of_other_applier()

@@ -13,7 +13,11 @@ use crate::{unavailable, unreadable};
 type Pull<'a> = dyn Fn(&str, &str, Option<&str>) -> Result<Vec<u8>, Failure> + 'a;
 
 /// Reads a chart with all its dependencies.
-pub(crate) fn complete(location: &Location<'_>, pull: &Pull<'_>, depth: usize) -> Result<ChartFiles, Failure> {
+pub(crate) fn complete(
+    location: &Location<'_>,
+    pull: &Pull<'_>,
+    depth: usize,
+) -> Result<ChartFiles, Failure> {
     let failed = |error| unreadable(&location.name(), &error);
     check_limits(0, depth).map_err(failed)?;
     let mut chart = location.read().map_err(failed)?;
@@ -24,12 +28,17 @@ pub(crate) fn complete(location: &Location<'_>, pull: &Pull<'_>, depth: usize) -
             continue;
         }
         let Some(repository) = repository else {
-            return Err(unavailable(format!("the chart {} lacks its dependency {name}, which has no repository", location.name())));
+            return Err(unavailable(format!(
+                "the chart {} lacks its dependency {name}, which has no repository",
+                location.name()
+            )));
         };
         let place = format!("charts/{name}-{index}");
         if let Some(relative) = repository.strip_prefix("file://") {
             for (path, bytes) in complete(&location.join(relative), pull, depth + 1)?.iter() {
-                chart.add(&format!("{place}/{path}"), bytes).map_err(failed)?;
+                chart
+                    .add(&format!("{place}/{path}"), bytes)
+                    .map_err(failed)?;
             }
         } else {
             let archive = pull(&repository, &name, version.as_deref()).map_err(|mut failure| {
@@ -38,7 +47,9 @@ pub(crate) fn complete(location: &Location<'_>, pull: &Pull<'_>, depth: usize) -
                 }
                 failure
             })?;
-            chart.add(&format!("{place}.tgz"), &archive[..]).map_err(failed)?;
+            chart
+                .add(&format!("{place}.tgz"), &archive[..])
+                .map_err(failed)?;
         }
     }
     Ok(chart)
@@ -46,27 +57,45 @@ pub(crate) fn complete(location: &Location<'_>, pull: &Pull<'_>, depth: usize) -
 
 /// Returns the dependencies in the chart's `yaml` or `lock` file.
 pub(crate) fn listed(chart: &ChartFiles, extension: &str) -> Vec<Value> {
-    let list = |stem| chart.document(&format!("{stem}.{extension}"))["dependencies"].as_array().cloned();
-    list("requirements").or_else(|| list("Chart")).unwrap_or_default()
+    let list = |stem| {
+        chart.document(&format!("{stem}.{extension}"))["dependencies"]
+            .as_array()
+            .cloned()
+    };
+    list("requirements")
+        .or_else(|| list("Chart"))
+        .unwrap_or_default()
 }
 
 /// Returns the name, repository and version of each dependency. The lock file resolves ranges.
 fn wanted(chart: &ChartFiles) -> BTreeSet<(String, Option<String>, Option<String>)> {
     let mut locks = listed(chart, "lock");
     let resolve = |declared: Value| {
-        let lock = locks.iter().position(|lock| lock["name"] == declared["name"]);
+        let lock = locks
+            .iter()
+            .position(|lock| lock["name"] == declared["name"]);
         let locked = lock.and_then(|index| text(&locks.remove(index)["version"]));
         let version = match text(&declared["version"]) {
             Some(exact) if is_exact(&exact) => Some(exact),
             range => locked.or(range),
         };
-        Some((text(&declared["name"])?, text(&declared["repository"]), version))
+        Some((
+            text(&declared["name"])?,
+            text(&declared["repository"]),
+            version,
+        ))
     };
-    listed(chart, "yaml").into_iter().filter_map(resolve).collect()
+    listed(chart, "yaml")
+        .into_iter()
+        .filter_map(resolve)
+        .collect()
 }
 
 fn is_exact(version: &str) -> bool {
-    let numbers = version.trim_start_matches('v').splitn(4, ['.', '-', '+']).take(3);
+    let numbers = version
+        .trim_start_matches('v')
+        .splitn(4, ['.', '-', '+'])
+        .take(3);
     numbers.filter(|it| it.parse::<u64>().is_ok()).count() == 3 && !version.contains(' ')
 }
 
@@ -80,15 +109,24 @@ mod tests {
         let chart = format!("dependencies: [{dependency}]");
         let files = [
             ("web/Chart.yaml", chart.as_str()),
-            ("web/Chart.lock", "dependencies: [{name: db, version: 1.2.3}]"),
+            (
+                "web/Chart.lock",
+                "dependencies: [{name: db, version: 1.2.3}]",
+            ),
             ("web/charts/vendored/Chart.yaml", "name: vendored"),
             ("db/Chart.yaml", "name: db"),
         ];
-        let files: FilesInMemory = files.into_iter().map(|(path, text)| (RepoPath::new(path).unwrap(), text.as_bytes())).collect();
+        let files: FilesInMemory = files
+            .into_iter()
+            .map(|(path, text)| (RepoPath::new(path).unwrap(), text.as_bytes()))
+            .collect();
         let location = Location::Tree(files.tree(), "web".into());
-        let chart = complete(&location, &|_, _, version| Ok(version.unwrap().into()), 0).map_err(|it| it.message)?;
+        let chart = complete(&location, &|_, _, version| Ok(version.unwrap().into()), 0)
+            .map_err(|it| it.message)?;
         let added = chart.iter().filter(|(path, _)| path.contains("-0"));
-        Ok(added.map(|(_, bytes)| String::from_utf8_lossy(bytes)).collect())
+        Ok(added
+            .map(|(_, bytes)| String::from_utf8_lossy(bytes))
+            .collect())
     }
 
     #[test]
@@ -106,7 +144,8 @@ mod tests {
     #[test]
     fn a_local_dependency_neither_leaves_the_repository_nor_loops() {
         for (path, expected) in [("../../db", "outside the repository"), (".", "levels deep")] {
-            let error = completed(&format!("{{name: db, repository: 'file://{path}'}}")).unwrap_err();
+            let error =
+                completed(&format!("{{name: db, repository: 'file://{path}'}}")).unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
     }

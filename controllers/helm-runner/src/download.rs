@@ -30,7 +30,8 @@ impl Remote<'_> {
             })
         };
         let mut pull = helm.command()?;
-        pull.args(["pull", "--destination"]).arg(destination.path(""));
+        pull.args(["pull", "--destination"])
+            .arg(destination.path(""));
         pull.env("HELM_CONTENT_CACHE", cache.path("content"));
         let alias = self.alias(helm);
         if let Some(alias) = &alias {
@@ -49,15 +50,21 @@ impl Remote<'_> {
 
     /// Returns the name from `helm repo add`. Helm uses a repository's login only under that name.
     fn alias(&self, helm: &Helm) -> Option<String> {
-        if let Some(alias) = ["@", "alias:"].iter().find_map(|it| self.repository.strip_prefix(it)) {
+        if let Some(alias) = ["@", "alias:"]
+            .iter()
+            .find_map(|it| self.repository.strip_prefix(it))
+        {
             return Some(alias.to_owned());
         }
         let mut list = helm.command().ok()?;
         list.args(["repo", "list", "--output=json"]);
         let listed = process::run(list, String::new(), &process::DOWNLOAD).ok()?;
         let listed: Vec<Value> = serde_json::from_str(&listed).ok()?;
-        let is_ours = |url: &str| url.trim_end_matches('/') == self.repository.trim_end_matches('/');
-        let entry = listed.iter().find(|it| it["url"].as_str().is_some_and(is_ours))?;
+        let is_ours =
+            |url: &str| url.trim_end_matches('/') == self.repository.trim_end_matches('/');
+        let entry = listed
+            .iter()
+            .find(|it| it["url"].as_str().is_some_and(is_ours))?;
         entry["name"].as_str().map(str::to_owned)
     }
 
@@ -83,7 +90,10 @@ impl Remote<'_> {
     }
 
     fn redact(&self, text: &str) -> String {
-        let address = self.repository.split_once("://").map_or(self.repository, |it| it.1);
+        let address = self
+            .repository
+            .split_once("://")
+            .map_or(self.repository, |it| it.1);
         let login = address.rsplit_once('@').map(|it| it.0);
         let query = address.split_once('?').map(|it| it.1);
         let secrets = login.into_iter().chain(query).filter(|it| !it.is_empty());
@@ -94,14 +104,23 @@ impl Remote<'_> {
 impl fmt::Display for Remote<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let version = self.version.map(|it| format!(" {it}")).unwrap_or_default();
-        write!(f, "the chart {}{version} from {}", self.name, self.redact(self.repository))
+        write!(
+            f,
+            "the chart {}{version} from {}",
+            self.name,
+            self.redact(self.repository)
+        )
     }
 }
 
 fn only_file(directory: &Scratch) -> io::Result<Vec<u8>> {
-    let entry = fs::read_dir(directory.path(""))?.next().ok_or(io::ErrorKind::NotFound)??;
+    let entry = fs::read_dir(directory.path(""))?
+        .next()
+        .ok_or(io::ErrorKind::NotFound)??;
     let mut bytes = Vec::new();
-    File::open(entry.path())?.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    File::open(entry.path())?
+        .take(MAX_BYTES + 1)
+        .read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
@@ -112,18 +131,49 @@ mod tests {
     #[test]
     fn each_kind_of_source_has_its_arguments() {
         for (repository, version, alias, expected) in [
-            ("https://a.example/", Some("1.x"), None, "--repo=https://a.example --version=1.x -- web"),
+            (
+                "https://a.example/",
+                Some("1.x"),
+                None,
+                "--repo=https://a.example --version=1.x -- web",
+            ),
             ("https://a.example", None, Some("ours"), "-- ours/web"),
-            ("a.example/charts", None, None, "-- oci://a.example/charts/web"),
-            ("oci://a.example", Some("sha256:12"), None, "-- oci://a.example/web@sha256:12"),
+            (
+                "a.example/charts",
+                None,
+                None,
+                "-- oci://a.example/charts/web",
+            ),
+            (
+                "oci://a.example",
+                Some("sha256:12"),
+                None,
+                "-- oci://a.example/web@sha256:12",
+            ),
         ] {
-            assert_eq!(Remote { repository, name: "web", version }.arguments(alias).join(" "), expected);
+            assert_eq!(
+                Remote {
+                    repository,
+                    name: "web",
+                    version
+                }
+                .arguments(alias)
+                .join(" "),
+                expected
+            );
         }
     }
 
     #[test]
     fn credentials_in_a_url_are_not_shown() {
-        let remote = Remote { repository: "https://me:secret@a.example?token=1", name: "web", version: None };
-        assert_eq!(remote.to_string(), "the chart web from https://***@a.example?***");
+        let remote = Remote {
+            repository: "https://me:secret@a.example?token=1",
+            name: "web",
+            version: None,
+        };
+        assert_eq!(
+            remote.to_string(),
+            "the chart web from https://***@a.example?***"
+        );
     }
 }

@@ -24,21 +24,31 @@ pub(crate) struct ChartFiles {
 /// A chart that needs no download.
 pub(crate) enum Location<'a> {
     /// A directory or archive, which must be below `root`.
-    Disk { path: PathBuf, root: Option<&'a Path> },
+    Disk {
+        path: PathBuf,
+        root: Option<&'a Path>,
+    },
     Tree(FileTree<'a>, String),
 }
 
 impl Location<'_> {
     pub(crate) fn name(&self) -> String {
         match self {
-            Self::Disk { path, root } => root.and_then(|root| path.strip_prefix(root).ok()).unwrap_or(path).display().to_string(),
+            Self::Disk { path, root } => root
+                .and_then(|root| path.strip_prefix(root).ok())
+                .unwrap_or(path)
+                .display()
+                .to_string(),
             Self::Tree(_, path) => path.clone(),
         }
     }
 
     pub(crate) fn join(&self, relative: &str) -> Self {
         match self {
-            Self::Disk { path, root } => Self::Disk { path: path.join(relative), root: *root },
+            Self::Disk { path, root } => Self::Disk {
+                path: path.join(relative),
+                root: *root,
+            },
             Self::Tree(tree, path) => Self::Tree(*tree, format!("{path}/{relative}")),
         }
     }
@@ -48,7 +58,9 @@ impl Location<'_> {
         match self {
             Self::Disk { path, root } => {
                 let path = path.canonicalize()?;
-                if let Some(root) = root && !path.starts_with(root.canonicalize()?) {
+                if let Some(root) = root
+                    && !path.starts_with(root.canonicalize()?)
+                {
                     return Err(outside());
                 }
                 if path.is_file() {
@@ -89,19 +101,30 @@ impl ChartFiles {
     }
 
     pub(crate) fn add(&mut self, path: &str, content: impl Read) -> io::Result<()> {
-        let is_name = |part| matches!(Path::new(part).components().collect::<Vec<_>>()[..], [Component::Normal(_)]);
+        let is_name = |part| {
+            matches!(
+                Path::new(part).components().collect::<Vec<_>>()[..],
+                [Component::Normal(_)]
+            )
+        };
         if !path.split('/').all(is_name) {
-            return Err(io::Error::other(format!("{path:?} is not a path inside the chart")));
+            return Err(io::Error::other(format!(
+                "{path:?} is not a path inside the chart"
+            )));
         }
         let mut bytes = Vec::new();
-        content.take(MAX_BYTES.saturating_sub(self.size)).read_to_end(&mut bytes)?;
+        content
+            .take(MAX_BYTES.saturating_sub(self.size))
+            .read_to_end(&mut bytes)?;
         self.size += bytes.len() as u64 + FILE_OVERHEAD;
         self.files.insert(path.to_owned(), bytes);
         check_limits(self.size, 0)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &[u8])> {
-        self.files.iter().map(|(path, bytes)| (&path[..], &bytes[..]))
+        self.files
+            .iter()
+            .map(|(path, bytes)| (&path[..], &bytes[..]))
     }
 
     pub(crate) fn get(&self, path: &str) -> Option<&[u8]> {
@@ -119,7 +142,9 @@ impl ChartFiles {
     /// Reads the charts directly in `charts/`, one at a time.
     pub(crate) fn subcharts(&self) -> impl Iterator<Item = io::Result<Self>> {
         self.iter().filter_map(|(path, bytes)| {
-            let below = path.strip_prefix("charts/").filter(|it| !it.starts_with(['_', '.']))?;
+            let below = path
+                .strip_prefix("charts/")
+                .filter(|it| !it.starts_with(['_', '.']))?;
             match below.split_once('/') {
                 None if below.ends_with(".tgz") => Some(Self::unpack(bytes)),
                 Some((name, "Chart.yaml")) => Some(self.below(&format!("charts/{name}/"))),
@@ -168,7 +193,9 @@ impl ChartFiles {
             };
             match tree.contents.read(content).map_err(io::Error::other)? {
                 Content::Bytes(bytes) => self.add(path.as_str(), &bytes[..])?,
-                Content::TooLarge { .. } => return Err(io::Error::other(format!("{path} is too large"))),
+                Content::TooLarge { .. } => {
+                    return Err(io::Error::other(format!("{path} is too large")));
+                }
             }
         }
         Ok(())
@@ -177,10 +204,15 @@ impl ChartFiles {
 
 pub(crate) fn check_limits(size: u64, depth: usize) -> io::Result<()> {
     if size > MAX_BYTES {
-        return Err(io::Error::other(format!("it is larger than {} MiB", MAX_BYTES >> 20)));
+        return Err(io::Error::other(format!(
+            "it is larger than {} MiB",
+            MAX_BYTES >> 20
+        )));
     }
     if depth > MAX_DEPTH {
-        return Err(io::Error::other(format!("its dependencies are more than {MAX_DEPTH} levels deep")));
+        return Err(io::Error::other(format!(
+            "its dependencies are more than {MAX_DEPTH} levels deep"
+        )));
     }
     Ok(())
 }
@@ -188,7 +220,11 @@ pub(crate) fn check_limits(size: u64, depth: usize) -> io::Result<()> {
 /// Reads a YAML map. Anything else gives null, and is left for Helm to report.
 fn document(bytes: &[u8]) -> Value {
     let documents = yaml::values(&String::from_utf8_lossy(&yaml::encoding::as_utf8(bytes)));
-    documents.into_iter().flatten().find(Value::is_object).unwrap_or_default()
+    documents
+        .into_iter()
+        .flatten()
+        .find(Value::is_object)
+        .unwrap_or_default()
 }
 
 /// Reads a name or version, which may be an unquoted number.
@@ -252,14 +288,19 @@ pub(crate) mod tests {
             (EntryType::Regular, "web//a", "not a path inside"),
             (EntryType::Regular, "web/a", "no Chart.yaml"),
         ] {
-            let error = ChartFiles::unpack(&archive(kind, &[(path, b"")])[..]).err().unwrap();
+            let error = ChartFiles::unpack(&archive(kind, &[(path, b"")])[..])
+                .err()
+                .unwrap();
             assert!(error.to_string().contains(expected), "{path}: {error}");
         }
     }
 
     #[test]
     fn reading_stops_at_the_size_limit() {
-        let mut chart = ChartFiles { size: MAX_BYTES - 4096, ..ChartFiles::default() };
+        let mut chart = ChartFiles {
+            size: MAX_BYTES - 4096,
+            ..ChartFiles::default()
+        };
         let error = chart.add("endless", io::repeat(0)).unwrap_err();
         assert_eq!(error.to_string(), "it is larger than 100 MiB");
     }

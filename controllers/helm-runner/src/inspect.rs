@@ -9,7 +9,14 @@ use crate::dependencies;
 use crate::files::{ChartFiles, check_limits, text};
 
 /// The meta-schemas that are built into Helm.
-const DRAFTS: [&str; 6] = ["", "draft-04/", "draft-06/", "draft-07/", "draft/2019-09/", "draft/2020-12/"];
+const DRAFTS: [&str; 6] = [
+    "",
+    "draft-04/",
+    "draft-06/",
+    "draft-07/",
+    "draft/2019-09/",
+    "draft/2020-12/",
+];
 
 #[derive(Default)]
 pub(crate) struct Inspection {
@@ -20,7 +27,11 @@ pub(crate) struct Inspection {
 
 pub(crate) fn inspect(files: &ChartFiles) -> io::Result<Inspection> {
     let mut found = Inspection::default();
-    found.chart.digest = crate::digest(files.iter().flat_map(|(path, bytes)| [path.as_bytes(), bytes]));
+    found.chart.digest = crate::digest(
+        files
+            .iter()
+            .flat_map(|(path, bytes)| [path.as_bytes(), bytes]),
+    );
     found.chart.name = files.name();
     found.chart.version = text(&files.document("Chart.yaml")["version"]).unwrap_or_default();
     found.visit(files, &[], 0)?;
@@ -31,10 +42,19 @@ impl Inspection {
     fn visit(&mut self, files: &ChartFiles, keys: &[String], depth: usize) -> io::Result<()> {
         self.size += files.size;
         check_limits(self.size, depth)?;
-        for (_, bytes) in files.iter().filter(|(path, _)| path.starts_with("templates/")) {
-            self.chart.templates.push((keys.to_vec(), String::from_utf8_lossy(bytes).into_owned()));
+        for (_, bytes) in files
+            .iter()
+            .filter(|(path, _)| path.starts_with("templates/"))
+        {
+            self.chart
+                .templates
+                .push((keys.to_vec(), String::from_utf8_lossy(bytes).into_owned()));
         }
-        if !self.skips_schemas && !files.get("values.schema.json").is_none_or(is_self_contained) {
+        if !self.skips_schemas
+            && !files
+                .get("values.schema.json")
+                .is_none_or(is_self_contained)
+        {
             self.skips_schemas = true;
             self.chart.notes.push(format!(
                 "schema validation is skipped, because values.schema.json of the chart {} may refer to other files or URLs",
@@ -51,7 +71,9 @@ impl Inspection {
             }
             let name = subchart.name();
             let uses = declared.iter().filter(|it| it["name"] == name);
-            let mut aliases: Vec<_> = uses.map(|it| text(&it["alias"]).unwrap_or_else(|| name.clone())).collect();
+            let mut aliases: Vec<_> = uses
+                .map(|it| text(&it["alias"]).unwrap_or_else(|| name.clone()))
+                .collect();
             if aliases.is_empty() {
                 aliases.push(name);
             }
@@ -71,13 +93,21 @@ fn is_self_contained(schema: &[u8]) -> bool {
 fn points_outside(schema: &Value) -> bool {
     match schema {
         Value::Array(items) => items.iter().any(points_outside),
-        Value::Object(entries) => entries.iter().any(|(key, value)| match (key.as_str(), value.as_str()) {
-            ("$ref" | "$dynamicRef" | "$recursiveRef", Some(url)) => !url.starts_with('#') && !is_draft(url),
-            ("$schema", Some(url)) => !is_draft(url),
-            // Such an id makes local references resolve in another document.
-            ("$id" | "id", Some(url)) => url.split_once('#').is_some_and(|(base, part)| !base.is_empty() && !part.is_empty()),
-            _ => points_outside(value),
-        }),
+        Value::Object(entries) => {
+            entries
+                .iter()
+                .any(|(key, value)| match (key.as_str(), value.as_str()) {
+                    ("$ref" | "$dynamicRef" | "$recursiveRef", Some(url)) => {
+                        !url.starts_with('#') && !is_draft(url)
+                    }
+                    ("$schema", Some(url)) => !is_draft(url),
+                    // Such an id makes local references resolve in another document.
+                    ("$id" | "id", Some(url)) => url
+                        .split_once('#')
+                        .is_some_and(|(base, part)| !base.is_empty() && !part.is_empty()),
+                    _ => points_outside(value),
+                })
+        }
         _ => false,
     }
 }
@@ -85,7 +115,8 @@ fn points_outside(schema: &Value) -> bool {
 fn is_draft(url: &str) -> bool {
     let hosts = ["http://json-schema.org/", "https://json-schema.org/"];
     let path = hosts.iter().find_map(|host| url.strip_prefix(host));
-    path.and_then(|it| it.trim_end_matches('#').strip_suffix("schema")).is_some_and(|it| DRAFTS.contains(&it))
+    path.and_then(|it| it.trim_end_matches('#').strip_suffix("schema"))
+        .is_some_and(|it| DRAFTS.contains(&it))
 }
 
 #[cfg(test)]
@@ -96,7 +127,10 @@ mod tests {
     #[test]
     fn only_local_references_and_standard_drafts_are_evaluated() {
         for (schema, expected) in [
-            (r##"{"$schema": "http://json-schema.org/draft-07/schema#", "$ref": "#/a"}"##, true),
+            (
+                r##"{"$schema": "http://json-schema.org/draft-07/schema#", "$ref": "#/a"}"##,
+                true,
+            ),
             (r#"{"properties": {"$ref": {"type": "string"}}}"#, true),
             (r#"{"$schema": "https://a.example/schema"}"#, false),
             (r#"{"allOf": [{"\u0024ref": "other.json"}]}"#, false),
@@ -108,16 +142,29 @@ mod tests {
 
     #[test]
     fn a_packed_subchart_is_inspected_under_each_alias() {
-        let packed = archive(tar::EntryType::Regular, &[
-            ("db/Chart.yaml", b"name: db"),
-            ("db/templates/a.yaml", b""),
-            ("db/values.schema.json", br#"{"$ref": "other.json"}"#),
-        ]);
+        let packed = archive(
+            tar::EntryType::Regular,
+            &[
+                ("db/Chart.yaml", b"name: db"),
+                ("db/templates/a.yaml", b""),
+                ("db/values.schema.json", br#"{"$ref": "other.json"}"#),
+            ],
+        );
         let mut files = ChartFiles::default();
-        files.add("Chart.yaml", &b"dependencies: [{name: db}, {name: db, alias: cache}]"[..]).unwrap();
+        files
+            .add(
+                "Chart.yaml",
+                &b"dependencies: [{name: db}, {name: db, alias: cache}]"[..],
+            )
+            .unwrap();
         files.add("charts/db.tgz", &packed[..]).unwrap();
         let found = inspect(&files).unwrap();
-        let keys: Vec<_> = found.chart.templates.iter().map(|(keys, _)| keys.join(".")).collect();
+        let keys: Vec<_> = found
+            .chart
+            .templates
+            .iter()
+            .map(|(keys, _)| keys.join("."))
+            .collect();
         assert_eq!(keys, ["db", "cache"]);
         assert!(found.skips_schemas);
     }

@@ -87,28 +87,52 @@ impl Runner {
 
     fn read(&self, origin: &Origin, tree: FileTree<'_>) -> Result<ChartFiles, Failure> {
         let pull = |repository: &str, name: &str, version: Option<&str>| {
-            let remote = download::Remote { repository, name, version };
+            let remote = download::Remote {
+                repository,
+                name,
+                version,
+            };
             if !self.settings.may_download {
-                return Err(unavailable(format!("{remote} is needed, and this command downloads nothing")));
+                return Err(unavailable(format!(
+                    "{remote} is needed, and this command downloads nothing"
+                )));
             }
             remote.pull(&self.helm)
         };
         let location = match origin {
-            Origin::Named(path) => Location::Disk { path: path.clone(), root: None },
-            Origin::Carrier(ChartSource::Git(folder) | ChartSource::GitTemplates(folder)) => match &self.settings.working_copy {
-                Some(root) => Location::Disk { path: root.join(folder.as_str()), root: Some(root) },
-                None => Location::Tree(tree, folder.as_str().to_owned()),
+            Origin::Named(path) => Location::Disk {
+                path: path.clone(),
+                root: None,
             },
-            Origin::Carrier(ChartSource::Remote { repository, name, version }) => {
+            Origin::Carrier(ChartSource::Git(folder) | ChartSource::GitTemplates(folder)) => {
+                match &self.settings.working_copy {
+                    Some(root) => Location::Disk {
+                        path: root.join(folder.as_str()),
+                        root: Some(root),
+                    },
+                    None => Location::Tree(tree, folder.as_str().to_owned()),
+                }
+            }
+            Origin::Carrier(ChartSource::Remote {
+                repository,
+                name,
+                version,
+            }) => {
                 let archive = pull(repository, name, version.as_deref())?;
                 return ChartFiles::unpack(&archive[..]).map_err(|error| unreadable(name, &error));
             }
-            Origin::Carrier(ChartSource::Unknown(reason)) => return Err(unavailable(reason.clone())),
+            Origin::Carrier(ChartSource::Unknown(reason)) => {
+                return Err(unavailable(reason.clone()));
+            }
         };
         dependencies::complete(&location, &pull, 0)
     }
 
-    fn prepare(&mut self, mut files: ChartFiles, lacks_defaults: bool) -> Result<Arc<Chart>, Failure> {
+    fn prepare(
+        &mut self,
+        mut files: ChartFiles,
+        lacks_defaults: bool,
+    ) -> Result<Arc<Chart>, Failure> {
         if lacks_defaults {
             let replaced = files.add("values.yaml", &b"# Replaced by the lowest layer.\n"[..]);
             replaced.map_err(|error| unreadable(&files.name(), &error))?;
@@ -129,7 +153,12 @@ impl Runner {
         Ok(Arc::new(found.chart))
     }
 
-    fn template(&self, copy: &ChartCopy, request: &RenderRequest<'_>, values: &Value) -> Result<String, Failure> {
+    fn template(
+        &self,
+        copy: &ChartCopy,
+        request: &RenderRequest<'_>,
+        values: &Value,
+    ) -> Result<String, Failure> {
         let mut command = self.helm.command()?;
         // The rest of the environment stays, for version managers. Templates cannot read it.
         for (name, _) in env::vars_os() {
@@ -137,20 +166,36 @@ impl Runner {
                 command.env_remove(name);
             }
         }
-        for name in ["KUBECONFIG", "HELM_CONFIG_HOME", "HELM_CACHE_HOME", "HELM_DATA_HOME"] {
+        for name in [
+            "KUBECONFIG",
+            "HELM_CONFIG_HOME",
+            "HELM_CACHE_HOME",
+            "HELM_DATA_HOME",
+        ] {
             command.env(name, copy.directory.path(name));
         }
         command
             .args(["template", "--skip-tests", "--include-crds", "--values=-"])
             .arg(format!("--namespace={}", request.release.namespace))
             .args(copy.skips_schemas.then_some("--skip-schema-validation"))
-            .args(self.settings.kube_version.iter().map(|it| format!("--kube-version={it}")))
-            .args(self.settings.api_versions.chunks(100).map(|it| format!("--api-versions={}", it.join(","))))
+            .args(
+                self.settings
+                    .kube_version
+                    .iter()
+                    .map(|it| format!("--kube-version={it}")),
+            )
+            .args(
+                self.settings
+                    .api_versions
+                    .chunks(100)
+                    .map(|it| format!("--api-versions={}", it.join(","))),
+            )
             .args(request.values.parameters.iter().map(input::argument))
             .args(["--", &request.release.name])
             .arg(copy.directory.path("chart"));
         if request.prints_values {
-            copy.directory.write(VALUES_TEMPLATE, b"effectiveValues: {{ toJson .Values }}\n")?;
+            copy.directory
+                .write(VALUES_TEMPLATE, b"effectiveValues: {{ toJson .Values }}\n")?;
         }
         let output = process::run(command, input::text(values), &process::RENDER);
         if request.prints_values {
@@ -161,9 +206,20 @@ impl Runner {
 }
 
 impl Program for Runner {
-    fn load(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
-        let names = [&format!("{}/{}", release.namespace, release.name), &release.name];
-        let origin = match names.into_iter().find_map(|name| self.settings.charts.get(name)) {
+    fn load(
+        &mut self,
+        release: &ReleaseName,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
+        let names = [
+            &format!("{}/{}", release.namespace, release.name),
+            &release.name,
+        ];
+        let origin = match names
+            .into_iter()
+            .find_map(|name| self.settings.charts.get(name))
+        {
             Some(path) => Origin::Named(path.clone()),
             None => Origin::Carrier(source.clone()),
         };
@@ -172,26 +228,48 @@ impl Program for Runner {
         if let Some(known) = self.loaded.get(&key) {
             return known.clone();
         }
-        let chart = self.read(&key.0, tree).and_then(|files| self.prepare(files, lacks_defaults));
+        let chart = self
+            .read(&key.0, tree)
+            .and_then(|files| self.prepare(files, lacks_defaults));
         self.loaded.insert(key, chart.clone());
         chart
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
         let Some(copy) = self.copies.get(&chart.digest) else {
-            return Err(unavailable(format!("the chart {} is not loaded", chart.name)));
+            return Err(unavailable(format!(
+                "the chart {} is not loaded",
+                chart.name
+            )));
         };
-        let values = if copy.lacks_defaults { input::over_defaults(chart, request.values) } else { request.values.merged() };
-        let parameters: Vec<_> = request.values.parameters.iter().map(input::argument).collect();
-        let inputs = format!("{} {:?} {parameters:?} {values}", chart.digest, request.release);
+        let values = if copy.lacks_defaults {
+            input::over_defaults(chart, request.values)
+        } else {
+            request.values.merged()
+        };
+        let parameters: Vec<_> = request
+            .values
+            .parameters
+            .iter()
+            .map(input::argument)
+            .collect();
+        let inputs = format!(
+            "{} {:?} {parameters:?} {values}",
+            chart.digest, request.release
+        );
         let key = digest([inputs.as_bytes()]);
         if let Some(known) = self.renders.get(&key).filter(|_| !request.prints_values) {
             return Ok(known.clone());
         }
-        let output = self.template(copy, request, &values).map_err(|failure| Failure {
-            message: format!("cannot render the chart {}: {}", chart.name, failure.message),
-            ..failure
-        })?;
+        let output = self
+            .template(copy, request, &values)
+            .map_err(|failure| Failure {
+                message: format!(
+                    "cannot render the chart {}: {}",
+                    chart.name, failure.message
+                ),
+                ..failure
+            })?;
         if self.renders.values().map(String::len).sum::<usize>() > CACHE_BYTES {
             self.renders.clear();
         }
@@ -208,7 +286,10 @@ fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
         hash.update(part.len().to_be_bytes());
         hash.update(part);
     }
-    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hash.finalize()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 fn unavailable(message: String) -> Failure {
@@ -225,5 +306,10 @@ fn unreadable(chart: &str, error: &io::Error) -> Failure {
 }
 
 fn render_failed(message: String, remedy: &str) -> Failure {
-    Failure { issue: IssueKind::HelmRenderFailed, message, remedy: remedy.to_owned(), output: None }
+    Failure {
+        issue: IssueKind::HelmRenderFailed,
+        message,
+        remedy: remedy.to_owned(),
+        output: None,
+    }
 }

@@ -12,9 +12,17 @@ use helm::Failure;
 
 use crate::render_failed;
 
-pub(crate) const RENDER: Limits = Limits { seconds: 30, output_mib: 32, memory_mib: 1024 };
+pub(crate) const RENDER: Limits = Limits {
+    seconds: 30,
+    output_mib: 32,
+    memory_mib: 1024,
+};
 /// The index of a large repository takes much memory.
-pub(crate) const DOWNLOAD: Limits = Limits { seconds: 120, output_mib: 32, memory_mib: 4096 };
+pub(crate) const DOWNLOAD: Limits = Limits {
+    seconds: 120,
+    output_mib: 32,
+    memory_mib: 4096,
+};
 const INSTALL: &str = "install Helm 3.16 or newer, or name it with --helm-program";
 const CHECK: &str = "check the chart and its values with `helm template`";
 
@@ -32,7 +40,10 @@ pub(crate) struct Helm {
 
 impl Helm {
     pub(crate) fn new(program: Option<PathBuf>) -> Self {
-        Self { program: program.unwrap_or_else(|| "helm".into()), checked: OnceLock::new() }
+        Self {
+            program: program.unwrap_or_else(|| "helm".into()),
+            checked: OnceLock::new(),
+        }
     }
 
     pub(crate) fn command(&self) -> Result<Command, Failure> {
@@ -49,15 +60,24 @@ impl Helm {
             Err(failure) if failure.output.is_none() => return Err(failure),
             Ok(None) | Err(_) => "prints no version of Helm".to_owned(),
         };
-        Err(render_failed(format!("{} {problem}", self.program.display()), INSTALL))
+        Err(render_failed(
+            format!("{} {problem}", self.program.display()),
+            INSTALL,
+        ))
     }
 }
 
 /// Returns the standard output. A failure has an `output` only if the program ended by itself.
 pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Result<String, Failure> {
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = command.spawn().map_err(|error| {
-        render_failed(format!("cannot run {}: {error}", command.get_program().display()), INSTALL)
+        render_failed(
+            format!("cannot run {}: {error}", command.get_program().display()),
+            INSTALL,
+        )
     })?;
     if let Some(mut pipe) = child.stdin.take() {
         // If Helm stops reading, its exit status says why.
@@ -70,21 +90,35 @@ pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Resul
 }
 
 fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Failure>> {
-    let readers = [read(child.stdout.take(), limits.output_mib), read(child.stderr.take(), limits.output_mib)];
+    let readers = [
+        read(child.stdout.take(), limits.output_mib),
+        read(child.stderr.take(), limits.output_mib),
+    ];
     let started = Instant::now();
     let status = loop {
-        if readers.iter().all(JoinHandle::is_finished) && let Some(status) = child.try_wait()? {
+        if readers.iter().all(JoinHandle::is_finished)
+            && let Some(status) = child.try_wait()?
+        {
             break status;
         }
         if started.elapsed().as_secs() >= limits.seconds {
-            return Err(io::Error::other(format!("it ran for more than {} seconds", limits.seconds)));
+            return Err(io::Error::other(format!(
+                "it ran for more than {} seconds",
+                limits.seconds
+            )));
         }
         if resident_kib(child).is_some_and(|kib| kib > limits.memory_mib << 10) {
-            return Err(io::Error::other(format!("it used more than {} MiB of memory", limits.memory_mib)));
+            return Err(io::Error::other(format!(
+                "it used more than {} MiB of memory",
+                limits.memory_mib
+            )));
         }
         thread::sleep(Duration::from_millis(5));
     };
-    let [output, errors] = readers.map(|it| it.join().map_err(|_| io::Error::other("its output was lost")));
+    let [output, errors] = readers.map(|it| {
+        it.join()
+            .map_err(|_| io::Error::other("its output was lost"))
+    });
     let (output, errors) = (output??, errors??);
     if status.code().is_none() {
         return Err(io::Error::other(status.to_string()));
@@ -114,11 +148,20 @@ fn read(pipe: Option<impl Read + Send + 'static>, mib: u64) -> JoinHandle<io::Re
 /// Known only on Linux.
 fn resident_kib(child: &Child) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).ok()?;
-    status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()
+    status
+        .split_once("VmRSS:")?
+        .1
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }
 
 fn version(printed: &str) -> Option<(u32, u32)> {
-    let mut numbers = printed.trim().trim_start_matches('v').split(['.', '+', '-']);
+    let mut numbers = printed
+        .trim()
+        .trim_start_matches('v')
+        .split(['.', '+', '-']);
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
@@ -129,9 +172,30 @@ mod tests {
     #[test]
     fn a_program_is_stopped_at_each_limit() {
         for (program, limits, expected) in [
-            ("sleep", Limits { seconds: 0, ..RENDER }, "0 seconds"),
-            ("sleep", Limits { memory_mib: 0, ..RENDER }, "0 MiB of memory"),
-            ("yes", Limits { output_mib: 1, ..RENDER }, "printed more than 1 MiB"),
+            (
+                "sleep",
+                Limits {
+                    seconds: 0,
+                    ..RENDER
+                },
+                "0 seconds",
+            ),
+            (
+                "sleep",
+                Limits {
+                    memory_mib: 0,
+                    ..RENDER
+                },
+                "0 MiB of memory",
+            ),
+            (
+                "yes",
+                Limits {
+                    output_mib: 1,
+                    ..RENDER
+                },
+                "printed more than 1 MiB",
+            ),
         ] {
             let mut command = Command::new(program);
             command.arg("600");

@@ -21,7 +21,10 @@ impl Scratch {
         let mut builder = tempfile::Builder::new();
         #[cfg(unix)]
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-        let directory = builder.prefix("reverser-helm-").tempdir().map_err(failure)?;
+        let directory = builder
+            .prefix("reverser-helm-")
+            .tempdir()
+            .map_err(failure)?;
         let path = directory.path().to_owned();
         directories().push(directory);
         Ok(Self(path))

@@ -23,7 +23,10 @@ pub struct StoredRelease {
 pub fn decode_release(data: &[u8]) -> Option<StoredRelease> {
     let compressed = BASE64_STANDARD.decode(data).ok()?;
     let mut json = Vec::new();
-    GzDecoder::new(&compressed[..]).take(MAX_BYTES).read_to_end(&mut json).ok()?;
+    GzDecoder::new(&compressed[..])
+        .take(MAX_BYTES)
+        .read_to_end(&mut json)
+        .ok()?;
     let release: Value = serde_json::from_slice(&json).ok()?;
     let chart = &release["chart"]["metadata"];
     Some(StoredRelease {

@@ -6,8 +6,12 @@ const SECRET_WORDS: [&str; 6] = ["pass", "secret", "token", "key", "credential",
 
 /// Drops all unchanged lines of a file's diff if one of them may have a password.
 pub(super) fn hide_if_secret(diff: &mut String) {
-    let mut context = diff.lines().filter(|it| it.starts_with(' ')).map(str::to_lowercase);
-    if context.any(|line| has_credentials(&line) || SECRET_WORDS.iter().any(|it| line.contains(it))) {
+    let mut context = diff
+        .lines()
+        .filter(|it| it.starts_with(' '))
+        .map(str::to_lowercase);
+    if context.any(|line| has_credentials(&line) || SECRET_WORDS.iter().any(|it| line.contains(it)))
+    {
         *diff = without_context(diff);
     }
 }
@@ -18,17 +22,33 @@ fn without_context(diff: &str) -> String {
     let (mut old, mut new) = (0_usize, 0_usize);
     let is_change = |line: &str| line.starts_with(['-', '+', '\\']);
     for run in Vec::from_iter(lines).chunk_by(|a, b| is_change(a) && is_change(b)) {
-        let [removed, added] = ['-', '+'].map(|sign| run.iter().filter(|it| it.starts_with(sign)).count());
+        let [removed, added] =
+            ['-', '+'].map(|sign| run.iter().filter(|it| it.starts_with(sign)).count());
         match run[0].chars().next() {
             Some('@') => {
-                let start = |sign| run[0].split(sign).nth(1)?.split([',', ' ']).next()?.parse().ok();
+                let start = |sign| {
+                    run[0]
+                        .split(sign)
+                        .nth(1)?
+                        .split([',', ' '])
+                        .next()?
+                        .parse()
+                        .ok()
+                };
                 (old, new) = (start('-').unwrap_or(1), start('+').unwrap_or(1));
             }
             Some(' ') => (old, new) = (old + 1, new + 1),
             Some('-' | '+') => {
                 // An empty range names the line before it.
-                let range = |start: usize, count| format!("{},{count}", start.saturating_sub(usize::from(count == 0)));
-                text += &format!("@@ -{} +{} @@\n{}", range(old, removed), range(new, added), run.concat());
+                let range = |start: usize, count| {
+                    format!("{},{count}", start.saturating_sub(usize::from(count == 0)))
+                };
+                text += &format!(
+                    "@@ -{} +{} @@\n{}",
+                    range(old, removed),
+                    range(new, added),
+                    run.concat()
+                );
                 (old, new) = (old + removed, new + added);
             }
             Some('\\') => {}
@@ -42,8 +62,13 @@ fn without_context(diff: &str) -> String {
 mod tests {
     #[test]
     fn a_password_beside_a_change_is_not_shown() {
-        let mut diff = "--- a/v\n+++ b/v\n@@ -4,2 +4,3 @@\n-a: 1\n+a: 2\n dbPassword: heron\n+b: 3\n".to_owned();
+        let mut diff =
+            "--- a/v\n+++ b/v\n@@ -4,2 +4,3 @@\n-a: 1\n+a: 2\n dbPassword: heron\n+b: 3\n"
+                .to_owned();
         super::hide_if_secret(&mut diff);
-        assert_eq!(diff, "--- a/v\n+++ b/v\n@@ -4,1 +4,1 @@\n-a: 1\n+a: 2\n@@ -5,0 +6,1 @@\n+b: 3\n");
+        assert_eq!(
+            diff,
+            "--- a/v\n+++ b/v\n@@ -4,1 +4,1 @@\n-a: 1\n+a: 2\n@@ -5,0 +6,1 @@\n+b: 3\n"
+        );
     }
 }

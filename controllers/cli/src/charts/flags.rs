@@ -36,43 +36,79 @@ pub(crate) struct HelmSettings {
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {
     text.split_once('=')
-        .filter(|(release, path)| !path.is_empty() && release.split('/').count() <= 2 && !release.split('/').any(str::is_empty))
+        .filter(|(release, path)| {
+            !path.is_empty()
+                && release.split('/').count() <= 2
+                && !release.split('/').any(str::is_empty)
+        })
         .map(|(release, path)| (release.to_owned(), path.to_owned()))
         .ok_or("expected NAME=PATH or NAMESPACE/NAME=PATH")
 }
 
 impl HelmFlags {
     pub(crate) fn is_on(&self) -> bool {
-        self.helm || self.helm_side_effects || !self.helm_chart.is_empty() || !self.helm_values.is_empty()
+        self.helm
+            || self.helm_side_effects
+            || !self.helm_chart.is_empty()
+            || !self.helm_values.is_empty()
     }
 
     /// Checks the named files. `root` is that of the repository.
     pub(crate) fn settings(&self, root: &Path) -> Result<HelmSettings, String> {
         let root = root.canonicalize().unwrap_or_else(|_| root.to_owned());
-        let HelmSettings { mut planner, mut runner } = HelmSettings::default();
+        let HelmSettings {
+            mut planner,
+            mut runner,
+        } = HelmSettings::default();
         for (release, path) in &self.helm_chart {
-            let chart = Path::new(path).canonicalize().map_err(|error| format!("--helm-chart {path}: {error}"))?;
+            let chart = Path::new(path)
+                .canonicalize()
+                .map_err(|error| format!("--helm-chart {path}: {error}"))?;
             if runner.charts.insert(release.clone(), chart).is_some() {
-                return Err(format!("--helm-chart names {release} twice; pass one chart"));
+                return Err(format!(
+                    "--helm-chart names {release} twice; pass one chart"
+                ));
             }
         }
-        let mut keys = Vec::from_iter(self.helm_values.iter().chain(&self.helm_chart).map(|it| it.0.as_str()));
+        let mut keys = Vec::from_iter(
+            self.helm_values
+                .iter()
+                .chain(&self.helm_chart)
+                .map(|it| it.0.as_str()),
+        );
         keys.sort_unstable();
         keys.dedup();
         // Beside `shop/web`, a bare `web` means the same release.
-        for &key in keys.iter().filter(|key| !keys.iter().any(|it| it.ends_with(&format!("/{key}")))) {
-            let (namespace, name) = key.split_once('/').map_or((None, key), |(namespace, name)| (Some(namespace), name));
-            let chart = runner.charts.get(key).or(runner.charts.get(name)).filter(|it| it.is_dir());
+        for &key in keys
+            .iter()
+            .filter(|key| !keys.iter().any(|it| it.ends_with(&format!("/{key}"))))
+        {
+            let (namespace, name) = key
+                .split_once('/')
+                .map_or((None, key), |(namespace, name)| (Some(namespace), name));
+            let chart = runner
+                .charts
+                .get(key)
+                .or(runner.charts.get(name))
+                .filter(|it| it.is_dir());
             let chart = chart.and_then(|it| match it.strip_prefix(&root).ok()?.to_str()? {
                 "" => Some(FolderPath::root()),
                 below => FolderPath::new(below).ok(),
             });
-            let files = self.helm_values.iter().filter(|it| it.0 == key || it.0 == name);
+            let files = self
+                .helm_values
+                .iter()
+                .filter(|it| it.0 == key || it.0 == name);
             planner.releases.push(PlainRelease {
                 namespace: namespace.map(str::to_owned),
                 name: name.to_owned(),
-                chart: chart.map_or_else(|| ChartSource::Unknown("no document names it".to_owned()), ChartSource::Git),
-                values_files: files.map(|it| values_file(&root, &it.1)).collect::<Result<_, _>>()?,
+                chart: chart.map_or_else(
+                    || ChartSource::Unknown("no document names it".to_owned()),
+                    ChartSource::Git,
+                ),
+                values_files: files
+                    .map(|it| values_file(&root, &it.1))
+                    .collect::<Result<_, _>>()?,
             });
         }
         planner.allows_side_effects = self.helm_side_effects;
@@ -83,9 +119,18 @@ impl HelmFlags {
 }
 
 fn values_file(root: &Path, path: &str) -> Result<RepoPath, String> {
-    let file = root.join(path).canonicalize().ok().filter(|it| it.is_file());
+    let file = root
+        .join(path)
+        .canonicalize()
+        .ok()
+        .filter(|it| it.is_file());
     file.and_then(|it| RepoPath::new(it.strip_prefix(root).ok()?.to_str()?).ok())
-        .ok_or_else(|| format!("--helm-values {path}: the repository has no such file; name it relative to {}", root.display()))
+        .ok_or_else(|| {
+            format!(
+                "--helm-values {path}: the repository has no such file; name it relative to {}",
+                root.display()
+            )
+        })
 }
 
 #[cfg(test)]
@@ -98,7 +143,9 @@ mod tests {
         let flags = HelmFlags {
             helm: false,
             helm_chart: vec![("web".to_owned(), root.path().display().to_string())],
-            helm_values: ["shop/web=./b.yaml", "web=a.yaml"].map(|it| assignment(it).unwrap()).into(),
+            helm_values: ["shop/web=./b.yaml", "web=a.yaml"]
+                .map(|it| assignment(it).unwrap())
+                .into(),
             helm_side_effects: false,
             helm_program: None,
         };
@@ -109,6 +156,12 @@ mod tests {
         let releases = flags.settings(root.path()).unwrap().planner.releases;
         assert_eq!(releases.len(), 1);
         assert_eq!(releases[0].chart, ChartSource::Git(FolderPath::root()));
-        assert!(releases[0].values_files.iter().map(RepoPath::as_str).eq(["b.yaml", "a.yaml"]));
+        assert!(
+            releases[0]
+                .values_files
+                .iter()
+                .map(RepoPath::as_str)
+                .eq(["b.yaml", "a.yaml"])
+        );
     }
 }

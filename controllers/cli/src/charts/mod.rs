@@ -27,13 +27,24 @@ pub(crate) struct Helm {
 
 impl Helm {
     pub(crate) fn new(settings: helm_runner::Settings, progress: Rc<Progress>) -> Self {
-        Self { runner: Runner::new(settings), progress, renders: 0, versions: BTreeMap::new() }
+        Self {
+            runner: Runner::new(settings),
+            progress,
+            renders: 0,
+            versions: BTreeMap::new(),
+        }
     }
 }
 
 impl Program for Helm {
-    fn load(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
-        self.progress.set(format!("getting the chart of {}", title(release)));
+    fn load(
+        &mut self,
+        release: &ReleaseName,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
+        self.progress
+            .set(format!("getting the chart of {}", title(release)));
         let mut source = source.clone();
         if let ChartSource::Remote { version, .. } = &mut source
             && !version.as_deref().is_some_and(is_pinned)
@@ -46,15 +57,28 @@ impl Program for Helm {
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
         self.renders += 1;
-        self.progress.set(format!("rendering {} (render {})", title(request.release), self.renders));
+        self.progress.set(format!(
+            "rendering {} (render {})",
+            title(request.release),
+            self.renders
+        ));
         self.runner.render(chart, request)
     }
 }
 
 /// Whether a version names one chart. That chart will read the values, even if another is deployed.
 fn is_pinned(version: &str) -> bool {
-    let core = version.trim_start_matches('v').split(['-', '+']).next().unwrap_or_default();
-    version.starts_with("sha256:") || (!version.contains(' ') && core.split('.').map(|it| it.parse::<u64>().is_ok()).eq([true; 3]))
+    let core = version
+        .trim_start_matches('v')
+        .split(['-', '+'])
+        .next()
+        .unwrap_or_default();
+    version.starts_with("sha256:")
+        || (!version.contains(' ')
+            && core
+                .split('.')
+                .map(|it| it.parse::<u64>().is_ok())
+                .eq([true; 3]))
 }
 
 #[cfg(test)]
@@ -63,7 +87,15 @@ mod tests {
 
     #[test]
     fn only_a_range_yields_to_the_deployed_version() {
-        assert!(["1.2.3", "v1.2.3-rc.1", "sha256:ab"].into_iter().all(is_pinned));
-        assert!(!["1.2", "1.2.x", "*", ">=1.2.3", "1.2.3 - 2.0.0"].into_iter().any(is_pinned));
+        assert!(
+            ["1.2.3", "v1.2.3-rc.1", "sha256:ab"]
+                .into_iter()
+                .all(is_pinned)
+        );
+        assert!(
+            !["1.2", "1.2.x", "*", ">=1.2.3", "1.2.3 - 2.0.0"]
+                .into_iter()
+                .any(is_pinned)
+        );
     }
 }

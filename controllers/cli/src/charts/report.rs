@@ -49,13 +49,32 @@ pub(crate) fn title(ReleaseName { namespace, name }: &ReleaseName) -> String {
 pub(crate) fn add_releases(report: &mut PlanReport, releases: Vec<HelmReport>) {
     for one in releases {
         let release = title(&one.release);
-        report.refusals.extend(one.more_refusals.iter().map(|it| RefusalReport::of(it, ExplanationReport::default())));
-        report.diagnostics.extend(one.notes.iter().map(|it| format!("release {release}: {it}")));
-        for edit in report.edits.iter_mut().filter(|edit| one.values.iter().any(|it| it.1.as_str() == edit.path)) {
+        report.refusals.extend(
+            one.more_refusals
+                .iter()
+                .map(|it| RefusalReport::of(it, ExplanationReport::default())),
+        );
+        report.diagnostics.extend(
+            one.notes
+                .iter()
+                .map(|it| format!("release {release}: {it}")),
+        );
+        for edit in report
+            .edits
+            .iter_mut()
+            .filter(|edit| one.values.iter().any(|it| it.1.as_str() == edit.path))
+        {
             super::context::hide_if_secret(&mut edit.diff);
         }
-        let values = one.values.into_iter().map(|(path, file)| ValueReport { path, file: file.to_string() });
-        let effects = one.side_effects.into_iter().map(|it| SideEffectReport { kind: it.kind, name: it.name, field: it.field });
+        let values = one.values.into_iter().map(|(path, file)| ValueReport {
+            path,
+            file: file.to_string(),
+        });
+        let effects = one.side_effects.into_iter().map(|it| SideEffectReport {
+            kind: it.kind,
+            name: it.name,
+            field: it.field,
+        });
         report.helm.push(ReleaseReport {
             release,
             chart: one.chart,
@@ -70,16 +89,30 @@ pub(crate) fn add_releases(report: &mut PlanReport, releases: Vec<HelmReport>) {
 impl ReleaseReport {
     /// Prints the changed values, their side effects and Helm's error, for people.
     pub(crate) fn lines(&self) -> Vec<String> {
-        let values = self.values.iter().map(|it| format!("{} in {}", it.path, it.file));
-        let effects = self.side_effects.iter().map(|SideEffectReport { kind, name, field }| match field.is_empty() {
-            true => format!("this also creates {kind} {name}"),
-            false => format!("this also changes {field} of {kind} {name}"),
-        });
-        let lines = values.chain(effects).map(|it| format!("release {}: {it}", self.release));
+        let values = self
+            .values
+            .iter()
+            .map(|it| format!("{} in {}", it.path, it.file));
+        let effects = self
+            .side_effects
+            .iter()
+            .map(
+                |SideEffectReport { kind, name, field }| match field.is_empty() {
+                    true => format!("this also creates {kind} {name}"),
+                    false => format!("this also changes {field} of {kind} {name}"),
+                },
+            );
+        let lines = values
+            .chain(effects)
+            .map(|it| format!("release {}: {it}", self.release));
         lines.chain(self.error_line()).collect()
     }
 
     pub(crate) fn error_line(&self) -> Option<String> {
-        Some(format!("release {}: helm: {}", self.release, self.error.as_ref()?.trim()))
+        Some(format!(
+            "release {}: helm: {}",
+            self.release,
+            self.error.as_ref()?.trim()
+        ))
     }
 }

@@ -140,7 +140,9 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
     };
     builds.deployed.into_iter().try_for_each(&mut add)?;
     if let Some(releases) = run.releases {
-        releases::builds_for_the_rest(run, releases)?.into_iter().try_for_each(add)?;
+        releases::builds_for_the_rest(run, releases)?
+            .into_iter()
+            .try_for_each(add)?;
         reports.retain(|it| it.state != BuildState::Skipped || !releases.covers(run, &it.path));
     }
     if !roots.is_empty() {
@@ -217,7 +219,10 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     let guess = scope::assume_namespace(&mut folder, tree, &mut policy, given, cluster)?;
     notes.extend(guess.iter().map(Guess::note));
     let releases = select(run, build, &folder)?;
-    let tree = FileTree { files: &build.files, ..run.tree };
+    let tree = FileTree {
+        files: &build.files,
+        ..run.tree
+    };
     let selection = Selection::of(&folder, build, run, !releases.is_empty(), &mut notes)?;
     let skips = selection.skips_kinds;
     let encryption = keys::for_folder(run, &checkout)?;
@@ -239,7 +244,11 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     }
     let appliers = Appliers::find(&live, &planning)?;
     planning.released = Released::read(run, releases, &appliers, &mut live);
-    let groups = planning.released.objects.keys().map(|it| &*it.type_id.group);
+    let groups = planning
+        .released
+        .objects
+        .keys()
+        .map(|it| &*it.type_id.group);
     planning.policy.defaults = run.lists.defaults(groups.collect());
     let outcome = planning.run(&mut live, &appliers)?;
     let is_absent = live.documented.is_empty() && !outcome.retained.is_empty();
@@ -258,7 +267,8 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
             && !is_unreadable
             && !is_renamed
             && !planning.released.has_failed
-            && !(flags.strict && (skips || planning.released.has_skipped() || has_skipped(&live, &outcome))),
+            && !(flags.strict
+                && (skips || planning.released.has_skipped() || has_skipped(&live, &outcome))),
         changes: changes::describe(&mut planning, &live, &outcome)?,
         outcome,
         live,
@@ -270,8 +280,15 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
 }
 
 /// Narrows a build to the path's file, and returns its releases, whose files it gains.
-fn select(run: &Run<'_>, build: &mut Build, folder: &Folder) -> Result<Vec<helm::carrier::Release>, Problem> {
-    let only = run.file.as_ref().map(|file| scope::objects_of_file(folder, run.tree, file, run.types));
+fn select(
+    run: &Run<'_>,
+    build: &mut Build,
+    folder: &Folder,
+) -> Result<Vec<helm::carrier::Release>, Problem> {
+    let only = run
+        .file
+        .as_ref()
+        .map(|file| scope::objects_of_file(folder, run.tree, file, run.types));
     let mut problem = None;
     match only {
         Some(Ok(only)) => build.only = only,
@@ -283,7 +300,9 @@ fn select(run: &Run<'_>, build: &mut Build, folder: &Folder) -> Result<Vec<helm:
     if run.releases.is_some() && !releases.is_empty() {
         build.files = releases::with_inputs(run, build, &releases);
     }
-    problem.filter(|_| releases.is_empty()).map_or(Ok(releases), Err)
+    problem
+        .filter(|_| releases.is_empty())
+        .map_or(Ok(releases), Err)
 }
 
 fn is_other_generation(one: &ObjectDecision) -> bool {
@@ -372,7 +391,10 @@ impl Part {
         }
         plan.diagnostics.extend([notes, appliers.notes()].concat());
         plan.diagnostics.extend(released.notes());
-        if helm.iter().any(|it| !it.values.is_empty() && released.server_side.contains(&title(&it.release))) {
+        if helm
+            .iter()
+            .any(|it| !it.values.is_empty() && released.server_side.contains(&title(&it.release)))
+        {
             plan.diagnostics.push("Helm no longer owns the edited fields alone, so run helm upgrade with --force-conflicts".to_owned());
         }
         add_releases(&mut plan, helm);

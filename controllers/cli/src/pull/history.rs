@@ -68,10 +68,17 @@ pub(super) fn visit_recent(
 }
 
 /// Reads the files of one commit.
-pub(super) fn at_commit<T>(checkout: &Checkout, commit: &str, read: impl FnOnce(FileTree<'_>) -> T) -> T {
+pub(super) fn at_commit<T>(
+    checkout: &Checkout,
+    commit: &str,
+    read: impl FnOnce(FileTree<'_>) -> T,
+) -> T {
     let mut blobs = Blobs::new(checkout);
     let files = blobs.list(commit, &[], &|_| false);
-    read(FileTree { files: &files, contents: &blobs })
+    read(FileTree {
+        files: &files,
+        contents: &blobs,
+    })
 }
 
 /// A blob has the same id in every commit, so that only changed files are read again.
@@ -84,7 +91,12 @@ struct Blobs<'a> {
 
 impl<'a> Blobs<'a> {
     fn new(checkout: &'a Checkout) -> Self {
-        Self { checkout, ids: BTreeMap::new(), names: BTreeMap::new(), read: RefCell::default() }
+        Self {
+            checkout,
+            ids: BTreeMap::new(),
+            names: BTreeMap::new(),
+            read: RefCell::default(),
+        }
     }
 
     fn list(

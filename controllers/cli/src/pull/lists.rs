@@ -15,8 +15,8 @@ use model::{
     ServedType, TypeId,
 };
 
-use crate::progress::Progress;
 use crate::cluster::Cluster;
+use crate::progress::Progress;
 
 const MAX_CONCURRENT_LISTS: usize = 8;
 

@@ -177,7 +177,8 @@ impl Live {
             return;
         };
         let (id, kind) = (id.clone(), &live.served.kind);
-        let skips_helm = run.releases.is_some() || ((is_owned || run.flags.new) && !run.flags.ignore_appliers);
+        let skips_helm =
+            run.releases.is_some() || ((is_owned || run.flags.new) && !run.flags.ignore_appliers);
         if !has_document && let Some(reason) = unwanted::reason(live, skips_helm, reads_cluster) {
             self.undocumented
                 .push(left_out(&id, kind, reason.to_owned()));

@@ -254,7 +254,14 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         progress: &progress,
         releases: None,
     };
-    let releases = flags.helm.is_on().then(|| Releases::read(&run, &progress)).transpose()?;
-    let run = Run { releases: releases.as_ref(), ..run };
+    let releases = flags
+        .helm
+        .is_on()
+        .then(|| Releases::read(&run, &progress))
+        .transpose()?;
+    let run = Run {
+        releases: releases.as_ref(),
+        ..run
+    };
     compare::compare(&run, is_one_folder, notes)
 }

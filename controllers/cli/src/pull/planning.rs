@@ -97,10 +97,15 @@ impl Planning<'_> {
             inputs: self.inputs(),
             is_hidden: &is_hidden,
         };
-        let releases = run.releases.filter(|_| asks_cluster && !self.released.objects.is_empty());
+        let releases = run
+            .releases
+            .filter(|_| asks_cluster && !self.released.objects.is_empty());
         let mut helm = releases.map(|it| (it.program.borrow_mut(), it.settings.borrow()));
         let planner = Planner {
-            helm: helm.as_mut().map(|(program, settings)| planning::Helm { program: &mut **program, settings }),
+            helm: helm.as_mut().map(|(program, settings)| planning::Helm {
+                program: &mut **program,
+                settings,
+            }),
             cluster: lookups.as_mut().map(|it| it as _),
             guard: Some(guard),
             history: Some(&commits),

@@ -194,7 +194,8 @@ impl Selection {
         if is_export && run.releases.is_some() {
             return Err(NO_RELEASE.to_owned().into());
         }
-        let reads_all_types = is_export || (flags.new && !kinds.is_empty() && (only.is_some() || flags.all_namespaces));
+        let reads_all_types = is_export
+            || (flags.new && !kinds.is_empty() && (only.is_some() || flags.all_namespaces));
         let reads_cluster = reads_all_types && flags.all_namespaces;
         let namespaces = match only {
             Some(only) => BTreeSet::from([only.clone()]),

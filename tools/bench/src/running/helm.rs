@@ -28,29 +28,63 @@ pub(crate) fn run(sizes: &[usize], program: Option<&Path>) -> Result<()> {
 }
 
 fn measure(program: &Path, releases: usize) -> Result<()> {
-    let (control_plane, helm, root) = (ControlPlane::start()?, Helm::new()?, Workbench::new("root")?);
+    let (control_plane, helm, root) = (
+        ControlPlane::start()?,
+        Helm::new()?,
+        Workbench::new("root")?,
+    );
     let (admin, chart) = (control_plane.as_admin()?, root.path("web"));
     helm.run(None, &[Path::new("create"), &chart])?;
-    let mut flags = vec![format!("--helm-program={}", testkit::tools::helm::program()?.display())];
+    let mut flags = vec![format!(
+        "--helm-program={}",
+        testkit::tools::helm::program()?.display()
+    )];
     for index in 0..releases {
         let name = format!("web-{index}");
         root.write(&format!("values/{name}.yaml"), "replicaCount: 1\n")?;
-        flags.extend([format!("--helm-chart=default/{name}=web"), format!("--helm-values=default/{name}=values/{name}.yaml")]);
-        let release = Release { name, namespace: "default".to_owned() };
-        helm.install(control_plane.admin(), &chart, &release, &json!({}), &["--disable-openapi-validation"])?;
+        flags.extend([
+            format!("--helm-chart=default/{name}=web"),
+            format!("--helm-values=default/{name}=values/{name}.yaml"),
+        ]);
+        let release = Release {
+            name,
+            namespace: "default".to_owned(),
+        };
+        helm.install(
+            control_plane.admin(),
+            &chart,
+            &release,
+            &json!({}),
+            &["--disable-openapi-validation"],
+        )?;
     }
     let plugin = |arguments: &[&str]| {
         let mut command = Command::new(program);
-        command.args(arguments).args(&flags).current_dir(root.folder()).env("KUBECONFIG", control_plane.admin().path()).output()
+        command
+            .args(arguments)
+            .args(&flags)
+            .current_dir(root.folder())
+            .env("KUBECONFIG", control_plane.admin().path())
+            .output()
     };
     let diff = |title: &str| -> Result<f64> {
         let started = Instant::now();
         let output = plugin(&["diff", "-o", "json"])?;
         let seconds = started.elapsed().as_secs_f64();
-        let report: Value = serde_json::from_slice(&output.stdout).with_context(|| String::from_utf8_lossy(&output.stderr).into_owned())?;
-        let rendered = report["helm"].as_array().context("a report without releases")?;
-        let renders = rendered.iter().filter_map(|it| it["renders"].as_f64()).fold(0.0, |sum, it| sum + it);
-        println!("  {seconds:.2} s, {renders} render(s) of {} release(s), {} written: {title}", rendered.len(), report["counts"]["edited"]);
+        let report: Value = serde_json::from_slice(&output.stdout)
+            .with_context(|| String::from_utf8_lossy(&output.stderr).into_owned())?;
+        let rendered = report["helm"]
+            .as_array()
+            .context("a report without releases")?;
+        let renders = rendered
+            .iter()
+            .filter_map(|it| it["renders"].as_f64())
+            .fold(0.0, |sum, it| sum + it);
+        println!(
+            "  {seconds:.2} s, {renders} render(s) of {} release(s), {} written: {title}",
+            rendered.len(),
+            report["counts"]["edited"]
+        );
         Ok(renders)
     };
     println!("{releases} releases");

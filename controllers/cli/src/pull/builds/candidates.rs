@@ -53,8 +53,13 @@ impl Candidate {
 
     /// Whether one of its kustomizations has `helmCharts`, whose objects only Helm can name.
     pub(super) fn inflates_charts(&self, tree: FileTree<'_>) -> bool {
-        let files = self.inputs.iter().filter(|it| FILE_NAMES.contains(&it.file_name()));
-        let mut documents = files.filter_map(|it| yaml::values(&text(tree, it).ok()?).ok()).flatten();
+        let files = self
+            .inputs
+            .iter()
+            .filter(|it| FILE_NAMES.contains(&it.file_name()));
+        let mut documents = files
+            .filter_map(|it| yaml::values(&text(tree, it).ok()?).ok())
+            .flatten();
         documents.any(|it| it["helmCharts"][0].is_object())
     }
 

@@ -14,8 +14,8 @@ use model::{
     ApplierOwner, Files, FolderPath, Namespace, ObjectName, Refusal, RepoPath, ResourceId, TypeId,
 };
 
-pub(super) use self::candidates::{ancestors, documents, has_file};
 use self::candidates::{Candidate, is_in, is_yaml};
+pub(super) use self::candidates::{ancestors, documents, has_file};
 use self::choice::{Evidence, Fit, choose, is_telling};
 use self::survey::Sighting;
 pub(super) use self::survey::{Document, Kinds, kinds};
@@ -107,7 +107,8 @@ impl Build {
             match ancestors(file.parent()).find(|at| readers.iter().any(|it| it.folder == *at)) {
                 Some(nearest) => folder = nearest,
                 None => {
-                    let chart = ancestors(file.parent()).find(|it| has_file(&files, it, &["Chart.yaml"]));
+                    let chart =
+                        ancestors(file.parent()).find(|it| has_file(&files, it, &["Chart.yaml"]));
                     folder = chart.filter(|_| run.releases.is_some()).unwrap_or(folder);
                     files = Files::default();
                     for it in readers
@@ -299,7 +300,8 @@ impl Builds {
             }
             // A build that shares files with an applier's is another environment of it.
             let may_run = is_deployed || (!is_base && candidate.inputs.is_disjoint(&named));
-            let is_only_charts = !seen.objects.iter().any(is_telling) && candidate.inflates_charts(run.tree);
+            let is_only_charts =
+                !seen.objects.iter().any(is_telling) && candidate.inflates_charts(run.tree);
             let other = match seen.problem {
                 Some(_) if may_run && !is_deployed && !named.is_empty() => {
                     Some((BuildState::Skipped, UNNAMED.to_owned()))
@@ -307,7 +309,9 @@ impl Builds {
                 Some(problem) if may_run => Some((BuildState::Unreadable, problem)),
                 _ if is_ambiguous => Some((BuildState::Ambiguous, AMBIGUOUS.to_owned())),
                 _ if !is_deployed && is_base => continue,
-                _ if !is_deployed && may_run && is_only_charts => Some((BuildState::Skipped, ONLY_CHARTS.to_owned())),
+                _ if !is_deployed && may_run && is_only_charts => {
+                    Some((BuildState::Skipped, ONLY_CHARTS.to_owned()))
+                }
                 _ if !is_deployed => Some((BuildState::NotDeployed, String::new())),
                 _ if seen.namespaces.len() > 1 => Some((
                     BuildState::Ambiguous,
@@ -403,9 +407,9 @@ fn has_twins(evidence: &[Evidence]) -> bool {
 const AMBIGUOUS: &str =
     "the objects may come from another build; pass the path of the one that this cluster runs";
 const UNNAMED: &str = "no applier names it, and it cannot be read; pass its path to see why";
-const ONLY_CHARTS: &str = "no applier names it, and it has only helmCharts; pass its path and --helm";
-const NO_MANIFESTS: &str =
-    "an applier names it, but it is a chart, which needs --helm, or has no manifests that can be compared";
+const ONLY_CHARTS: &str =
+    "no applier names it, and it has only helmCharts; pass its path and --helm";
+const NO_MANIFESTS: &str = "an applier names it, but it is a chart, which needs --helm, or has no manifests that can be compared";
 
 fn readers_by_file(all: &[Candidate]) -> BTreeMap<&RepoPath, Vec<usize>> {
     let mut readers = BTreeMap::<_, Vec<_>>::new();
@@ -423,10 +427,7 @@ fn gather<'a>(
     top: &FolderPath,
     all: &[Candidate],
 ) -> (Vec<Sighting<'a>>, Vec<Evidence>) {
-    let (readers, mut namings) = (
-        readers_by_file(all),
-        survey::namings(run, graph, top),
-    );
+    let (readers, mut namings) = (readers_by_file(all), survey::namings(run, graph, top));
     let (mut sightings, mut evidence) = (Vec::new(), Vec::new());
     for (at, candidate) in all.iter().enumerate() {
         let readers = candidate

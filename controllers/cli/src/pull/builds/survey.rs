@@ -164,7 +164,10 @@ impl<'a> Sighting<'a> {
                 };
             }
         };
-        let documents: Vec<_> = values.into_iter().filter_map(|it| Document::of(it, &run.kinds)).collect();
+        let documents: Vec<_> = values
+            .into_iter()
+            .filter_map(|it| Document::of(it, &run.kinds))
+            .collect();
         let bare: Vec<_> = documents
             .iter()
             .filter(|it| it.served.namespaced && it.namespace().is_none())

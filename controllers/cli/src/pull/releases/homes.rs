@@ -16,7 +16,8 @@ use crate::pull::builds::{Build, ancestors, documents, has_file};
 
 /// Returns the folder's releases that no build has taken.
 fn find(run: &Run<'_>, releases: &Releases, folder: &Folder) -> Result<Vec<Release>> {
-    let mut all = carrier::releases(folder, run.tree, &releases.settings.borrow()).map_err(unread)?;
+    let mut all =
+        carrier::releases(folder, run.tree, &releases.settings.borrow()).map_err(unread)?;
     all.retain(|release| {
         // `--helm-chart` alone names a plain release only if no document has that name.
         let is_plain = release.owner.is_none() && release.file.is_none();
@@ -30,11 +31,23 @@ fn find(run: &Run<'_>, releases: &Releases, folder: &Folder) -> Result<Vec<Relea
 }
 
 /// Takes the releases that a build compares.
-pub(in crate::pull) fn of_build(run: &Run<'_>, build: &Build, folder: &Folder) -> Result<Vec<Release>> {
+pub(in crate::pull) fn of_build(
+    run: &Run<'_>,
+    build: &Build,
+    folder: &Folder,
+) -> Result<Vec<Release>> {
     let mut all = match run.releases {
         Some(releases) => find(run, releases, folder)?,
         // Counting them must not make an unreadable file outside the folder an error.
-        None => carrier::releases(folder, FileTree { files: &build.files, ..run.tree }, &Settings::default()).unwrap_or_default(),
+        None => carrier::releases(
+            folder,
+            FileTree {
+                files: &build.files,
+                ..run.tree
+            },
+            &Settings::default(),
+        )
+        .unwrap_or_default(),
     };
     all.retain(|it| match (&run.file, &build.only, &it.file) {
         (Some(file), ..) if it.files().contains(&file) => true,
@@ -42,14 +55,25 @@ pub(in crate::pull) fn of_build(run: &Run<'_>, build: &Build, folder: &Folder) -
         (None, Some(_), _) if it.is_inflated() => true,
         (None, Some(_), None) => build.is_for_values && directory(run, it) == build.folder,
         (None, Some(_), Some(file)) if has_values_elsewhere(run, build, it, file) => false,
-        (_, Some(only), _) => only.iter().any(|id| is_carrier(id, it) && !build.contested.contains_key(id)),
+        (_, Some(only), _) => only
+            .iter()
+            .any(|id| is_carrier(id, it) && !build.contested.contains_key(id)),
     });
-    let default = run.flags.cluster.namespace.as_ref().or(build.namespace.as_ref()).unwrap_or(&run.cluster.default_namespace);
+    let default = run
+        .flags
+        .cluster
+        .namespace
+        .as_ref()
+        .or(build.namespace.as_ref())
+        .unwrap_or(&run.cluster.default_namespace);
     for release in all.iter_mut().filter(|it| it.name.namespace.is_empty()) {
         release.name.namespace = default.to_string();
     }
     if let Some(releases) = run.releases {
-        releases.taken.borrow_mut().extend(all.iter().map(|it| (it.owner.clone(), it.name.clone())));
+        releases
+            .taken
+            .borrow_mut()
+            .extend(all.iter().map(|it| (it.owner.clone(), it.name.clone())));
     }
     Ok(all)
 }
@@ -57,7 +81,11 @@ pub(in crate::pull) fn of_build(run: &Run<'_>, build: &Build, folder: &Folder) -
 pub(super) fn is_carrier(id: &ResourceId, release: &Release) -> bool {
     match (&*id.type_id.resource, &release.owner) {
         ("helmreleases", Some(ApplierOwner::HelmRelease { namespace, name })) => {
-            id.name.as_str() == name && id.namespace.as_ref().is_some_and(|it| ["", it.as_str()].contains(&&**namespace))
+            id.name.as_str() == name
+                && id
+                    .namespace
+                    .as_ref()
+                    .is_some_and(|it| ["", it.as_str()].contains(&&**namespace))
         }
         ("applications", Some(ApplierOwner::ArgoCd { instance })) => id.name.as_str() == instance,
         _ => false,
@@ -77,22 +105,43 @@ fn has_values_elsewhere(run: &Run<'_>, build: &Build, release: &Release, file: &
     let live = sources(&live["spec"]);
     highest_file(run, release).is_some_and(|it| !build.folder.contains(it))
         && live.iter().any(|it| run.has_remote(it["repoURL"].as_str()))
-        && live.iter().all(|it| ["values", "valuesObject", "parameters"].iter().all(|key| it["helm"][key].is_null()))
-        && documents(run.tree, file).is_ok_and(|all| all.iter().any(|it| sources(&it["spec"]) == live))
+        && live.iter().all(|it| {
+            ["values", "valuesObject", "parameters"]
+                .iter()
+                .all(|key| it["helm"][key].is_null())
+        })
+        && documents(run.tree, file)
+            .is_ok_and(|all| all.iter().any(|it| sources(&it["spec"]) == live))
 }
 
 /// Returns the folder in which a release without a document is planned. No folder may be inside a chart.
 fn directory(run: &Run<'_>, release: &Release) -> FolderPath {
-    let directory = highest_file(run, release).map_or_else(|| run.checkout.folder.clone(), RepoPath::parent);
-    let charts = ancestors(directory.clone()).filter(|it| has_file(run.tree.files, it, &["Chart.yaml"]));
+    let directory =
+        highest_file(run, release).map_or_else(|| run.checkout.folder.clone(), RepoPath::parent);
+    let charts =
+        ancestors(directory.clone()).filter(|it| has_file(run.tree.files, it, &["Chart.yaml"]));
     charts.last().unwrap_or(directory)
 }
 
 /// Returns builds for the releases below the path that no other build has taken.
-pub(in crate::pull) fn builds_for_the_rest(run: &Run<'_>, releases: &Releases) -> Result<Vec<Build>> {
-    let nothing = FileTree { files: &Files::default(), ..run.tree };
-    let rest = find(run, releases, &run.read_folder(nothing, &run.checkout.folder)?)?;
-    let folders: BTreeSet<_> = rest.iter().filter(|it| it.file.is_none()).map(|it| directory(run, it)).collect();
+pub(in crate::pull) fn builds_for_the_rest(
+    run: &Run<'_>,
+    releases: &Releases,
+) -> Result<Vec<Build>> {
+    let nothing = FileTree {
+        files: &Files::default(),
+        ..run.tree
+    };
+    let rest = find(
+        run,
+        releases,
+        &run.read_folder(nothing, &run.checkout.folder)?,
+    )?;
+    let folders: BTreeSet<_> = rest
+        .iter()
+        .filter(|it| it.file.is_none())
+        .map(|it| directory(run, it))
+        .collect();
     let build = |folder| Build {
         folder,
         files: Files::default(),
@@ -113,11 +162,19 @@ pub(in crate::pull) fn with_inputs(run: &Run<'_>, build: &Build, releases: &[Rel
     inputs.extend(build.folder.join(".gittargetignore"));
     for release in releases {
         if let ChartSource::Git(chart) | ChartSource::GitTemplates(chart) = &release.chart {
-            inputs.extend(["Chart.yaml", "values.yaml"].iter().flat_map(|it| chart.join(it)));
+            inputs.extend(
+                ["Chart.yaml", "values.yaml"]
+                    .iter()
+                    .flat_map(|it| chart.join(it)),
+            );
         }
     }
     let mut files = run.tree.files.clone();
-    for hidden in run.tree.files.changes_since_below(&build.files, &build.folder) {
+    for hidden in run
+        .tree
+        .files
+        .changes_since_below(&build.files, &build.folder)
+    {
         if !inputs.contains(&hidden.path) {
             files.remove(&hidden.path);
         }

@@ -42,25 +42,45 @@ impl Releases {
     /// Reads the cluster's capabilities, chart sources and Applications.
     pub(super) fn read(run: &Run<'_>, progress: &Rc<Progress>) -> Result<Self, Problem> {
         let cluster = run.cluster;
-        let HelmSettings { mut planner, mut runner } = run.flags.helm.settings(&run.checkout.root)?;
-        let version = cluster.block_on(cluster.client.apiserver_version()).context("cannot read the version of the cluster")?;
+        let HelmSettings {
+            mut planner,
+            mut runner,
+        } = run.flags.helm.settings(&run.checkout.root)?;
+        let version = cluster
+            .block_on(cluster.client.apiserver_version())
+            .context("cannot read the version of the cluster")?;
         runner.kube_version = Some(version.git_version);
         runner.api_versions = api_versions(run);
         runner.may_download = true;
 
         // Without the right to list these, the repository's documents have to do.
         let list = |group: &str, kind: &str| -> Vec<Value> {
-            let served = run.kinds.get(&(group.to_owned(), kind.to_owned())).and_then(|it| it.first());
+            let served = run
+                .kinds
+                .get(&(group.to_owned(), kind.to_owned()))
+                .and_then(|it| it.first());
             let lists = run.lists.get(served.map(|it| (*it, Scope::AllNamespaces)));
-            lists.iter().flatten().flat_map(|it| it.values()).map(|it| it.object().value.into()).collect()
+            lists
+                .iter()
+                .flatten()
+                .flat_map(|it| it.values())
+                .map(|it| it.object().value.into())
+                .collect()
         };
         let applications = list("argoproj.io", "Application");
-        let ours = applications.iter().filter(|it| application::sources(&it["spec"]).iter().any(|it| run.has_remote(it["repoURL"].as_str())));
+        let ours = applications.iter().filter(|it| {
+            application::sources(&it["spec"])
+                .iter()
+                .any(|it| run.has_remote(it["repoURL"].as_str()))
+        });
         planner.cluster_objects.extend(ours.cloned());
         for kind in ["HelmRepository", "OCIRepository", "HelmChart"] {
             planner.cluster_objects.extend(list(SOURCE_GROUP, kind));
         }
-        let past = helm_runner::Settings { working_copy: None, ..runner.clone() };
+        let past = helm_runner::Settings {
+            working_copy: None,
+            ..runner.clone()
+        };
         Ok(Self {
             settings: RefCell::new(planner),
             program: RefCell::new(Helm::new(runner, Rc::clone(progress))),
@@ -73,15 +93,27 @@ impl Releases {
     /// Returns the live Application of a release, unless several have its name.
     fn application(&self, release: &Release) -> Option<&Value> {
         let name = application::name(release.owner.as_ref()?)?;
-        let mut named = self.applications.iter().filter(|it| it["metadata"]["name"] == name);
+        let mut named = self
+            .applications
+            .iter()
+            .filter(|it| it["metadata"]["name"] == name);
         named.next().filter(|_| named.next().is_none())
     }
 
     /// Whether builds have taken a release of each applier that names this path.
     pub(super) fn covers(&self, run: &Run<'_>, path: &str) -> bool {
         let appliers = run.deployments.iter().filter(|it| run.is_ours(it));
-        let mut appliers = appliers.filter(|it| it.path.folder().is_some_and(|it| it.to_string() == path)).peekable();
-        appliers.peek().is_some() && appliers.all(|applier| self.taken.borrow().iter().any(|it| it.0.as_ref().and_then(application::name).is_some_and(|it| application::name(&applier.owner) == Some(it))))
+        let mut appliers = appliers
+            .filter(|it| it.path.folder().is_some_and(|it| it.to_string() == path))
+            .peekable();
+        appliers.peek().is_some()
+            && appliers.all(|applier| {
+                self.taken.borrow().iter().any(|it| {
+                    it.0.as_ref()
+                        .and_then(application::name)
+                        .is_some_and(|it| application::name(&applier.owner) == Some(it))
+                })
+            })
     }
 }
 
@@ -91,7 +123,10 @@ fn api_versions(run: &Run<'_>) -> Vec<String> {
     for served in run.cluster.discovery.catalog.view().types {
         let api_version = format!("{}/{}", served.type_id.group, served.version);
         let api_version = api_version.trim_start_matches('/');
-        all.extend([api_version.to_owned(), format!("{api_version}/{}", served.kind)]);
+        all.extend([
+            api_version.to_owned(),
+            format!("{api_version}/{}", served.kind),
+        ]);
     }
     all.into_iter().collect()
 }

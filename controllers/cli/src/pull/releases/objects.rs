@@ -39,28 +39,56 @@ pub(in crate::pull) struct Released {
 
 impl Released {
     /// Lists the objects of the releases, and takes them out of `live`.
-    pub(in crate::pull) fn read(run: &Run<'_>, all: Vec<Release>, appliers: &Appliers, live: &mut Live) -> Self {
+    pub(in crate::pull) fn read(
+        run: &Run<'_>,
+        all: Vec<Release>,
+        appliers: &Appliers,
+        live: &mut Live,
+    ) -> Self {
         let mut released = Self::default();
         for release in all {
-            let carrier = live.objects.iter().find(|it| live.documented.contains(it.id()) && is_carrier(it.id(), &release));
-            let other = carrier.and_then(|it| it.applier()).filter(|it| it.kind().is_some() && !appliers.applies_folder(it));
+            let carrier = live
+                .objects
+                .iter()
+                .find(|it| live.documented.contains(it.id()) && is_carrier(it.id(), &release));
+            let other = carrier
+                .and_then(|it| it.applier())
+                .filter(|it| it.kind().is_some() && !appliers.applies_folder(it));
             let result = match (run.releases, other) {
-                (Some(_), Some(other)) if !run.flags.ignore_appliers => Err(format!("{other} applies it from another folder; pass that folder, or --ignore-appliers")),
+                (Some(_), Some(other)) if !run.flags.ignore_appliers => Err(format!(
+                    "{other} applies it from another folder; pass that folder, or --ignore-appliers"
+                )),
                 (Some(releases), _) => released.add(run, releases, &release, live),
                 (None, _) => Err("pass --helm".to_owned()),
             };
             if let Err(reason) = result {
-                released.skipped.entry(reason).or_default().insert(title(&release.name));
+                released
+                    .skipped
+                    .entry(reason)
+                    .or_default()
+                    .insert(title(&release.name));
             }
         }
-        let reported: BTreeSet<_> = released.objects.keys().map(|it| Some(ObjectReport::of(it))).collect();
-        live.objects.retain(|it| !released.objects.contains_key(it.id()));
+        let reported: BTreeSet<_> = released
+            .objects
+            .keys()
+            .map(|it| Some(ObjectReport::of(it)))
+            .collect();
+        live.objects
+            .retain(|it| !released.objects.contains_key(it.id()));
         live.new.retain(|it| !released.objects.contains_key(it));
-        live.undocumented.retain(|it| !reported.contains(&it.object));
+        live.undocumented
+            .retain(|it| !reported.contains(&it.object));
         released
     }
 
-    fn add(&mut self, run: &Run<'_>, releases: &Releases, release: &Release, live: &mut Live) -> Result<(), String> {
+    fn add(
+        &mut self,
+        run: &Run<'_>,
+        releases: &Releases,
+        release: &Release,
+        live: &mut Live,
+    ) -> Result<(), String> {
         let name = &release.name;
         let application = releases.application(release);
         let stored = match release.storage_namespace.as_deref() {
@@ -70,46 +98,83 @@ impl Released {
         };
         let version = match (&stored, application, &release.chart) {
             // Flux appends the digest of an artifact.
-            (Ok(Some(stored)), ..) if release.owner.is_some() => stored.current.chart_version.split('+').next(),
+            (Ok(Some(stored)), ..) if release.owner.is_some() => {
+                stored.current.chart_version.split('+').next()
+            }
             (Ok(Some(stored)), ..) => Some(&*stored.current.chart_version),
-            (_, Some(application), ChartSource::Remote { name, .. }) => application::chart_version(application, name),
+            (_, Some(application), ChartSource::Remote { name, .. }) => {
+                application::chart_version(application, name)
+            }
             _ => None,
         };
-        releases.program.borrow_mut().versions.extend(version.map(|it| (name.clone(), it.to_owned())));
+        releases
+            .program
+            .borrow_mut()
+            .versions
+            .extend(version.map(|it| (name.clone(), it.to_owned())));
         let expected = match (&stored, application.and_then(application::resources)) {
             (Ok(Some(stored)), _) => without_hooks(&stored.current.manifest),
             (_, Some(resources)) => Ok(resources),
-            _ => release.render(&mut *releases.program.borrow_mut(), run.tree).and_then(|it| without_hooks(&it)),
+            _ => release
+                .render(&mut *releases.program.borrow_mut(), run.tree)
+                .and_then(|it| without_hooks(&it)),
         };
         let expected = expected.map_err(|failure| {
             self.has_failed = true;
-            failure.output.inspect(|it| complain(&format!("release {}: helm: {}", title(name), it.trim())));
+            failure
+                .output
+                .inspect(|it| complain(&format!("release {}: helm: {}", title(name), it.trim())));
             format!("{}; {}", failure.message, failure.remedy)
         })?;
         let objects = self.list(run, release, expected, live)?;
         if let Ok(Some(stored)) = &stored {
-            releases.settings.borrow_mut().stored_values.insert(name.clone(), stored.current.values.clone());
+            releases
+                .settings
+                .borrow_mut()
+                .stored_values
+                .insert(name.clone(), stored.current.values.clone());
         }
         let deployed = match (stored, application) {
             (Err(problem), _) => Some(Deployed::Unreadable(problem)),
-            (Ok(Some(stored)), _) => Some(Deployed::Known { older: stored.other_manifests(), current: stored.current.manifest }),
-            (Ok(None), Some(application)) if objects.iter().any(|it| has_editor(run, it)) => application::deployed(run, releases, application, release),
+            (Ok(Some(stored)), _) => Some(Deployed::Known {
+                older: stored.other_manifests(),
+                current: stored.current.manifest,
+            }),
+            (Ok(None), Some(application)) if objects.iter().any(|it| has_editor(run, it)) => {
+                application::deployed(run, releases, application, release)
+            }
             (Ok(None), _) => None,
         };
-        releases.settings.borrow_mut().deployed.extend(deployed.map(|it| (name.clone(), it)));
-        self.objects.extend(objects.into_iter().map(|it| (it.id().clone(), Arc::new(it))));
+        releases
+            .settings
+            .borrow_mut()
+            .deployed
+            .extend(deployed.map(|it| (name.clone(), it)));
+        self.objects.extend(
+            objects
+                .into_iter()
+                .map(|it| (it.id().clone(), Arc::new(it))),
+        );
         Ok(())
     }
 
     /// Returns the selected objects among the expected ones, and reports the missing ones. Fails if all are missing.
-    fn list(&mut self, run: &Run<'_>, release: &Release, expected: Vec<Value>, live: &mut Live) -> Result<Vec<DesiredObject>, String> {
+    fn list(
+        &mut self,
+        run: &Run<'_>,
+        release: &Release,
+        expected: Vec<Value>,
+        live: &mut Live,
+    ) -> Result<Vec<DesiredObject>, String> {
         let flags = &run.flags.cluster;
-        let namespace = Namespace::new(&release.name.namespace).map_err(|error| error.to_string())?;
+        let namespace =
+            Namespace::new(&release.name.namespace).map_err(|error| error.to_string())?;
         let documents = expected.into_iter().filter_map(|mut it| {
             *it.pointer_mut("/metadata/name")? = release.live_name(&it).into();
             Document::of(it, &run.kinds)
         });
-        let mut wanted = Vec::from_iter(documents.filter_map(|it| Some((it.id(&namespace)?, it.served))));
+        let mut wanted =
+            Vec::from_iter(documents.filter_map(|it| Some((it.id(&namespace)?, it.served))));
         // As with `helm -n`, the namespace of a release stands for all its objects.
         if flags.namespace.as_ref().is_some_and(|it| *it != namespace) {
             wanted.retain(|(id, _)| id.namespace == flags.namespace);
@@ -117,11 +182,23 @@ impl Released {
                 return Err("-n names another namespace".to_owned());
             }
         }
-        let scope = |id: &ResourceId| id.namespace.clone().map_or(Scope::Cluster, Scope::Namespace);
-        let lists = run.lists.get(wanted.iter().map(|(id, served)| (*served, scope(id))));
+        let scope = |id: &ResourceId| {
+            id.namespace
+                .clone()
+                .map_or(Scope::Cluster, Scope::Namespace)
+        };
+        let lists = run
+            .lists
+            .get(wanted.iter().map(|(id, served)| (*served, scope(id))));
         let (mut objects, mut missing) = (Vec::new(), Vec::new());
         for ((id, served), list) in wanted.iter().zip(lists) {
-            let mut miss = |why| missing.push(left_out(id, &served.kind, format!("release {} has it, but {why}", title(&release.name))));
+            let mut miss = |why| {
+                missing.push(left_out(
+                    id,
+                    &served.kind,
+                    format!("release {} has it, but {why}", title(&release.name)),
+                ))
+            };
             let entry = match list.map(|it| it.get(id).map(Rc::clone)) {
                 Ok(Some(entry)) => entry,
                 Ok(None) => {
@@ -129,14 +206,27 @@ impl Released {
                     continue;
                 }
                 Err(problem) => {
-                    let collection = Collection { type_id: id.type_id.clone(), scope: scope(id), selector: Selector::everything() };
+                    let collection = Collection {
+                        type_id: id.type_id.clone(),
+                        scope: scope(id),
+                        selector: Selector::everything(),
+                    };
                     live.finish(&collection, Err(problem));
                     continue;
                 }
             };
             let found = entry.object();
-            let is_selected = flags.selector.as_ref().is_none_or(|it| it.matches(|key| label(&found, key)));
-            let Some(object) = run.policy.capture.sanitize(&found, true).ok().filter(|_| is_selected) else {
+            let is_selected = flags
+                .selector
+                .as_ref()
+                .is_none_or(|it| it.matches(|key| label(&found, key)));
+            let Some(object) = run
+                .policy
+                .capture
+                .sanitize(&found, true)
+                .ok()
+                .filter(|_| is_selected)
+            else {
                 continue;
             };
             let object = object.with_ownership(&Ownership::of(&found.value));
@@ -144,7 +234,10 @@ impl Released {
                 miss("something else has deployed it");
                 continue;
             }
-            let mut managers = found.value["metadata"]["managedFields"].as_array().into_iter().flatten();
+            let mut managers = found.value["metadata"]["managedFields"]
+                .as_array()
+                .into_iter()
+                .flatten();
             if managers.any(|it| it["manager"] == "helm" && it["operation"] == "Apply") {
                 self.server_side.insert(title(&release.name));
             }
@@ -173,17 +266,34 @@ impl Released {
 
     pub(in crate::pull) fn notes(&self) -> impl Iterator<Item = String> {
         self.skipped.iter().map(|(reason, names)| {
-            let subject = if names.len() == 1 { "release was" } else { "releases were" };
-            format!("{} {subject} not compared ({}): {reason}", names.len(), listed(names))
+            let subject = if names.len() == 1 {
+                "release was"
+            } else {
+                "releases were"
+            };
+            format!(
+                "{} {subject} not compared ({}): {reason}",
+                names.len(),
+                listed(names)
+            )
         })
     }
 }
 
 fn without_hooks(text: &str) -> Result<Vec<Value>, Failure> {
-    Ok(manifests(text)?.into_iter().filter(|it| !it.is_hook()).map(|it| it.value).collect())
+    Ok(manifests(text)?
+        .into_iter()
+        .filter(|it| !it.is_hook())
+        .map(|it| it.value)
+        .collect())
 }
 
 fn has_editor(run: &Run<'_>, object: &DesiredObject) -> bool {
-    let is_editor = |it: &&str| run.policy.capture.writer(&Author::Operator, Some(it)) == Origin::Editor;
-    object.ownership().managers(&FieldPath::default()).iter().any(is_editor)
+    let is_editor =
+        |it: &&str| run.policy.capture.writer(&Author::Operator, Some(it)) == Origin::Editor;
+    object
+        .ownership()
+        .managers(&FieldPath::default())
+        .iter()
+        .any(is_editor)
 }

@@ -23,12 +23,25 @@ impl Revisions {
     /// Returns `None` if the release has no Secret, and an error if it cannot be read.
     pub(super) fn read(run: &Run<'_>, namespace: &str, name: &str) -> Result<Option<Self>, String> {
         let scope = Scope::Namespace(Namespace::new(namespace).map_err(|error| error.to_string())?);
-        let served = run.kinds.get(&(String::new(), "Secret".to_owned())).and_then(|it| it.first());
-        let list = run.lists.get(served.map(|it| (*it, scope))).pop().ok_or("the cluster serves no Secrets")??;
+        let served = run
+            .kinds
+            .get(&(String::new(), "Secret".to_owned()))
+            .and_then(|it| it.first());
+        let list = run
+            .lists
+            .get(served.map(|it| (*it, scope)))
+            .pop()
+            .ok_or("the cluster serves no Secrets")??;
         let prefix = format!("sh.helm.release.v1.{name}.v");
         let mut found = Vec::from_iter(list.iter().filter_map(|(id, secret)| {
             let revision: u64 = id.name.as_str().strip_prefix(&prefix)?.parse().ok()?;
-            Some(((label(&secret.object(), "status") == Some("deployed"), revision), Rc::clone(secret)))
+            Some((
+                (
+                    label(&secret.object(), "status") == Some("deployed"),
+                    revision,
+                ),
+                Rc::clone(secret),
+            ))
         }));
         found.sort_by_key(|it| Reverse(it.0));
         let mut found = found.into_iter();
@@ -36,16 +49,25 @@ impl Revisions {
             return Ok(None);
         };
         Ok(Some(Self {
-            current: decode(&secret).ok_or_else(|| format!("Secret {namespace}/{prefix}{revision} cannot be decoded"))?,
+            current: decode(&secret).ok_or_else(|| {
+                format!("Secret {namespace}/{prefix}{revision} cannot be decoded")
+            })?,
             others: found.map(|it| it.1).collect(),
         }))
     }
 
     pub(super) fn other_manifests(&self) -> Vec<String> {
-        self.others.iter().filter_map(|it| Some(decode(it)?.manifest)).collect()
+        self.others
+            .iter()
+            .filter_map(|it| Some(decode(it)?.manifest))
+            .collect()
     }
 }
 
 fn decode(secret: &Listed) -> Option<StoredRelease> {
-    decode_release(&ByteString::deserialize(&secret.object().value.get("data")?["release"]).ok()?.0)
+    decode_release(
+        &ByteString::deserialize(&secret.object().value.get("data")?["release"])
+            .ok()?
+            .0,
+    )
 }

@@ -16,10 +16,23 @@ use crate::Values;
 use crate::search::dotted;
 
 impl Workspace<'_> {
-    pub(super) fn check(&self, release: &Release, target: &Target, values: &Values, written: &mut Written) -> Result<(), Stop> {
+    pub(super) fn check(
+        &self,
+        release: &Release,
+        target: &Target,
+        values: &Values,
+        written: &mut Written,
+    ) -> Result<(), Stop> {
         let overlay = Overlay::new(self.tree, &written.files);
         let mut folder = self.folder.clone();
-        let outcome = manifests::plan(&mut folder, overlay.tree(), &[], self.policy, Mode::Inspect, None)?;
+        let outcome = manifests::plan(
+            &mut folder,
+            overlay.tree(),
+            &[],
+            self.policy,
+            Mode::Inspect,
+            None,
+        )?;
         let after = releases(&folder, overlay.tree(), self.settings)?;
         let new = after.iter().find(|it| {
             let own = it.values(Some(target.writable));
@@ -27,36 +40,64 @@ impl Workspace<'_> {
                 && it.problem.is_none()
                 && it.layers.len() == release.layers.len()
                 && own.parameters == values.parameters
-                && own.layers.iter().zip(&values.layers).all(|(a, b)| yaml::same(a, b))
+                && own
+                    .layers
+                    .iter()
+                    .zip(&values.layers)
+                    .all(|(a, b)| yaml::same(a, b))
         });
         let Some(new) = new.filter(|_| outcome.folder.is_accepted()) else {
-            return Err(stop("the edited files would not give exactly that value", BY_HAND));
+            return Err(stop(
+                "the edited files would not give exactly that value",
+                BY_HAND,
+            ));
         };
         let changes = changes(&merged(release), &merged(new), &[]);
-        let (old_lines, new_lines) = (automated_lines(release, self.tree)?, automated_lines(new, overlay.tree())?);
+        let (old_lines, new_lines) = (
+            automated_lines(release, self.tree)?,
+            automated_lines(new, overlay.tree())?,
+        );
         for (keys, old) in &changes {
             let path = dotted(keys);
-            if let Some((hidden, by)) = release.hidden_paths.iter().find(|(it, _)| contains(it, &path) || contains(&path, it)) {
-                return Err(stop(format!("{by} sets {hidden}, and is not read"), "change the value there"));
+            if let Some((hidden, by)) = release
+                .hidden_paths
+                .iter()
+                .find(|(it, _)| contains(it, &path) || contains(&path, it))
+            {
+                return Err(stop(
+                    format!("{by} sets {hidden}, and is not read"),
+                    "change the value there",
+                ));
             }
             let (was, is) = (files_with(&old_lines, old), files_with(&new_lines, old));
             if let Some(file) = is.first().filter(|_| is.len() >= was.len()) {
-                return Err(stop(format!("it would override a line of {file} that is marked $imagepolicy"), "change that line, or its ImagePolicy"));
+                return Err(stop(
+                    format!("it would override a line of {file} that is marked $imagepolicy"),
+                    "change that line, or its ImagePolicy",
+                ));
             }
         }
 
         let pairs = self.releases.iter().zip(&after);
         let changed = pairs.filter(|(old, new)| !old.is(release) && merged(old) != merged(new));
         let mut others = BTreeSet::from_iter(changed.map(|(it, _)| title(it)));
-        if let Some(Place::File(file) | Place::Defaults { path: file, .. } | Place::Entry { file, .. }) = release.layers.get(target.writable).map(|it| &it.place)
+        if let Some(
+            Place::File(file) | Place::Defaults { path: file, .. } | Place::Entry { file, .. },
+        ) = release.layers.get(target.writable).map(|it| &it.place)
             && written.files.contains_key(file)
         {
             others.extend(self.other_readers(release, file)?);
         }
         if let Some(file) = written.layer_file.as_ref().filter(|_| !others.is_empty()) {
-            let note = format!("{file} is also read by {}", Vec::from_iter(others).join(", "));
+            let note = format!(
+                "{file} is also read by {}",
+                Vec::from_iter(others).join(", ")
+            );
             if !self.policy.kustomize.edit_shared_files {
-                return Err(stop(note, "give the release values of its own, or set spec.kustomize.sharedFiles: Edit to change all of them"));
+                return Err(stop(
+                    note,
+                    "give the release values of its own, or set spec.kustomize.sharedFiles: Edit to change all of them",
+                ));
             }
             written.notes.push(note);
         }
@@ -78,10 +119,19 @@ impl Workspace<'_> {
             let reads = other.files().contains(&file);
             if reads && !is_same {
                 found.push(title(other));
-            } else if let Some(carrier) = other.file.as_ref().filter(|it| is_same && (reads || *it == file)) {
+            } else if let Some(carrier) = other
+                .file
+                .as_ref()
+                .filter(|it| is_same && (reads || *it == file))
+            {
                 let mut roots = graph.roots(&FolderPath::root());
                 roots.retain(|root| graph.may_change(root, |it| it == carrier));
-                found.extend(roots.iter().filter(|_| roots.len() > 1).map(|it| format!("the build {it}")));
+                found.extend(
+                    roots
+                        .iter()
+                        .filter(|_| roots.len() > 1)
+                        .map(|it| format!("the build {it}")),
+                );
             }
         }
         Ok(found)
@@ -93,7 +143,11 @@ fn is_source_of(written: &Release, own: &Release) -> bool {
     match (&written.object, &own.object) {
         (Some(written), Some(own)) => {
             own.names.iter().any(|it| it == written.name())
-                && (own.file.is_none() || written.file.as_ref().is_none_or(|it| own.inputs.contains(it)))
+                && (own.file.is_none()
+                    || written
+                        .file
+                        .as_ref()
+                        .is_none_or(|it| own.inputs.contains(it)))
         }
         _ => written.name.name == own.name.name && (own.file.is_none() || own.file == written.file),
     }
@@ -110,7 +164,9 @@ fn merged(release: &Release) -> Value {
 }
 
 fn contains(outer: &str, inner: &str) -> bool {
-    inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+    inner
+        .strip_prefix(outer)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// Returns the keys of each changed value, with what it was. A list is one value.
@@ -123,12 +179,23 @@ fn changes(old: &Value, new: &Value, above: &[String]) -> Vec<(Vec<String>, Valu
     if keys.is_empty() {
         return vec![(above.to_vec(), old.clone())];
     }
-    keys.into_iter().flat_map(|key| changes(&old[key], &new[key], &[above, std::slice::from_ref(key)].concat())).collect()
+    keys.into_iter()
+        .flat_map(|key| {
+            changes(
+                &old[key],
+                &new[key],
+                &[above, std::slice::from_ref(key)].concat(),
+            )
+        })
+        .collect()
 }
 
 /// Returns the value of each line that Flux's image automation updates, in the texts that a release is made of. Lines
 /// are matched by value, because a patch need not show the path.
-fn automated_lines(release: &Release, tree: FileTree<'_>) -> Result<Vec<(RepoPath, Value)>, ReadError> {
+fn automated_lines(
+    release: &Release,
+    tree: FileTree<'_>,
+) -> Result<Vec<(RepoPath, Value)>, ReadError> {
     let mut files = BTreeSet::from_iter(release.files().into_iter().chain(&release.file));
     files.extend(release.object.iter().flat_map(|it| &*it.inputs));
     let mut texts = Vec::new();
@@ -137,14 +204,24 @@ fn automated_lines(release: &Release, tree: FileTree<'_>) -> Result<Vec<(RepoPat
     }
     for layer in &release.layers {
         if let Place::Text(field) = &layer.place {
-            texts.extend(field.object.file.iter().map(|it| (it, text(field.get()).to_owned())));
+            texts.extend(
+                field
+                    .object
+                    .file
+                    .iter()
+                    .map(|it| (it, text(field.get()).to_owned())),
+            );
         }
     }
     let mut found = Vec::new();
     for (file, text) in texts {
         for line in text.lines().filter(|it| it.contains("$imagepolicy")) {
             let parsed = Value::from(yaml::values(line).unwrap_or_default());
-            found.extend(scalars(&parsed).into_iter().map(|it| (file.clone(), it.clone())));
+            found.extend(
+                scalars(&parsed)
+                    .into_iter()
+                    .map(|it| (file.clone(), it.clone())),
+            );
         }
     }
     Ok(found)
@@ -152,12 +229,19 @@ fn automated_lines(release: &Release, tree: FileTree<'_>) -> Result<Vec<(RepoPat
 
 fn files_with<'l>(lines: &'l [(RepoPath, Value)], value: &Value) -> Vec<&'l RepoPath> {
     let scalars = scalars(value);
-    lines.iter().filter(|(_, it)| scalars.contains(&it)).map(|(file, _)| file).collect()
+    lines
+        .iter()
+        .filter(|(_, it)| scalars.contains(&it))
+        .map(|(file, _)| file)
+        .collect()
 }
 
 fn scalars(value: &Value) -> Vec<&Value> {
     match value {
         Value::String(_) | Value::Number(_) => vec![value],
-        _ => marker::children(value).into_iter().flat_map(|(_, it)| scalars(it)).collect(),
+        _ => marker::children(value)
+            .into_iter()
+            .flat_map(|(_, it)| scalars(it))
+            .collect(),
     }
 }

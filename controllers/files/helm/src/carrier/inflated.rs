@@ -14,7 +14,17 @@ use crate::ChartSource;
 
 /// The options that are followed, or that do not affect the rendered fields.
 const OPTIONS: [&str; 11] = [
-    "name", "repo", "version", "releaseName", "namespace", "valuesFile", "valuesInline", "includeCRDs", "skipHooks", "skipTests", "debug",
+    "name",
+    "repo",
+    "version",
+    "releaseName",
+    "namespace",
+    "valuesFile",
+    "valuesInline",
+    "includeCRDs",
+    "skipHooks",
+    "skipTests",
+    "debug",
 ];
 
 pub(super) fn of_folder(folder: &Folder, tree: FileTree<'_>) -> Result<Vec<Release>, ReadError> {
@@ -23,7 +33,13 @@ pub(super) fn of_folder(folder: &Folder, tree: FileTree<'_>) -> Result<Vec<Relea
         return Ok(found);
     };
     for (root, render) in folder.renders() {
-        if !accepted.is_unapplied_build(root) && render.unrendered.inputs.iter().any(|it| it.kind == OpaqueKind::Chart) {
+        if !accepted.is_unapplied_build(root)
+            && render
+                .unrendered
+                .inputs
+                .iter()
+                .any(|it| it.kind == OpaqueKind::Chart)
+        {
             build(accepted.graph(), root, tree, &mut found, false)?;
         }
     }
@@ -31,11 +47,21 @@ pub(super) fn of_folder(folder: &Folder, tree: FileTree<'_>) -> Result<Vec<Relea
 }
 
 /// Adds the releases of a kustomization, with what it does to them. A component also acts on those that are there.
-fn build(graph: &Graph, folder: &FolderPath, tree: FileTree<'_>, found: &mut Vec<Release>, is_component: bool) -> Result<(), ReadError> {
+fn build(
+    graph: &Graph,
+    folder: &FolderPath,
+    tree: FileTree<'_>,
+    found: &mut Vec<Release>,
+    is_component: bool,
+) -> Result<(), ReadError> {
     let Some(reader) = graph.get(folder) else {
         return Ok(());
     };
-    let mut own = if is_component { std::mem::take(found) } else { Vec::new() };
+    let mut own = if is_component {
+        std::mem::take(found)
+    } else {
+        Vec::new()
+    };
     for resource in &reader.resources {
         if let manifests::kustomize::Resource::Folder(base) = &resource.value {
             build(graph, base, tree, &mut own, false)?;
@@ -47,9 +73,17 @@ fn build(graph: &Graph, folder: &FolderPath, tree: FileTree<'_>, found: &mut Vec
     }
     let kustomization = first_document(tree, &reader.path)?;
     for release in &mut own {
-        release.rewrites.extend(rewrite::read(&kustomization, Some(&reader.path), tree)?);
-        release.affixes.0.insert_str(0, text(&kustomization["namePrefix"]));
-        release.affixes.1.push_str(text(&kustomization["nameSuffix"]));
+        release
+            .rewrites
+            .extend(rewrite::read(&kustomization, Some(&reader.path), tree)?);
+        release
+            .affixes
+            .0
+            .insert_str(0, text(&kustomization["namePrefix"]));
+        release
+            .affixes
+            .1
+            .push_str(text(&kustomization["nameSuffix"]));
         if let Some(namespace) = first_text(&[&kustomization["namespace"]]) {
             release.name.namespace = super::release::known(namespace);
         }
@@ -59,7 +93,10 @@ fn build(graph: &Graph, folder: &FolderPath, tree: FileTree<'_>, found: &mut Vec
 }
 
 fn first_document(tree: FileTree<'_>, file: &RepoPath) -> Result<Value, ReadError> {
-    Ok(documents(tree, file)?.into_iter().next().unwrap_or_default())
+    Ok(documents(tree, file)?
+        .into_iter()
+        .next()
+        .unwrap_or_default())
 }
 
 pub(super) fn of_file(file: &RepoPath, tree: FileTree<'_>) -> Result<Vec<Release>, ReadError> {
@@ -78,11 +115,24 @@ pub(super) fn of_file(file: &RepoPath, tree: FileTree<'_>) -> Result<Vec<Release
                 None => release.add_hidden("a valuesFile outside of the repository".to_owned()),
             }
         }
-        let path = vec![Step::Key("helmCharts".to_owned()), Step::Item(at), Step::Key("valuesInline".to_owned())];
-        release.add(Place::Entry { file: file.clone(), path }, &entry["valuesInline"]);
+        let path = vec![
+            Step::Key("helmCharts".to_owned()),
+            Step::Item(at),
+            Step::Key("valuesInline".to_owned()),
+        ];
+        release.add(
+            Place::Entry {
+                file: file.clone(),
+                path,
+            },
+            &entry["valuesInline"],
+        );
         for (key, value) in entry.as_object().into_iter().flatten() {
             if !(OPTIONS.contains(&key.as_str()) || (key == "valuesMerge" && value == "override")) {
-                release.refuse(&format!("its entry in {file} has {key}, which is not supported"), "make the change in Git");
+                release.refuse(
+                    &format!("its entry in {file} has {key}, which is not supported"),
+                    "make the change in Git",
+                );
             }
         }
         found.push(release);

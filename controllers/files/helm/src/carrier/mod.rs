@@ -55,7 +55,10 @@ pub struct PlainRelease {
 /// The manifests that were applied for a release.
 #[derive(Clone)]
 pub enum Deployed {
-    Known { current: String, older: Vec<String> },
+    Known {
+        current: String,
+        older: Vec<String>,
+    },
     /// They cannot be read, for this reason.
     Unreadable(String),
 }
@@ -64,7 +67,11 @@ pub enum Deployed {
 ///
 /// # Errors
 /// Fails if file content cannot be read.
-pub fn releases(folder: &Folder, tree: FileTree<'_>, settings: &Settings) -> Result<Vec<Release>, ReadError> {
+pub fn releases(
+    folder: &Folder,
+    tree: FileTree<'_>,
+    settings: &Settings,
+) -> Result<Vec<Release>, ReadError> {
     let repository = Repository::read(folder, tree, settings)?;
     let mut found = inflated::of_folder(folder, tree)?;
     found.extend(repository.releases_of(&repository.own)?);
@@ -84,11 +91,20 @@ pub fn releases(folder: &Folder, tree: FileTree<'_>, settings: &Settings) -> Res
     }
     for plain in &settings.releases {
         let release = Release::plain(plain, tree)?;
-        if !found.iter().any(|it| it.is_named(&release.name) || release.is_named(&it.name)) {
+        if !found
+            .iter()
+            .any(|it| it.is_named(&release.name) || release.is_named(&it.name))
+        {
             found.push(release);
         } else if !plain.values_files.is_empty() {
-            for known in found.iter_mut().filter(|it| release.is_named(&it.name) || it.is_named(&release.name)) {
-                known.refuse("it has a document, which says what its values are", "do not name values files for it");
+            for known in found
+                .iter_mut()
+                .filter(|it| release.is_named(&it.name) || it.is_named(&release.name))
+            {
+                known.refuse(
+                    "it has a document, which says what its values are",
+                    "do not name values files for it",
+                );
             }
         }
     }
@@ -100,7 +116,10 @@ pub fn releases(folder: &Folder, tree: FileTree<'_>, settings: &Settings) -> Res
 /// # Errors
 /// Fails if file content cannot be read.
 pub fn of_application(application: &Value, tree: FileTree<'_>) -> Result<Vec<Release>, ReadError> {
-    argocd::releases(&repository::Object::new(application.clone(), None, false), tree)
+    argocd::releases(
+        &repository::Object::new(application.clone(), None, false),
+        tree,
+    )
 }
 
 /// Returns a string, or the empty one for anything else.

@@ -44,7 +44,10 @@ pub struct Release {
 impl Release {
     pub(super) fn new(namespace: &str, name: &str, chart: ChartSource) -> Self {
         Self {
-            name: ReleaseName { namespace: known(namespace), name: name.to_owned() },
+            name: ReleaseName {
+                namespace: known(namespace),
+                name: name.to_owned(),
+            },
             owner: None,
             storage_namespace: None,
             chart,
@@ -61,7 +64,11 @@ impl Release {
     }
 
     pub(super) fn plain(plain: &PlainRelease, tree: FileTree<'_>) -> Result<Self, ReadError> {
-        let mut release = Self::new(plain.namespace.as_deref().unwrap_or_default(), &plain.name, plain.chart.clone());
+        let mut release = Self::new(
+            plain.namespace.as_deref().unwrap_or_default(),
+            &plain.name,
+            plain.chart.clone(),
+        );
         release.storage_namespace = Some(release.name.namespace.clone());
         release.add_defaults(tree, plain.values_files.is_empty())?;
         for file in &plain.values_files {
@@ -80,7 +87,10 @@ impl Release {
     }
 
     pub(super) fn refuse(&mut self, reason: &str, remedy: &str) {
-        let message = format!("the values of release {} cannot be edited: {reason}", self.name.name);
+        let message = format!(
+            "the values of release {} cannot be edited: {reason}",
+            self.name.name
+        );
         self.problem.get_or_insert(not_writable(message, remedy));
     }
 
@@ -100,14 +110,19 @@ impl Release {
 
     /// Whether some of its values cannot be read, and so may be secret. `stored` are those that were deployed.
     pub fn has_hidden_values(&self, stored: Option<&Value>) -> bool {
-        let is_hidden = |it: &Layer| matches!(it.place, Place::Hidden(_)) || it.value.to_string().contains("${");
-        !self.hidden_paths.is_empty() || self.layers.iter().any(is_hidden)
-            || (self.owner.is_none() && stored.is_some_and(|it| has_more_keys(it, &self.values(None).merged())))
+        let is_hidden = |it: &Layer| {
+            matches!(it.place, Place::Hidden(_)) || it.value.to_string().contains("${")
+        };
+        !self.hidden_paths.is_empty()
+            || self.layers.iter().any(is_hidden)
+            || (self.owner.is_none()
+                && stored.is_some_and(|it| has_more_keys(it, &self.values(None).merged())))
     }
 
     /// Whether this is the other release, possibly with other values.
     pub fn is(&self, other: &Self) -> bool {
-        (&self.name, &self.owner, &self.file, &self.chart) == (&other.name, &other.owner, &other.file, &other.chart)
+        (&self.name, &self.owner, &self.file, &self.chart)
+            == (&other.name, &other.owner, &other.file, &other.chart)
     }
 
     pub(super) fn is_named(&self, name: &ReleaseName) -> bool {
@@ -119,15 +134,24 @@ impl Release {
         use ApplierOwner::{ArgoCd, HelmRelease, Manager};
         match (&self.owner, object.applier()) {
             _ if self.is_inflated() => false,
-            (Some(HelmRelease { namespace, name }), Some(HelmRelease { namespace: live, name: live_name })) => {
-                name == live_name && (namespace.is_empty() || namespace == live)
-            }
+            (
+                Some(HelmRelease { namespace, name }),
+                Some(HelmRelease {
+                    namespace: live,
+                    name: live_name,
+                }),
+            ) => name == live_name && (namespace.is_empty() || namespace == live),
             (Some(ArgoCd { instance }), Some(ArgoCd { instance: live })) => {
                 let (namespace, name) = live.split_once('_').unwrap_or(("", live));
-                name == instance && self.object.as_ref().is_some_and(|it| it.is("Application", namespace, name))
+                name == instance
+                    && self
+                        .object
+                        .as_ref()
+                        .is_some_and(|it| it.is("Application", namespace, name))
             }
             (None, Some(ArgoCd { instance })) => *instance == self.name.name,
-            (None | Some(HelmRelease { .. }), None | Some(Manager { .. })) | (None, Some(HelmRelease { .. })) => {
+            (None | Some(HelmRelease { .. }), None | Some(Manager { .. }))
+            | (None, Some(HelmRelease { .. })) => {
                 installed_as(object).is_some_and(|it| self.is_named(&it))
             }
             _ => false,
@@ -144,7 +168,11 @@ impl Release {
             name.name.clone_from(&installed.name);
         }
         if name.namespace.is_empty() {
-            let own = object.id().namespace.as_ref().map_or("default", |it| it.as_str());
+            let own = object
+                .id()
+                .namespace
+                .as_ref()
+                .map_or("default", |it| it.as_str());
             name.namespace = installed.map_or(own.to_owned(), |it| it.namespace);
         }
         name
@@ -152,15 +180,26 @@ impl Release {
 
     /// Returns the name that a rendered object has in the cluster.
     pub fn live_name(&self, manifest: &Value) -> String {
-        [&self.affixes.0, text(&manifest["metadata"]["name"]), &self.affixes.1].concat()
+        [
+            &self.affixes.0,
+            text(&manifest["metadata"]["name"]),
+            &self.affixes.1,
+        ]
+        .concat()
     }
 
     /// Returns one value for each layer. The chart's own file is empty unless it is written.
     pub(super) fn values(&self, written: Option<usize>) -> Values {
-        let layers = self.layers.iter().enumerate().map(|(at, it)| match it.place {
-            Place::Defaults { .. } if written != Some(at) => Value::Object(serde_json::Map::new()),
-            _ => it.value.clone(),
-        });
+        let layers = self
+            .layers
+            .iter()
+            .enumerate()
+            .map(|(at, it)| match it.place {
+                Place::Defaults { .. } if written != Some(at) => {
+                    Value::Object(serde_json::Map::new())
+                }
+                _ => it.value.clone(),
+            });
         Values {
             layers: layers.collect(),
             parameters: self.parameters.iter().map(|(it, _)| it.clone()).collect(),
@@ -178,9 +217,13 @@ impl Release {
         name: &ReleaseName,
         written: Option<usize>,
     ) -> Result<Arc<Chart>, Failure> {
-        let place = written.and_then(|at| self.layers.get(at)).map(|it| &it.place);
+        let place = written
+            .and_then(|at| self.layers.get(at))
+            .map(|it| &it.place);
         match &self.chart {
-            ChartSource::Git(path) if self.replaces_defaults || matches!(place, Some(Place::Defaults { .. })) => {
+            ChartSource::Git(path)
+                if self.replaces_defaults || matches!(place, Some(Place::Defaults { .. })) =>
+            {
                 program.load(name, &ChartSource::GitTemplates(path.clone()), tree)
             }
             source => program.load(name, source, tree),
@@ -203,9 +246,21 @@ impl Release {
     ///
     /// # Errors
     /// Fails if the chart cannot be had or rendered.
-    pub fn render_as(&self, program: &mut dyn Program, tree: FileTree<'_>, release: &ReleaseName) -> Result<String, Failure> {
+    pub fn render_as(
+        &self,
+        program: &mut dyn Program,
+        tree: FileTree<'_>,
+        release: &ReleaseName,
+    ) -> Result<String, Failure> {
         let chart = self.load(program, tree, release, None)?;
-        program.render(&chart, &RenderRequest { release, values: &self.values(None), prints_values: false })
+        program.render(
+            &chart,
+            &RenderRequest {
+                release,
+                values: &self.values(None),
+                prints_values: false,
+            },
+        )
     }
 }
 
@@ -217,7 +272,11 @@ fn has_more_keys(value: &Value, other: &Value) -> bool {
 /// Returns the release that Helm's annotations name.
 pub fn installed_as(object: &DesiredObject) -> Option<ReleaseName> {
     let value = Value::Object(object.value());
-    let read = |key: &str| value["metadata"]["annotations"][key].as_str().map(str::to_owned);
+    let read = |key: &str| {
+        value["metadata"]["annotations"][key]
+            .as_str()
+            .map(str::to_owned)
+    };
     Some(ReleaseName {
         namespace: read("meta.helm.sh/release-namespace")?,
         name: read("meta.helm.sh/release-name")?,
@@ -226,9 +285,18 @@ pub fn installed_as(object: &DesiredObject) -> Option<ReleaseName> {
 
 /// Returns a namespace, or the empty one if the applier substitutes it.
 pub(super) fn known(namespace: &str) -> String {
-    if namespace.contains("${") { String::new() } else { namespace.to_owned() }
+    if namespace.contains("${") {
+        String::new()
+    } else {
+        namespace.to_owned()
+    }
 }
 
 pub(super) fn not_writable(message: String, remedy: &str) -> Failure {
-    Failure { issue: IssueKind::HelmValuesNotWritable, message, remedy: remedy.to_owned(), output: None }
+    Failure {
+        issue: IssueKind::HelmValuesNotWritable,
+        message,
+        remedy: remedy.to_owned(),
+        output: None,
+    }
 }

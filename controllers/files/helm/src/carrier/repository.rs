@@ -12,7 +12,13 @@ use serde_json::Value;
 
 use super::{Release, Settings, argocd, flux, text};
 
-const KINDS: [&str; 5] = ["HelmRelease", "Application", "HelmRepository", "OCIRepository", "HelmChart"];
+const KINDS: [&str; 5] = [
+    "HelmRelease",
+    "Application",
+    "HelmRepository",
+    "OCIRepository",
+    "HelmChart",
+];
 
 pub(super) struct Object {
     pub(super) value: Value,
@@ -60,13 +66,28 @@ pub(super) struct Repository<'a> {
 }
 
 impl<'a> Repository<'a> {
-    pub(super) fn read(folder: &Folder, tree: FileTree<'a>, settings: &Settings) -> Result<Self, ReadError> {
+    pub(super) fn read(
+        folder: &Folder,
+        tree: FileTree<'a>,
+        settings: &Settings,
+    ) -> Result<Self, ReadError> {
         let mut own = objects_of(folder, tree, &KINDS)?;
-        if own.iter().any(|it| it.value["spec"]["valuesFrom"].is_array()) {
+        if own
+            .iter()
+            .any(|it| it.value["spec"]["valuesFrom"].is_array())
+        {
             own.extend(objects_of(folder, tree, &["ConfigMap"])?);
         }
-        let live = settings.cluster_objects.iter().map(|it| Object::new(it.clone(), None, false));
-        Ok(Self { tree, own, live: live.collect(), everywhere: OnceCell::new() })
+        let live = settings
+            .cluster_objects
+            .iter()
+            .map(|it| Object::new(it.clone(), None, false));
+        Ok(Self {
+            tree,
+            own,
+            live: live.collect(),
+            everywhere: OnceCell::new(),
+        })
     }
 
     /// Returns the documents of the whole repository, without building them. The first call reads every YAML file.
@@ -76,8 +97,11 @@ impl<'a> Repository<'a> {
         }
         let mut found = Vec::new();
         for path in self.tree.files.paths().iter().filter(|it| is_yaml(it)) {
-            let content = read(self.tree, path)?.filter(|it| KINDS.iter().any(|kind| it.contains(kind)));
-            let all = yaml::values(&content.unwrap_or_default()).unwrap_or_default().into_iter();
+            let content =
+                read(self.tree, path)?.filter(|it| KINDS.iter().any(|kind| it.contains(kind)));
+            let all = yaml::values(&content.unwrap_or_default())
+                .unwrap_or_default()
+                .into_iter();
             let wanted = all.filter(|it| KINDS.contains(&text(&it["kind"])));
             found.extend(wanted.map(|it| Object::new(it, Some(path), false)));
         }
@@ -89,9 +113,18 @@ impl<'a> Repository<'a> {
     pub(super) fn source(&self, reference: &Value, namespace: &str) -> Result<Value, ReadError> {
         let namespace = reference["namespace"].as_str().unwrap_or(namespace);
         let find = |objects: &[Arc<Object>]| {
-            let named = objects.iter().filter(|it| it.is(text(&reference["kind"]), namespace, text(&reference["name"])));
+            let named = objects.iter().filter(|it| {
+                it.is(
+                    text(&reference["kind"]),
+                    namespace,
+                    text(&reference["name"]),
+                )
+            });
             let mut specs = named.map(|it| &it.value["spec"]);
-            specs.next().filter(|first| specs.all(|it| it == *first)).cloned()
+            specs
+                .next()
+                .filter(|first| specs.all(|it| it == *first))
+                .cloned()
         };
         Ok(match find(&self.own).or_else(|| find(&self.live)) {
             Some(spec) => spec,
@@ -102,9 +135,16 @@ impl<'a> Repository<'a> {
     pub(super) fn releases_of(&self, objects: &[Arc<Object>]) -> Result<Vec<Release>, ReadError> {
         let mut found = Vec::new();
         for object in objects {
-            match (text(&object.value["apiVersion"]).split('/').next(), text(&object.value["kind"])) {
-                (Some("helm.toolkit.fluxcd.io"), "HelmRelease") => found.push(flux::release(object, self)?),
-                (Some("argoproj.io"), "Application") => found.extend(argocd::releases(object, self.tree)?),
+            match (
+                text(&object.value["apiVersion"]).split('/').next(),
+                text(&object.value["kind"]),
+            ) {
+                (Some("helm.toolkit.fluxcd.io"), "HelmRelease") => {
+                    found.push(flux::release(object, self)?)
+                }
+                (Some("argoproj.io"), "Application") => {
+                    found.extend(argocd::releases(object, self.tree)?)
+                }
                 _ => {}
             }
         }
@@ -112,24 +152,46 @@ impl<'a> Repository<'a> {
     }
 }
 
-fn objects_of(folder: &Folder, tree: FileTree<'_>, kinds: &[&str]) -> Result<Vec<Arc<Object>>, ReadError> {
+fn objects_of(
+    folder: &Folder,
+    tree: FileTree<'_>,
+    kinds: &[&str],
+) -> Result<Vec<Arc<Object>>, ReadError> {
     let mut found = Vec::new();
-    let plain = Vec::from_iter(folder.plain_documents().filter(|it| kinds.contains(&it.kind())));
+    let plain = Vec::from_iter(
+        folder
+            .plain_documents()
+            .filter(|it| kinds.contains(&it.kind())),
+    );
     for of_file in plain.chunk_by(|a, b| a.path == b.path) {
         let values = documents(tree, &of_file[0].path)?;
         found.extend(of_file.iter().filter_map(|it| {
-            let value = Position { document: it.index, item: it.item }.get(&values)?;
+            let value = Position {
+                document: it.index,
+                item: it.item,
+            }
+            .get(&values)?;
             Some(Object::new(value.into_owned(), Some(&it.path), true))
         }));
     }
     let accepted = folder.accept().ok();
     for (root, render) in folder.renders() {
-        let Some(graph) = accepted.filter(|it| !it.is_unapplied_build(root)).map(|it| it.graph()) else {
+        let Some(graph) = accepted
+            .filter(|it| !it.is_unapplied_build(root))
+            .map(|it| it.graph())
+        else {
             continue;
         };
-        let readers = graph.reached_from(root).into_iter().filter_map(|it| graph.get(it));
+        let readers = graph
+            .reached_from(root)
+            .into_iter()
+            .filter_map(|it| graph.get(it));
         let patches = Vec::from_iter(readers.flat_map(|it| it.patch_files()));
-        for object in render.objects.iter().filter(|it| kinds.contains(&it.id.kind.as_str())) {
+        for object in render
+            .objects
+            .iter()
+            .filter(|it| kinds.contains(&it.id.kind.as_str()))
+        {
             let file = render.source(object);
             let mut inputs = Vec::from_iter(patches.iter().copied().chain(file).cloned());
             inputs.sort();
@@ -138,7 +200,12 @@ fn objects_of(folder: &Folder, tree: FileTree<'_>, kinds: &[&str]) -> Result<Vec
                 value: object.node.to_value(),
                 file: file.cloned(),
                 inputs: inputs.into(),
-                names: object.previous.iter().chain([&object.id]).map(|it| it.name.clone()).collect(),
+                names: object
+                    .previous
+                    .iter()
+                    .chain([&object.id])
+                    .map(|it| it.name.clone())
+                    .collect(),
                 is_own: true,
             }));
         }
@@ -152,16 +219,27 @@ pub(super) fn has_other_yaml(folder: &Folder, tree: FileTree<'_>) -> bool {
         return true;
     };
     let graph = accepted.graph();
-    let patches = Vec::from_iter(graph.folders().filter_map(|it| graph.get(it)).flat_map(|it| it.patch_files()));
-    let files = tree.files.changes_since_below(&Files::default(), folder.path());
+    let patches = Vec::from_iter(
+        graph
+            .folders()
+            .filter_map(|it| graph.get(it))
+            .flat_map(|it| it.patch_files()),
+    );
+    let files = tree
+        .files
+        .changes_since_below(&Files::default(), folder.path());
     files.iter().map(|it| &it.path).any(|it| {
-        is_yaml(it) && accepted.documents_of(it).is_none_or(<[_]>::is_empty) && !patches.contains(&it)
+        is_yaml(it)
+            && accepted.documents_of(it).is_none_or(<[_]>::is_empty)
+            && !patches.contains(&it)
     })
 }
 
 fn is_yaml(path: &RepoPath) -> bool {
     let name = path.file_name();
-    (name.ends_with(".yaml") || name.ends_with(".yml")) && !name.starts_with('.') && !FILE_NAMES.contains(&name)
+    (name.ends_with(".yaml") || name.ends_with(".yml"))
+        && !name.starts_with('.')
+        && !FILE_NAMES.contains(&name)
 }
 
 pub(super) fn bytes(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<Arc<[u8]>>, ReadError> {
@@ -176,7 +254,8 @@ pub(super) fn bytes(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<Arc<[u
 
 /// Returns the text of a regular file.
 pub(super) fn read(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<String>, ReadError> {
-    Ok(bytes(tree, path)?.and_then(|it| Some(yaml::encoding::manifest_text(path.file_name(), &it)?.into_owned())))
+    Ok(bytes(tree, path)?
+        .and_then(|it| Some(yaml::encoding::manifest_text(path.file_name(), &it)?.into_owned())))
 }
 
 pub(super) fn documents(tree: FileTree<'_>, path: &RepoPath) -> Result<Vec<Value>, ReadError> {

@@ -18,13 +18,20 @@ pub(super) struct Rewrite {
 }
 
 /// Reads a kustomization, or a post-renderer, which has no file.
-pub(super) fn read(kustomization: &Value, file: Option<&RepoPath>, tree: FileTree<'_>) -> Result<Vec<Rewrite>, ReadError> {
+pub(super) fn read(
+    kustomization: &Value,
+    file: Option<&RepoPath>,
+    tree: FileTree<'_>,
+) -> Result<Vec<Rewrite>, ReadError> {
     let mut found = Vec::new();
     let any = &Value::Null;
     for (key, value) in kustomization.as_object().into_iter().flatten() {
         let mut add = |kind: &Value, name: &Value, image: &Value| {
             found.push(Rewrite {
-                description: format!("{key} of {}", file.map_or("a post-renderer", RepoPath::as_str)),
+                description: format!(
+                    "{key} of {}",
+                    file.map_or("a post-renderer", RepoPath::as_str)
+                ),
                 kind: literal(kind),
                 name: literal(name),
                 image: literal(image),
@@ -40,7 +47,12 @@ pub(super) fn read(kustomization: &Value, file: Option<&RepoPath>, tree: FileTre
                     add(any, any, entry.get("newName").unwrap_or(&entry["name"]));
                 }
                 "replicas" => {
-                    for kind in ["Deployment", "StatefulSet", "ReplicaSet", "ReplicationController"] {
+                    for kind in [
+                        "Deployment",
+                        "StatefulSet",
+                        "ReplicaSet",
+                        "ReplicationController",
+                    ] {
                         add(&kind.into(), &entry["name"], any);
                     }
                 }
@@ -62,7 +74,11 @@ pub(super) fn read(kustomization: &Value, file: Option<&RepoPath>, tree: FileTre
 }
 
 /// Returns the documents of a patch without a target.
-fn patches(entry: &Value, file: Option<&RepoPath>, tree: FileTree<'_>) -> Result<Vec<Value>, ReadError> {
+fn patches(
+    entry: &Value,
+    file: Option<&RepoPath>,
+    tree: FileTree<'_>,
+) -> Result<Vec<Value>, ReadError> {
     let source = text(entry.get("patch").or(entry.get("path")).unwrap_or(entry));
     let path = file.and_then(|it| resolve(it.parent().as_str(), source));
     let mut found = match path.filter(|it| tree.files.get(it).is_some()) {
@@ -70,13 +86,24 @@ fn patches(entry: &Value, file: Option<&RepoPath>, tree: FileTree<'_>) -> Result
         None => yaml::values(source).unwrap_or_default(),
     };
     found.retain(|it| !it.is_null());
-    Ok(if found.is_empty() { vec![entry.clone()] } else { found })
+    Ok(if found.is_empty() {
+        vec![entry.clone()]
+    } else {
+        found
+    })
 }
 
 /// Returns the empty condition for a regular expression or a token.
 fn literal(pattern: &Value) -> String {
-    let is_literal = |it: &&str| it.chars().all(|it| it.is_ascii_alphanumeric() || "-_./:".contains(it));
-    pattern.as_str().filter(is_literal).unwrap_or_default().to_owned()
+    let is_literal = |it: &&str| {
+        it.chars()
+            .all(|it| it.is_ascii_alphanumeric() || "-_./:".contains(it))
+    };
+    pattern
+        .as_str()
+        .filter(is_literal)
+        .unwrap_or_default()
+        .to_owned()
 }
 
 impl Release {
@@ -86,7 +113,10 @@ impl Release {
         let found = self.rewrites.iter().find(|it| {
             ["", &object.served().kind].contains(&it.kind.as_str())
                 && ["", object.id().name.as_str()].contains(&it.name.as_str())
-                && (it.image.is_empty() || [':', '@', '"'].iter().any(|end| content.contains(&format!("\"image\":\"{}{end}", it.image))))
+                && (it.image.is_empty()
+                    || [':', '@', '"']
+                        .iter()
+                        .any(|end| content.contains(&format!("\"image\":\"{}{end}", it.image))))
         });
         found.map(|it| it.description.as_str())
     }

@@ -14,7 +14,10 @@ const BASE: (&str, &str) = ("base/kustomization.yaml", "resources:\n- web.yaml\n
 const OVERLAY: (&str, &str) = ("prod/kustomization.yaml", "resources:\n- ../base\n");
 
 fn repository(files: &[(&str, &str)]) -> FilesInMemory {
-    files.iter().map(|(path, text)| (RepoPath::new(*path).unwrap(), text.as_bytes().to_vec())).collect()
+    files
+        .iter()
+        .map(|(path, text)| (RepoPath::new(*path).unwrap(), text.as_bytes().to_vec()))
+        .collect()
 }
 
 /// Sets `tag` for the first release of `prod`, or drops it if it is ours. Returns the file or the reason for refusing.
@@ -23,7 +26,11 @@ fn write_tag(files: &mut FilesInMemory, tag: Option<&str>) -> Result<String, Str
     let mut policy = Policy::new(FolderPath::new("prod").unwrap(), catalog);
     policy.edits_helm_values = true;
     policy.kustomize.patches = PatchMode::Author;
-    let (mut folder, tree, settings) = (Folder::new(policy.folder.clone()), files.tree(), &Settings::default());
+    let (mut folder, tree, settings) = (
+        Folder::new(policy.folder.clone()),
+        files.tree(),
+        &Settings::default(),
+    );
     manifests::plan(&mut folder, tree, &[], &policy, Mode::Inspect, None).unwrap();
     let releases = &releases(&folder, tree, settings).unwrap();
     let written = releases[0].target(tree, &policy.folder).and_then(|target| {
@@ -31,7 +38,14 @@ fn write_tag(files: &mut FilesInMemory, tag: Option<&str>) -> Result<String, Str
         let layer = values.layers[target.writable].as_object_mut().unwrap();
         layer.retain(|key, _| !target.marked.contains(&vec![key.clone()]));
         layer.extend(tag.map(|it| ("tag".to_owned(), json!(it))));
-        Workspace { folder: &folder, tree, policy: &policy, settings, releases }.write(&releases[0], &target, &values)
+        Workspace {
+            folder: &folder,
+            tree,
+            policy: &policy,
+            settings,
+            releases,
+        }
+        .write(&releases[0], &target, &values)
     });
     let written = written.map_err(|stop| match stop {
         Stop::Read(error) => error.to_string(),
@@ -43,7 +57,10 @@ fn write_tag(files: &mut FilesInMemory, tag: Option<&str>) -> Result<String, Str
             None => files.remove(&path),
         }
     }
-    Ok(written.layer_file.map(|it| it.to_string()).unwrap_or_default())
+    Ok(written
+        .layer_file
+        .map(|it| it.to_string())
+        .unwrap_or_default())
 }
 
 #[track_caller]
@@ -54,7 +71,10 @@ fn assert_written_and_undone(files: &[(&str, &str)], expected: &str) {
     write_tag(&mut edited, None).unwrap();
     assert_eq!(edited.tree().files.len(), files.len());
     for (path, text) in files {
-        assert_eq!(String::from_utf8_lossy(edited.bytes(&RepoPath::new(*path).unwrap()).unwrap()), *text);
+        assert_eq!(
+            String::from_utf8_lossy(edited.bytes(&RepoPath::new(*path).unwrap()).unwrap()),
+            *text
+        );
     }
 }
 
@@ -68,21 +88,44 @@ fn assert_refused(files: &[(&str, &str)], expected: &str) {
 fn an_inline_field_is_created_and_removed_again() {
     assert_written_and_undone(&[("prod/web.yaml", RELEASE)], "prod/web.yaml");
     assert_written_and_undone(&[("prod/web.yaml", APPLICATION), CHART], "prod/web.yaml");
-    assert_written_and_undone(&[("prod/kustomization.yaml", "helmCharts:\n- name: web\n")], "prod/kustomization.yaml");
+    assert_written_and_undone(
+        &[("prod/kustomization.yaml", "helmCharts:\n- name: web\n")],
+        "prod/kustomization.yaml",
+    );
 }
 
 #[test]
 fn a_file_of_an_application_elsewhere_keeps_its_form() {
     let application = [APPLICATION, WITH_FILE].concat();
-    for text in ["a: 1 # mine\r\n", "\u{feff}---\na: 1\n", "# nothing yet\n", "{}\n", ""] {
-        assert_written_and_undone(&[("argocd/web.yaml", &application), ("prod/values.yaml", text), CHART], "prod/values.yaml");
+    for text in [
+        "a: 1 # mine\r\n",
+        "\u{feff}---\na: 1\n",
+        "# nothing yet\n",
+        "{}\n",
+        "",
+    ] {
+        assert_written_and_undone(
+            &[
+                ("argocd/web.yaml", &application),
+                ("prod/values.yaml", text),
+                CHART,
+            ],
+            "prod/values.yaml",
+        );
     }
 }
 
 #[test]
 fn an_overlay_gets_a_patch() {
     for values in ["", "  values:\n    a: 1\n"] {
-        assert_written_and_undone(&[("base/web.yaml", &[RELEASE, values].concat()), BASE, OVERLAY], "prod/");
+        assert_written_and_undone(
+            &[
+                ("base/web.yaml", &[RELEASE, values].concat()),
+                BASE,
+                OVERLAY,
+            ],
+            "prod/",
+        );
     }
 }
 
@@ -90,42 +133,99 @@ fn an_overlay_gets_a_patch() {
 fn a_generated_config_map_is_written_unless_a_secret_follows_it() {
     let kustomization = "namespace: shop\nresources: [web.yaml]\nconfigurations: [names.yaml]\nconfigMapGenerator:\n- name: web\n  files: [values.yaml]\n";
     let names = "nameReference:\n- kind: ConfigMap\n  fieldSpecs:\n  - {kind: HelmRelease, path: spec/valuesFrom/name}\n";
-    for (more, expected) in [("", "prod/values.yaml"), ("  - {kind: Secret, name: other}\n", "prod/web.yaml")] {
-        let release = [RELEASE, "  valuesFrom:\n  - {kind: ConfigMap, name: web}\n", more].concat();
-        let files = [("prod/kustomization.yaml", kustomization), ("prod/names.yaml", names), ("prod/web.yaml", &release), ("prod/values.yaml", "a: 1\n")];
+    for (more, expected) in [
+        ("", "prod/values.yaml"),
+        ("  - {kind: Secret, name: other}\n", "prod/web.yaml"),
+    ] {
+        let release = [
+            RELEASE,
+            "  valuesFrom:\n  - {kind: ConfigMap, name: web}\n",
+            more,
+        ]
+        .concat();
+        let files = [
+            ("prod/kustomization.yaml", kustomization),
+            ("prod/names.yaml", names),
+            ("prod/web.yaml", &release),
+            ("prod/values.yaml", "a: 1\n"),
+        ];
         assert_written_and_undone(&files, expected);
     }
 }
 
 #[test]
 fn a_path_that_a_secret_sets_is_refused() {
-    let release = [RELEASE, "  valuesFrom:\n  - {kind: Secret, name: pin, targetPath: tag}\n"].concat();
+    let release = [
+        RELEASE,
+        "  valuesFrom:\n  - {kind: Secret, name: pin, targetPath: tag}\n",
+    ]
+    .concat();
     assert_refused(&[("prod/web.yaml", &release)], "Secret pin sets tag");
 }
 
 #[test]
 fn an_automated_line_is_edited_and_never_shadowed() {
-    let release = [RELEASE, "  values:\n    tag: v1 # {\"$imagepolicy\": \"flux:web:tag\"}\n"].concat();
+    let release = [
+        RELEASE,
+        "  values:\n    tag: v1 # {\"$imagepolicy\": \"flux:web:tag\"}\n",
+    ]
+    .concat();
     write_tag(&mut repository(&[("prod/web.yaml", &release)]), Some("v2")).unwrap();
-    assert_refused(&[("base/web.yaml", &release), BASE, OVERLAY], "$imagepolicy");
+    assert_refused(
+        &[("base/web.yaml", &release), BASE, OVERLAY],
+        "$imagepolicy",
+    );
 }
 
 #[test]
 fn a_file_that_others_read_is_refused() {
     let application = [APPLICATION, WITH_FILE].concat();
-    let files = [("prod/web.yaml", &*application), ("test/web.yaml", &application), ("prod/values.yaml", "a: 1\n"), CHART];
+    let files = [
+        ("prod/web.yaml", &*application),
+        ("test/web.yaml", &application),
+        ("prod/values.yaml", "a: 1\n"),
+        CHART,
+    ];
     assert_refused(&files, "also read by release web in test/web.yaml");
     let overlay = "resources: [../prod]\n";
-    let files = [("prod/kustomization.yaml", "helmCharts:\n- name: web\n"), ("a/kustomization.yaml", overlay), ("b/kustomization.yaml", overlay)];
+    let files = [
+        ("prod/kustomization.yaml", "helmCharts:\n- name: web\n"),
+        ("a/kustomization.yaml", overlay),
+        ("b/kustomization.yaml", overlay),
+    ];
     assert_refused(&files, "the build a, the build b");
 }
 
 #[test]
 fn values_that_cannot_be_read_are_not_written() {
     let application = [APPLICATION, WITH_FILE].concat();
-    for (text, expected) in [("a: [", "does not parse"), ("a: 1\n---\nb: 1\n", "several documents"), ("- a\n", "not a map")] {
-        assert_refused(&[("prod/web.yaml", &application), ("prod/values.yaml", text), CHART], expected);
+    for (text, expected) in [
+        ("a: [", "does not parse"),
+        ("a: 1\n---\nb: 1\n", "several documents"),
+        ("- a\n", "not a map"),
+    ] {
+        assert_refused(
+            &[
+                ("prod/web.yaml", &application),
+                ("prod/values.yaml", text),
+                CHART,
+            ],
+            expected,
+        );
     }
-    assert_written_and_undone(&[("prod/web.yaml", &application), ("prod/values.yaml", "sops: {mac: x}\n"), CHART], "prod/web.yaml");
-    assert_refused(&[("prod/kustomization.yaml", "helmCharts:\n- {name: web, valuesMerge: replace}\n")], "has valuesMerge");
+    assert_written_and_undone(
+        &[
+            ("prod/web.yaml", &application),
+            ("prod/values.yaml", "sops: {mac: x}\n"),
+            CHART,
+        ],
+        "prod/web.yaml",
+    );
+    assert_refused(
+        &[(
+            "prod/kustomization.yaml",
+            "helmCharts:\n- {name: web, valuesMerge: replace}\n",
+        )],
+        "has valuesMerge",
+    );
 }

@@ -9,8 +9,12 @@ const WAS_EMPTY_MAP: &str = "# {}";
 
 /// Returns the values of a text, or `None` if it has no document.
 pub(super) fn parse(text: &str) -> Result<Option<Value>, String> {
-    let documents = yaml::read(text).map_err(|it| format!("does not parse at line {}: {}", it.line, it.problem))?;
-    let mut filled = documents.into_iter().enumerate().filter(|(_, it)| !it.is_empty);
+    let documents = yaml::read(text)
+        .map_err(|it| format!("does not parse at line {}: {}", it.line, it.problem))?;
+    let mut filled = documents
+        .into_iter()
+        .enumerate()
+        .filter(|(_, it)| !it.is_empty);
     match (filled.next(), filled.next()) {
         (None, _) => Ok(None),
         (Some((0, it)), None) if it.value.is_object() || it.value.is_null() => Ok(Some(it.value)),
@@ -20,7 +24,11 @@ pub(super) fn parse(text: &str) -> Result<Option<Value>, String> {
 }
 
 /// Changes the values of a text, and marks the new keys.
-pub(super) fn edit(before: &str, is_json: bool, change: impl FnOnce(&mut Value)) -> Result<String, String> {
+pub(super) fn edit(
+    before: &str,
+    is_json: bool,
+    change: impl FnOnce(&mut Value),
+) -> Result<String, String> {
     let old = parse(before)?;
     let mut value = old.clone().unwrap_or_default();
     change(&mut value);
@@ -29,21 +37,39 @@ pub(super) fn edit(before: &str, is_json: bool, change: impl FnOnce(&mut Value))
         None => Some(before.to_owned()),
         Some(old) => replace_end(before, "{}", WAS_EMPTY_MAP).filter(|_| is_empty(old)),
     };
-    let ending = if before.contains("\r\n") { "\r\n" } else { "\n" };
+    let ending = if before.contains("\r\n") {
+        "\r\n"
+    } else {
+        "\n"
+    };
     let after = match comments.zip(value.as_object()) {
         Some((comments, map)) => {
-            let gap = if comments.is_empty() || comments.ends_with('\n') { "" } else { ending };
+            let gap = if comments.is_empty() || comments.ends_with('\n') {
+                ""
+            } else {
+                ending
+            };
             [&comments, gap, &yaml::canonical(map).replace('\n', ending)].concat()
         }
-        None => yaml::edit(before, &[(0, &value)]).map_err(|error| match before.replace("\r\n", "").contains('\r') {
-            true => "its lines end with CR, and must end with LF or CRLF".to_owned(),
-            false => error.to_string(),
+        None => yaml::edit(before, &[(0, &value)]).map_err(|error| {
+            match before.replace("\r\n", "").contains('\r') {
+                true => "its lines end with CR, and must end with LF or CRLF".to_owned(),
+                false => error.to_string(),
+            }
         })?,
     };
-    Ok(match after.trim_end().strip_suffix("{}").filter(|_| is_empty(&value)) {
-        Some(comments) => replace_end(comments, WAS_EMPTY_MAP, "{}").unwrap_or_else(|| comments.to_owned()),
-        None => marker::mark_keys(before, after),
-    })
+    Ok(
+        match after
+            .trim_end()
+            .strip_suffix("{}")
+            .filter(|_| is_empty(&value))
+        {
+            Some(comments) => {
+                replace_end(comments, WAS_EMPTY_MAP, "{}").unwrap_or_else(|| comments.to_owned())
+            }
+            None => marker::mark_keys(before, after),
+        },
+    )
 }
 
 /// Replaces what a text ends with, before its trailing white space.

@@ -68,7 +68,12 @@ impl Workspace<'_> {
     ///
     /// # Errors
     /// Fails with the reason if they cannot or must not be written.
-    pub fn write(&self, release: &Release, target: &Target, values: &Values) -> Result<Written, Stop> {
+    pub fn write(
+        &self,
+        release: &Release,
+        target: &Target,
+        values: &Values,
+    ) -> Result<Written, Stop> {
         let mut written = Written::default();
         // All of these are in one object: only an Application has parameters that can be written.
         let mut fields: Vec<(&Field, Option<Value>)> = Vec::new();
@@ -80,7 +85,9 @@ impl Workspace<'_> {
             Some(Place::File(path) | Place::Defaults { path, .. }) => {
                 self.edit_file(path, &mut written, |it| it.clone_from(new))?;
             }
-            Some(Place::Entry { file, path }) => self.edit_file(file, &mut written, |it| put(it, path, inline))?,
+            Some(Place::Entry { file, path }) => {
+                self.edit_file(file, &mut written, |it| put(it, path, inline))?
+            }
             Some(Place::Map(field)) => fields.push((field, inline)),
             Some(Place::Text(field)) => {
                 let edited = values_text::edit(text(field.get()), false, |it| it.clone_from(new));
@@ -92,8 +99,18 @@ impl Workspace<'_> {
         for ((old, field), new) in release.parameters.iter().zip(&values.parameters) {
             match field {
                 _ if old == new => continue,
-                Some(field) if !new.value.contains('$') => fields.push((field, Some(new.value.clone().into()))),
-                _ => return Err(stop(format!("{} is set by targetPath, or by a parameter that has a $ or is not in the folder", old.name), BY_HAND)),
+                Some(field) if !new.value.contains('$') => {
+                    fields.push((field, Some(new.value.clone().into())))
+                }
+                _ => {
+                    return Err(stop(
+                        format!(
+                            "{} is set by targetPath, or by a parameter that has a $ or is not in the folder",
+                            old.name
+                        ),
+                        BY_HAND,
+                    ));
+                }
             }
             names.push(old.name.clone());
         }
@@ -103,56 +120,120 @@ impl Workspace<'_> {
                 put(&mut value, &field.path, new);
             }
             let file = self.edit_object(&object, value, &mut written)?;
-            written.parameter_files.extend(names.into_iter().map(|it| (it, file.clone())));
+            written
+                .parameter_files
+                .extend(names.into_iter().map(|it| (it, file.clone())));
             written.layer_file.get_or_insert(file);
         }
         self.check(release, target, values, &mut written)?;
         Ok(written)
     }
 
-    fn edit_file(&self, path: &RepoPath, written: &mut Written, change: impl FnOnce(&mut Value)) -> Result<(), Stop> {
+    fn edit_file(
+        &self,
+        path: &RepoPath,
+        written: &mut Written,
+        change: impl FnOnce(&mut Value),
+    ) -> Result<(), Stop> {
         if self.folder.accept().is_ok_and(|it| it.ignores(path)) {
-            return Err(stop(format!(".gittargetignore hides {path}"), "remove that rule"));
+            return Err(stop(
+                format!(".gittargetignore hides {path}"),
+                "remove that rule",
+            ));
         }
         let before = read(self.tree, path)?.unwrap_or_default();
-        let after = values_text::edit(&before, encoding::is_json_name(path.file_name()), change).map_err(|it| stop(format!("{path}: {it}"), BY_HAND))?;
+        let after = values_text::edit(&before, encoding::is_json_name(path.file_name()), change)
+            .map_err(|it| stop(format!("{path}: {it}"), BY_HAND))?;
         let after = encoding::file_text(path.file_name(), &before, after);
-        let after = after.ok_or_else(|| stop(format!("{path} would no longer be JSON"), BY_HAND))?;
+        let after =
+            after.ok_or_else(|| stop(format!("{path} would no longer be JSON"), BY_HAND))?;
         let original = bytes(self.tree, path)?.unwrap_or_default();
-        written.files.insert(path.clone(), Some(encoded(&original, after)));
+        written
+            .files
+            .insert(path.clone(), Some(encoded(&original, after)));
         written.layer_file = Some(path.clone());
         Ok(())
     }
 
     /// Plans a user's edit of an object. Returns the file that takes it.
-    fn edit_object(&self, object: &Object, mut value: Value, written: &mut Written) -> Result<RepoPath, Stop> {
+    fn edit_object(
+        &self,
+        object: &Object,
+        mut value: Value,
+        written: &mut Written,
+    ) -> Result<RepoPath, Stop> {
         let fields = model::fields::diff(&object.value, &value, &[]).all();
         let served = served(&value);
-        let cannot = || stop(format!("{} {} cannot be edited to have that value", text(&object.value["kind"]), object.name()), BY_HAND);
+        let cannot = || {
+            stop(
+                format!(
+                    "{} {} cannot be edited to have that value",
+                    text(&object.value["kind"]),
+                    object.name()
+                ),
+                BY_HAND,
+            )
+        };
         let mut policy = self.policy.clone();
-        if policy.catalog.find(&served.type_id.group, &served.kind).is_some_and(|it| it.sensitive) {
-            return Err(stop(format!("{} is a sensitive kind", served.kind), BY_HAND));
+        if policy
+            .catalog
+            .find(&served.type_id.group, &served.kind)
+            .is_some_and(|it| it.sensitive)
+        {
+            return Err(stop(
+                format!("{} is a sensitive kind", served.kind),
+                BY_HAND,
+            ));
         }
         Arc::make_mut(&mut policy.catalog).insert(&served);
         policy.serialize_namespace = None;
         if object.namespace().is_empty() {
             // Any namespace identifies the document, and none is written.
             policy.default_namespace = Namespace::new("of-the-applier").ok();
-            value["metadata"]["namespace"] = policy.default_namespace.as_ref().map(Namespace::as_str).into();
+            value["metadata"]["namespace"] = policy
+                .default_namespace
+                .as_ref()
+                .map(Namespace::as_str)
+                .into();
         }
-        let live = LiveObject { served: Arc::new(served), value: value.as_object().cloned().unwrap_or_default() };
+        let live = LiveObject {
+            served: Arc::new(served),
+            value: value.as_object().cloned().unwrap_or_default(),
+        };
         let edit = model::sanitize::sanitize(&live).map_err(|_| cannot())?;
-        let intent = Intent::Upsert(Arc::new(edit.with_applier(None).restricted_to(Some(fields))));
-        let outcome = manifests::plan(&mut self.folder.clone(), self.tree, &[intent], &policy, Mode::Preview, None)?;
-        if let Some(refusal) = outcome.refusals().chain(outcome.differences.omitted.values()).next() {
-            let at = refusal.at.as_ref().map(|it| format!("{}: ", it.path)).unwrap_or_default();
+        let intent = Intent::Upsert(Arc::new(
+            edit.with_applier(None).restricted_to(Some(fields)),
+        ));
+        let outcome = manifests::plan(
+            &mut self.folder.clone(),
+            self.tree,
+            &[intent],
+            &policy,
+            Mode::Preview,
+            None,
+        )?;
+        if let Some(refusal) = outcome
+            .refusals()
+            .chain(outcome.differences.omitted.values())
+            .next()
+        {
+            let at = refusal
+                .at
+                .as_ref()
+                .map(|it| format!("{}: ", it.path))
+                .unwrap_or_default();
             return Err(stop(at + &refusal.message, &refusal.remedy));
         }
         let paths = outcome.edits.iter().map(|it| &it.path);
-        let file = paths.min_by_key(|it| FILE_NAMES.contains(&it.file_name())).ok_or_else(cannot)?.clone();
+        let file = paths
+            .min_by_key(|it| FILE_NAMES.contains(&it.file_name()))
+            .ok_or_else(cannot)?
+            .clone();
         for edit in outcome.edits {
             let content = match edit.content {
-                FileContent::Plain(after) if object.inputs.contains(&edit.path) => Some(self.marked(&edit.path, after)?),
+                FileContent::Plain(after) if object.inputs.contains(&edit.path) => {
+                    Some(self.marked(&edit.path, after)?)
+                }
                 FileContent::Plain(after) => Some(after),
                 FileContent::Removed => None,
                 FileContent::Encrypted(_) => return Err(cannot()),
@@ -166,8 +247,12 @@ impl Workspace<'_> {
     /// Marks the keys that are new in a document. The planner does that for kustomizations.
     fn marked(&self, path: &RepoPath, after: Vec<u8>) -> Result<Vec<u8>, ReadError> {
         let before = read(self.tree, path)?;
-        let before = before.filter(|it| !FILE_NAMES.contains(&path.file_name()) && !it.starts_with(PATCH_HEADER.trim_end()));
-        let marked = before.zip(encoding::decode(&after)).map(|(before, it)| marker::mark_keys(&before, it.into_owned()));
+        let before = before.filter(|it| {
+            !FILE_NAMES.contains(&path.file_name()) && !it.starts_with(PATCH_HEADER.trim_end())
+        });
+        let marked = before
+            .zip(encoding::decode(&after))
+            .map(|(before, it)| marker::mark_keys(&before, it.into_owned()));
         Ok(marked.map(|it| encoded(&after, it)).unwrap_or(after))
     }
 }
@@ -182,7 +267,10 @@ fn no_layer(release: &Release) -> Stop {
         (None, Some(file)) => format!("{file} is outside of the folder"),
         (None, None) => "the release has no values file".to_owned(),
     };
-    stop(reason, "give the release a values file in the folder as its last layer")
+    stop(
+        reason,
+        "give the release a values file in the folder as its last layer",
+    )
 }
 
 /// The plurals of HelmRelease, Application and ConfigMap are regular.
@@ -216,7 +304,10 @@ fn put(value: &mut Value, path: &[Step], new: Option<Value>) {
             }
         }
         [Step::Key(key), rest @ ..] => {
-            let mut map = value.as_object_mut().map(std::mem::take).unwrap_or_default();
+            let mut map = value
+                .as_object_mut()
+                .map(std::mem::take)
+                .unwrap_or_default();
             let is_removal = new.is_none();
             put(map.entry(key).or_insert(Value::Null), rest, new);
             map.retain(|name, it| !(is_removal && name == key && is_empty(it)));

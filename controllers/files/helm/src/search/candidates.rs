@@ -19,11 +19,20 @@ use super::text::{carry, changed_lines, setting, text_of, typed_like};
 const MIN_SCORE: i32 = -3;
 
 /// Returns the guesses for a goal, best first.
-pub(super) fn list(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value, random: &Random) -> Vec<Guess> {
+pub(super) fn list(
+    known: &Known<'_>,
+    goal: &Goal<'_>,
+    rendered: &Value,
+    random: &Random,
+) -> Vec<Guess> {
     let field = &goal.field;
     let mut edited = rendered.clone();
     copy_fields(&mut edited, &goal.target, std::slice::from_ref(field));
-    let mut list = Candidates { known, context: context(known, goal, rendered), found: Vec::new() };
+    let mut list = Candidates {
+        known,
+        context: context(known, goal, rendered),
+        found: Vec::new(),
+    };
     let (old, new) = (at(rendered, field), at(&edited, field));
     list.scalars(field.key().unwrap_or_default(), old, new);
     if let (Some(old), Some(new)) = (parsed(old), parsed(new)) {
@@ -47,13 +56,33 @@ pub(super) fn list(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value, random:
         list.same_name(name, old, new, start);
         // The entries of a ConfigMap are often variables, or come from a value that is named after it.
         if name == "data" {
-            list.same_name(goal.key.name.rsplit('-').next().unwrap_or_default(), old, new, -1);
+            list.same_name(
+                goal.key.name.rsplit('-').next().unwrap_or_default(),
+                old,
+                new,
+                -1,
+            );
             list.same_name("env", old, new, 0);
         }
-        if !["labels", "annotations", "env", "data", "containers", "initContainers", "volumes", "volumeMounts"].contains(&name) && !random.overlaps(&goal.key, &around) {
+        if ![
+            "labels",
+            "annotations",
+            "env",
+            "data",
+            "containers",
+            "initContainers",
+            "volumes",
+            "volumeMounts",
+        ]
+        .contains(&name)
+            && !random.overlaps(&goal.key, &around)
+        {
             list.whole(name, old, new);
         }
-        if let Some(container) = around.parent().filter(|it| at(rendered, it).get("image").is_some()) {
+        if let Some(container) = around
+            .parent()
+            .filter(|it| at(rendered, it).get("image").is_some())
+        {
             list.new_key(rendered, at(rendered, &container), at(&edited, &container));
             start = -3;
         }
@@ -69,15 +98,22 @@ struct Candidates<'a> {
 
 impl<'a> Candidates<'a> {
     fn ranked(mut self) -> Vec<(i32, Guess)> {
-        self.found.retain(|it| it.0 >= MIN_SCORE && !it.1.is_empty());
-        self.found.sort_by_key(|(score, guess)| (Reverse(*score), guess[0].0.len()));
+        self.found
+            .retain(|it| it.0 >= MIN_SCORE && !it.1.is_empty());
+        self.found
+            .sort_by_key(|(score, guess)| (Reverse(*score), guess[0].0.len()));
         self.found
     }
 
     fn add(&mut self, start: i32, path: &[String], value: &Value) {
         let held = get(self.known.effective, path).unwrap_or(&Value::Null);
-        let guess = differences(path, held, value).into_iter().map(|(path, _, new)| (path, new.clone()));
-        self.found.push((start + score(self.known, &self.context, path), guess.collect()));
+        let guess = differences(path, held, value)
+            .into_iter()
+            .map(|(path, _, new)| (path, new.clone()));
+        self.found.push((
+            start + score(self.known, &self.context, path),
+            guess.collect(),
+        ));
     }
 
     /// Returns the paths whose key has the words of a name, or most of them.
@@ -86,20 +122,34 @@ impl<'a> Candidates<'a> {
         let matches = |path: &Path| {
             let own = words(path.last().map_or("", String::as_str));
             let shared = own.intersection(&name).count();
-            shared > 0 && (shared == name.len() || (shared == own.len() && (2 * shared > name.len() || name.is_subset(&words(&path.join(" "))))))
+            shared > 0
+                && (shared == name.len()
+                    || (shared == own.len()
+                        && (2 * shared > name.len() || name.is_subset(&words(&path.join(" "))))))
         };
-        self.known.paths.iter().filter(|it| matches(it.0)).map(|(path, it)| (path, *it)).collect()
+        self.known
+            .paths
+            .iter()
+            .filter(|it| matches(it.0))
+            .map(|(path, it)| (path, *it))
+            .collect()
     }
 
     /// Guesses a value for each changed scalar or line. If there are several, their best guesses are also joined.
     fn scalars(&mut self, name: &str, old: &Value, new: &Value) {
         let lines = |it: &Value| it.as_str().map(|text| text.lines().collect::<Value>());
-        if let (Some(old), Some(new)) = (lines(old), lines(new)) && differences(&[], &old, &new).len() > 1 {
+        if let (Some(old), Some(new)) = (lines(old), lines(new))
+            && differences(&[], &old, &new).len() > 1
+        {
             self.scalars(name, &old, &new);
         }
         let mut parts = Vec::new();
         for (path, old, new) in differences(&[name.to_owned()], old, new) {
-            let mut part = Self { known: self.known, context: &self.context | &words(&path.join(" ")), found: Vec::new() };
+            let mut part = Self {
+                known: self.known,
+                context: &self.context | &words(&path.join(" ")),
+                found: Vec::new(),
+            };
             let name = path.last().map_or("", String::as_str);
             if let (Some(old), Some(new)) = (text_of(old), text_of(new)) {
                 part.same_text(&old, &new);
@@ -110,17 +160,29 @@ impl<'a> Candidates<'a> {
             if path.len() > 1 {
                 part.same_name(name, old, new, -1);
             }
-            let added = items(new).iter().filter(|it| !items(old).contains(it)).chain([new]);
-            for (name, value) in added.filter_map(Value::as_str).filter(|it| it.starts_with('-')).filter_map(setting) {
+            let added = items(new)
+                .iter()
+                .filter(|it| !items(old).contains(it))
+                .chain([new]);
+            for (name, value) in added
+                .filter_map(Value::as_str)
+                .filter(|it| it.starts_with('-'))
+                .filter_map(setting)
+            {
                 part.setting(name, value);
             }
             parts.push(part.ranked());
         }
         if let [only] = &mut parts[..] {
             self.found.append(only);
-        } else if let Some(best) = parts.iter().map(|it| it.first()).collect::<Option<Vec<_>>>() {
+        } else if let Some(best) = parts
+            .iter()
+            .map(|it| it.first())
+            .collect::<Option<Vec<_>>>()
+        {
             let score = best.iter().map(|it| it.0).min().unwrap_or_default();
-            self.found.push((score, best.iter().flat_map(|it| it.1.clone()).collect()));
+            self.found
+                .push((score, best.iter().flat_map(|it| it.1.clone()).collect()));
         }
     }
 
@@ -131,7 +193,9 @@ impl<'a> Candidates<'a> {
         }
         for (path, held) in &self.known.paths {
             let Some(text) = text_of(held) else { continue };
-            let Some(carried) = carry(&text, old, new) else { continue };
+            let Some(carried) = carry(&text, old, new) else {
+                continue;
+            };
             // A long text is no coincidence, whatever its key is called.
             let least = MIN_SCORE - score(self.known, &self.context, path);
             let start = match text.len() {
@@ -146,8 +210,15 @@ impl<'a> Candidates<'a> {
                 self.add(start, path, &carried.into());
             }
         }
-        if let Some(added) = changed.strip_prefix(&line).and_then(|it| it.strip_prefix('\n')) {
-            for (path, _) in self.named("config").into_iter().filter(|it| it.1.is_null() || it.1 == "") {
+        if let Some(added) = changed
+            .strip_prefix(&line)
+            .and_then(|it| it.strip_prefix('\n'))
+        {
+            for (path, _) in self
+                .named("config")
+                .into_iter()
+                .filter(|it| it.1.is_null() || it.1 == "")
+            {
                 self.add(0, path, &added.into());
             }
         }
@@ -157,8 +228,12 @@ impl<'a> Candidates<'a> {
         let tag_words = words("tag version");
         let context = &self.context | &tag_words;
         for (path, held) in &self.known.paths {
-            let Some((key, parent)) = path.split_last() else { continue };
-            let (parent, key) = if held.is_object() && (words(key).contains("image") || old.repository_in(held).is_some()) {
+            let Some((key, parent)) = path.split_last() else {
+                continue;
+            };
+            let (parent, key) = if held.is_object()
+                && (words(key).contains("image") || old.repository_in(held).is_some())
+            {
                 (&path[..], "tag")
             } else if !held.is_object() && !words(key).is_disjoint(&tag_words) {
                 (parent, key.as_str())
@@ -167,10 +242,17 @@ impl<'a> Candidates<'a> {
             };
             let map = get(self.known.effective, parent).unwrap_or(&Value::Null);
             let tag = join(parent, key);
-            let start = if old.repository_in(map).is_some() { 3 } else { 0 } - i32::from(!self.known.paths.contains_key(&tag));
+            let start = if old.repository_in(map).is_some() {
+                3
+            } else {
+                0
+            } - i32::from(!self.known.paths.contains_key(&tag));
             let score = start + score(self.known, &context, &tag);
-            let digest = Some("digest").filter(|it| self.known.paths.contains_key(&join(parent, it)));
-            let guesses = [digest, None].into_iter().filter_map(|digest| image::guess(parent, map, (key, digest), old, new));
+            let digest =
+                Some("digest").filter(|it| self.known.paths.contains_key(&join(parent, it)));
+            let guesses = [digest, None]
+                .into_iter()
+                .filter_map(|digest| image::guess(parent, map, (key, digest), old, new));
             self.found.extend(guesses.map(|it| (score, it)));
         }
     }
@@ -179,7 +261,11 @@ impl<'a> Candidates<'a> {
     fn setting(&mut self, name: &str, text: &str) {
         let context = self.context.clone();
         self.context.extend(words(name));
-        for (path, held) in self.named(name).into_iter().filter(|it| !it.1.is_object() && !it.1.is_array()) {
+        for (path, held) in self
+            .named(name)
+            .into_iter()
+            .filter(|it| !it.1.is_object() && !it.1.is_array())
+        {
             self.add(0, path, &typed_like(held, text));
         }
         self.context = context;
@@ -197,7 +283,12 @@ impl<'a> Candidates<'a> {
                 }
             }
         }
-        for (path, held) in self.known.paths.iter().filter(|it| !it.0.is_empty() && is_part_of(it.1, old)) {
+        for (path, held) in self
+            .known
+            .paths
+            .iter()
+            .filter(|it| !it.0.is_empty() && is_part_of(it.1, old))
+        {
             if let Some(form) = forms(held, old, new).first() {
                 self.add(start + i32::from(*held == old), path, form);
             }
@@ -219,11 +310,24 @@ impl<'a> Candidates<'a> {
         let Some((name, new)) = changed.filter(|it| it.0 != "containers") else {
             return;
         };
-        let (is_workload, kind) = (has_image(object), words(object["kind"].as_str().unwrap_or_default()));
+        let (is_workload, kind) = (
+            has_image(object),
+            words(object["kind"].as_str().unwrap_or_default()),
+        );
         let forms = forms(&Value::Null, &old[&name], new);
         for (path, held) in &self.known.paths {
-            let describes_object = || if is_workload { has_image(held) } else { path.len() < 3 && kind.is_subset(&words(&path.join(" "))) };
-            if !held.is_object() || !self.known.is_owned(keys(path)) || !describes_object() || self.is_spelled_out(path, held) {
+            let describes_object = || {
+                if is_workload {
+                    has_image(held)
+                } else {
+                    path.len() < 3 && kind.is_subset(&words(&path.join(" ")))
+                }
+            };
+            if !held.is_object()
+                || !self.known.is_owned(keys(path))
+                || !describes_object()
+                || self.is_spelled_out(path, held)
+            {
                 continue;
             }
             for (rank, form) in (0..).zip(&forms) {
@@ -240,17 +344,25 @@ impl<'a> Candidates<'a> {
     /// Returns whether the templates name every key of a map, so that they would also name one that it lacks.
     fn is_spelled_out(&self, path: &[String], map: &Value) -> bool {
         let entries = children(map);
-        !entries.is_empty() && entries.iter().all(|it| self.known.mentioned.contains(&join(path, &it.0)))
+        !entries.is_empty()
+            && entries
+                .iter()
+                .all(|it| self.known.mentioned.contains(&join(path, &it.0)))
     }
 }
 
 fn has_image(value: &Value) -> bool {
-    children(value).iter().any(|(key, it)| key == "image" || has_image(it))
+    children(value)
+        .iter()
+        .any(|(key, it)| key == "image" || has_image(it))
 }
 
 fn is_part_of(part: &Value, whole: &Value) -> bool {
-    !is_empty(part) && match part {
-        Value::Object(map) => map.iter().all(|(key, it)| whole.get(key) == Some(it) || text_of(it).is_some_and(|text| whole[key] == text)),
-        _ => part.is_array() && items(part).iter().all(|it| items(whole).contains(it)),
-    }
+    !is_empty(part)
+        && match part {
+            Value::Object(map) => map.iter().all(|(key, it)| {
+                whole.get(key) == Some(it) || text_of(it).is_some_and(|text| whole[key] == text)
+            }),
+            _ => part.is_array() && items(part).iter().all(|it| items(whole).contains(it)),
+        }
 }

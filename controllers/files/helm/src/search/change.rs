@@ -29,18 +29,42 @@ pub(super) enum Removal {
 }
 
 impl Change {
-    pub(super) fn new(request: &Request<'_>, values: &Values, effective: &Value, guess: &Guess, removal: Removal) -> Self {
-        let mut change = Self { guess: guess.clone(), values: values.clone(), shadowed_by: None, copied: Vec::new() };
+    pub(super) fn new(
+        request: &Request<'_>,
+        values: &Values,
+        effective: &Value,
+        guess: &Guess,
+        removal: Removal,
+    ) -> Self {
+        let mut change = Self {
+            guess: guess.clone(),
+            values: values.clone(),
+            shadowed_by: None,
+            copied: Vec::new(),
+        };
         for (path, value) in guess {
             let name = dotted(path);
-            if let Some(parameter) = change.values.parameters.iter_mut().rfind(|it| it.name == name) {
+            if let Some(parameter) = change
+                .values
+                .parameters
+                .iter_mut()
+                .rfind(|it| it.name == name)
+            {
                 parameter.value = text_of(value).unwrap_or_else(|| "null".to_owned());
                 continue;
             }
             let keys = keys(path);
-            let higher = values.layers.iter().rposition(|it| get(it, keys).is_some()).filter(|it| *it > request.writable);
+            let higher = values
+                .layers
+                .iter()
+                .rposition(|it| get(it, keys).is_some())
+                .filter(|it| *it > request.writable);
             change.shadowed_by = change.shadowed_by.or(higher);
-            let Some(layer) = change.values.layers.get_mut(higher.unwrap_or(request.writable)) else {
+            let Some(layer) = change
+                .values
+                .layers
+                .get_mut(higher.unwrap_or(request.writable))
+            else {
                 continue;
             };
             let list = get(effective, keys).filter(|it| it.is_array() && !is_empty(it));
@@ -48,7 +72,8 @@ impl Change {
                 set(layer, keys, list);
                 change.copied.push(keys.to_vec());
             }
-            let holds_ours = !is_ours(path, request.marked) && request.marked.iter().any(|it| it.starts_with(path));
+            let holds_ours = !is_ours(path, request.marked)
+                && request.marked.iter().any(|it| it.starts_with(path));
             if value.is_null() && removal == Removal::Delete && holds_ours {
                 set(layer, path, Some(&json!({})));
             } else if value.is_null() && (removal == Removal::Delete || keys != path) {
@@ -67,7 +92,11 @@ impl Change {
     }
 
     pub(super) fn name(&self) -> String {
-        self.paths().iter().map(|it| dotted(it)).collect::<Vec<_>>().join(" with ")
+        self.paths()
+            .iter()
+            .map(|it| dotted(it))
+            .collect::<Vec<_>>()
+            .join(" with ")
     }
 }
 

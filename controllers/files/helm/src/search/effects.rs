@@ -16,7 +16,12 @@ pub(super) struct Effects {
     pub is_harmful: bool,
 }
 
-pub(super) fn between(before: &Render, after: &Render, goals: &[Goal<'_>], random: &Random) -> Effects {
+pub(super) fn between(
+    before: &Render,
+    after: &Render,
+    goals: &[Goal<'_>],
+    random: &Random,
+) -> Effects {
     let mut effects = Effects::default();
     let selector = FieldPath::of_keys(&["spec", "selector"]);
     for (key, manifest, field) in before.changes(after) {
@@ -28,13 +33,23 @@ pub(super) fn between(before: &Render, after: &Render, goals: &[Goal<'_>], rando
         } else {
             agree(old, new, &field)
                 || random.explains(key, manifest, &field)
-                || (manifest.is_hook() && after.objects.get(key).is_some_and(|it| it.is_hook()) && old.is_object())
+                || (manifest.is_hook()
+                    && after.objects.get(key).is_some_and(|it| it.is_hook())
+                    && old.is_object())
                 || follows(key, &field, (before, after), goals)
-                || own().next().is_some_and(|it| it.is_respelled(old, new, &field))
+                || own()
+                    .next()
+                    .is_some_and(|it| it.is_respelled(old, new, &field))
         };
         if !is_wanted {
-            effects.is_harmful |= is_edited || loses(at(old, &field), at(new, &field)) || field.starts_with(&selector);
-            effects.list.push(SideEffect { kind: key.kind.clone(), name: key.name.clone(), field: field_name(&field) });
+            effects.is_harmful |= is_edited
+                || loses(at(old, &field), at(new, &field))
+                || field.starts_with(&selector);
+            effects.list.push(SideEffect {
+                kind: key.kind.clone(),
+                name: key.name.clone(),
+                field: field_name(&field),
+            });
         }
     }
     effects
@@ -42,37 +57,77 @@ pub(super) fn between(before: &Render, after: &Render, goals: &[Goal<'_>], rando
 
 /// Counts the mounts that make a workload invalid.
 pub(super) fn mounts_without_volume(object: &Value) -> usize {
-    let spec = object.pointer("/spec/jobTemplate/spec").unwrap_or(&object["spec"]);
+    let spec = object
+        .pointer("/spec/jobTemplate/spec")
+        .unwrap_or(&object["spec"]);
     let pod = spec.pointer("/template/spec").unwrap_or(spec);
-    let claims = items(&spec["volumeClaimTemplates"]).iter().map(|it| &it["metadata"]);
-    let names: Vec<_> = claims.chain(items(&pod["volumes"])).map(|it| &it["name"]).collect();
-    let containers = items(&pod["containers"]).iter().chain(items(&pod["initContainers"]));
-    containers.flat_map(|it| items(&it["volumeMounts"])).filter(|it| !names.contains(&&it["name"])).count()
+    let claims = items(&spec["volumeClaimTemplates"])
+        .iter()
+        .map(|it| &it["metadata"]);
+    let names: Vec<_> = claims
+        .chain(items(&pod["volumes"]))
+        .map(|it| &it["name"])
+        .collect();
+    let containers = items(&pod["containers"])
+        .iter()
+        .chain(items(&pod["initContainers"]));
+    containers
+        .flat_map(|it| items(&it["volumeMounts"]))
+        .filter(|it| !names.contains(&&it["name"]))
+        .count()
 }
 
 fn loses(old: &Value, new: &Value) -> bool {
     match (old, new) {
-        (Value::Object(old), _) if new.is_object() => old.iter().any(|(key, it)| loses(it, &new[key])),
+        (Value::Object(old), _) if new.is_object() => {
+            old.iter().any(|(key, it)| loses(it, &new[key]))
+        }
         (Value::Array(old), Value::Array(new)) => {
-            new.len() < old.len() || old.iter().any(|it| new.iter().all(|other| loses(it, other)))
+            new.len() < old.len()
+                || old
+                    .iter()
+                    .any(|it| new.iter().all(|other| loses(it, other)))
         }
         _ => new.is_null(),
     }
 }
 
 /// Returns whether a field only repeats the edit: a hash, a version label, or the same image in the same object.
-fn follows(key: &Key, field: &FieldPath, (before, after): (&Render, &Render), goals: &[Goal<'_>]) -> bool {
-    let texts = |key, field| at(before.value(key), field).as_str().zip(at(after.value(key), field).as_str());
+fn follows(
+    key: &Key,
+    field: &FieldPath,
+    (before, after): (&Render, &Render),
+    goals: &[Goal<'_>],
+) -> bool {
+    let texts = |key, field| {
+        at(before.value(key), field)
+            .as_str()
+            .zip(at(after.value(key), field).as_str())
+    };
     let Some((old, new)) = texts(key, field) else {
         return false;
     };
-    let mut images = goals.iter().filter(|it| it.field.key() == Some("image")).filter_map(|it| Some((&it.key, texts(&it.key, &it.field)?)));
+    let mut images = goals
+        .iter()
+        .filter(|it| it.field.key() == Some("image"))
+        .filter_map(|it| Some((&it.key, texts(&it.key, &it.field)?)));
     let is_below = |map| ancestors(field).any(|it| it.key() == Some(map));
-    let is_hash = |text: &str| text.split(|it: char| !it.is_ascii_hexdigit()).any(|it| it.len() >= 32 && it.len() + 8 >= text.len());
+    let is_hash = |text: &str| {
+        text.split(|it: char| !it.is_ascii_hexdigit())
+            .any(|it| it.len() >= 32 && it.len() + 8 >= text.len())
+    };
     if is_below("labels") {
         let version = new.trim_start_matches('v');
-        !version.is_empty() && images.any(|(_, (was, is))| was != is && Image::parse(is).tag.trim_start_matches('v').starts_with(version))
+        !version.is_empty()
+            && images.any(|(_, (was, is))| {
+                was != is
+                    && Image::parse(is)
+                        .tag
+                        .trim_start_matches('v')
+                        .starts_with(version)
+            })
     } else {
-        (is_below("annotations") && is_hash(old) && is_hash(new)) || images.any(|it| it == (key, (old, new)))
+        (is_below("annotations") && is_hash(old) && is_hash(new))
+            || images.any(|it| it == (key, (old, new)))
     }
 }

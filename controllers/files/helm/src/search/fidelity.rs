@@ -31,12 +31,27 @@ pub(super) struct Fidelity<'a> {
 }
 
 impl<'a> Fidelity<'a> {
-    pub(super) fn new(request: &Request<'a>, object: &'a DesiredObject, rendered: &'a Value, live: &'a Value, target: &'a Value) -> Self {
-        let applied = request.applied.iter().find(|it| Key::of(it).is(object, &request.release.namespace));
-        let before = |notation| wanted_whole(notation, &object.before_edit(), &request.policy.defaults);
-        let trusted = applied.filter(|_| !request.has_hidden_values).map(|it| (it, before(it)));
+    pub(super) fn new(
+        request: &Request<'a>,
+        object: &'a DesiredObject,
+        rendered: &'a Value,
+        live: &'a Value,
+        target: &'a Value,
+    ) -> Self {
+        let applied = request
+            .applied
+            .iter()
+            .find(|it| Key::of(it).is(object, &request.release.namespace));
+        let before =
+            |notation| wanted_whole(notation, &object.before_edit(), &request.policy.defaults);
+        let trusted = applied
+            .filter(|_| !request.has_hidden_values)
+            .map(|it| (it, before(it)));
         let old = before(rendered);
-        let mut supplied = applied.filter(|_| request.has_hidden_values).unwrap_or(rendered).clone();
+        let mut supplied = applied
+            .filter(|_| request.has_hidden_values)
+            .unwrap_or(rendered)
+            .clone();
         for replaced in object.replaced() {
             let field = &replaced.field;
             if replaced.value.is_none() {
@@ -45,17 +60,33 @@ impl<'a> Fidelity<'a> {
                 copy_fields(&mut supplied, &old, std::slice::from_ref(field));
             }
         }
-        Self { object, rendered, live, target, applied, supplied, has_hidden_values: request.has_hidden_values }
+        Self {
+            object,
+            rendered,
+            live,
+            target,
+            applied,
+            supplied,
+            has_hidden_values: request.has_hidden_values,
+        }
     }
 
     /// Returns whether hidden values would undo a field on which Git and the cluster agree.
     pub(super) fn is_overridden(&self, field: &FieldPath) -> bool {
-        self.has_hidden_values && field.get(self.rendered).is_none() && field.get(&self.supplied).is_some()
+        self.has_hidden_values
+            && field.get(self.rendered).is_none()
+            && field.get(&self.supplied).is_some()
     }
 
-    pub(super) fn check(&self, field: &FieldPath, is_random: impl Fn(&FieldPath) -> bool) -> Option<Reason> {
+    pub(super) fn check(
+        &self,
+        field: &FieldPath,
+        is_random: impl Fn(&FieldPath) -> bool,
+    ) -> Option<Reason> {
         let changed = self.object.changed_fields().unwrap_or_default();
-        let copies_more = |it: &FieldPath| it.starts_with(field) && copies_other_fields(self.rendered, self.live, it, changed);
+        let copies_more = |it: &FieldPath| {
+            it.starts_with(field) && copies_other_fields(self.rendered, self.live, it, changed)
+        };
         if !agree(self.rendered, &self.supplied, field)
             || changed.iter().any(copies_more)
             || self.foreign_items(field).iter().any(|it| !is_random(it))
@@ -73,12 +104,17 @@ impl<'a> Fidelity<'a> {
         let mut fields = diff_by_name(self.target, self.live);
         fields.retain(|it| it.starts_with(&list) && it.get(self.live).is_some());
         if let Some(applied) = self.applied {
-            let is_hidden = |it: &FieldPath| self.has_hidden_values || it.get(self.rendered).is_none();
-            fields.retain(|it| it.get(applied).is_some() && !agree(applied, self.rendered, it) && is_hidden(it));
+            let is_hidden =
+                |it: &FieldPath| self.has_hidden_values || it.get(self.rendered).is_none();
+            fields.retain(|it| {
+                it.get(applied).is_some() && !agree(applied, self.rendered, it) && is_hidden(it)
+            });
         }
         // An item that the same edit renames or removes is no longer live.
         let replaced = diff_by_name(self.rendered, &self.supplied).into_iter();
-        fields.extend(replaced.filter(|it| it.starts_with(&list) && it.get(&self.supplied).is_some()));
+        fields.extend(
+            replaced.filter(|it| it.starts_with(&list) && it.get(&self.supplied).is_some()),
+        );
         fields
     }
 
@@ -87,11 +123,17 @@ impl<'a> Fidelity<'a> {
         let Some(applied) = self.applied else {
             return false;
         };
-        let [applied, rendered, target] = [applied, self.rendered, self.target].map(|it| match at(it, field) {
-            Value::String(text) if text.contains('\n') => text.lines().map(Value::from).collect(),
-            other => items(other).to_vec(),
-        });
+        let [applied, rendered, target] =
+            [applied, self.rendered, self.target].map(|it| match at(it, field) {
+                Value::String(text) if text.contains('\n') => {
+                    text.lines().map(Value::from).collect()
+                }
+                other => items(other).to_vec(),
+            });
         applied != target
-            && applied.iter().chain(&rendered).any(|it| applied.contains(it) == target.contains(it) && rendered.contains(it) != target.contains(it))
+            && applied.iter().chain(&rendered).any(|it| {
+                applied.contains(it) == target.contains(it)
+                    && rendered.contains(it) != target.contains(it)
+            })
     }
 }

@@ -28,7 +28,9 @@ pub(super) struct Goal<'a> {
 impl Goal<'_> {
     /// Returns whether two renders of a field both mean what the live object has.
     pub(super) fn is_respelled(&self, old: &Value, new: &Value, field: &FieldPath) -> bool {
-        let is_live = |it: &Value| it.is_object() && agree(it, &wanted_whole(it, self.object, self.defaults), field);
+        let is_live = |it: &Value| {
+            it.is_object() && agree(it, &wanted_whole(it, self.object, self.defaults), field)
+        };
         // A field that is not compared, such as an excluded one, matches anything.
         let mut other = new.clone();
         put(&mut other, field, "(other)".into());
@@ -38,10 +40,14 @@ impl Goal<'_> {
     pub(super) fn is_met(&self, render: &Render) -> bool {
         let rendered = render.value(&self.key);
         let live = wanted_whole(rendered, self.object, self.defaults);
-        let ordered_list = self.field.parent().filter(|it| matches!(it.key(), Some("env" | "initContainers")));
+        let ordered_list = self
+            .field
+            .parent()
+            .filter(|it| matches!(it.key(), Some("env" | "initContainers")));
         rendered.is_object()
             && agree(rendered, &live, &self.field)
-            && (!self.is_chosen_by_cluster(&self.field) || agree(rendered, &self.target, &self.field))
+            && (!self.is_chosen_by_cluster(&self.field)
+                || agree(rendered, &self.target, &self.field))
             && ordered_list.is_none_or(|list| !diff_by_name(rendered, &live).contains(&list))
     }
 
@@ -54,7 +60,12 @@ impl Goal<'_> {
 }
 
 /// Returns the goals of an edit. Fields that need no search are added to `outcomes`.
-pub(super) fn goals<'a>(request: &Request<'a>, object: &'a DesiredObject, (render, random): (&Render, &Random), outcomes: &mut Vec<FieldOutcome>) -> Vec<Goal<'a>> {
+pub(super) fn goals<'a>(
+    request: &Request<'a>,
+    object: &'a DesiredObject,
+    (render, random): (&Render, &Random),
+    outcomes: &mut Vec<FieldOutcome>,
+) -> Vec<Goal<'a>> {
     let whole = [FieldPath::default()];
     let changed = object.changed_fields().unwrap_or(&whole);
     let (key, manifest) = match editable(render, object, &request.release.namespace) {
@@ -68,28 +79,50 @@ pub(super) fn goals<'a>(request: &Request<'a>, object: &'a DesiredObject, (rende
     let live = wanted_whole(rendered, object, defaults);
     let mut target = rendered.clone();
     copy_fields(&mut target, &live, changed);
-    let unedited: Vec<_> = added_by_applier().into_iter().filter(|it| !changed.contains(it)).collect();
+    let unedited: Vec<_> = added_by_applier()
+        .into_iter()
+        .filter(|it| !changed.contains(it))
+        .collect();
     copy_fields(&mut target, rendered, &unedited);
     let fidelity = Fidelity::new(request, object, rendered, &live, &target);
     for field in changed.iter().filter(|it| agree(rendered, &target, it)) {
         outcomes.push(match fidelity.is_overridden(field) {
             true => Reason::Supplied.refuse(object, field),
-            false => FieldOutcome { id: object.id().clone(), field: field.clone(), verdict: Verdict::InGit },
+            false => FieldOutcome {
+                id: object.id().clone(),
+                field: field.clone(),
+                verdict: Verdict::InGit,
+            },
         });
     }
     let mut goals = Vec::new();
     for field in units(rendered, &target) {
         let known = actions(at(rendered, &field));
         let reason = if random.overlaps(key, &field) {
-            Some(Reason::Unsupported("the chart gives it another value in each render"))
-        } else if actions(at(&target, &field)).iter().any(|it| !known.contains(it)) || field.to_string().contains("{{") {
-            Some(Reason::Unsupported("it has a new `{{`, which the chart could run as a template"))
+            Some(Reason::Unsupported(
+                "the chart gives it another value in each render",
+            ))
+        } else if actions(at(&target, &field))
+            .iter()
+            .any(|it| !known.contains(it))
+            || field.to_string().contains("{{")
+        {
+            Some(Reason::Unsupported(
+                "it has a new `{{`, which the chart could run as a template",
+            ))
         } else {
             fidelity.check(&field, |it| random.overlaps(key, it))
         };
         match reason {
             Some(reason) => outcomes.push(reason.refuse(object, &field)),
-            None => goals.push(Goal { object, key: key.clone(), template: manifest.template.clone(), field, target: target.clone(), defaults }),
+            None => goals.push(Goal {
+                object,
+                key: key.clone(),
+                template: manifest.template.clone(),
+                field,
+                target: target.clone(),
+                defaults,
+            }),
         }
     }
     goals
@@ -101,11 +134,20 @@ fn added_by_applier() -> [FieldPath; 4] {
         &["metadata", "labels", "app.kubernetes.io/managed-by"],
         &["metadata", "annotations", "meta.helm.sh/release-name"],
         &["metadata", "annotations", "meta.helm.sh/release-namespace"],
-    ].map(FieldPath::of_keys)
+    ]
+    .map(FieldPath::of_keys)
 }
 
-fn editable<'a>(render: &'a Render, object: &DesiredObject, namespace: &str) -> Result<(&'a Key, &'a Manifest), Reason> {
-    let (hooks, others): (Vec<_>, Vec<_>) = render.objects.iter().filter(|it| it.0.is(object, namespace)).partition(|it| it.1.is_hook());
+fn editable<'a>(
+    render: &'a Render,
+    object: &DesiredObject,
+    namespace: &str,
+) -> Result<(&'a Key, &'a Manifest), Reason> {
+    let (hooks, others): (Vec<_>, Vec<_>) = render
+        .objects
+        .iter()
+        .filter(|it| it.0.is(object, namespace))
+        .partition(|it| it.1.is_hook());
     let why = match others[..] {
         _ if object.is_sensitive() => "the object is sensitive, and values are not encrypted",
         [] if hooks.is_empty() => return Err(Reason::Supplied),
@@ -121,15 +163,38 @@ fn editable<'a>(render: &'a Render, object: &DesiredObject, namespace: &str) -> 
 /// `value` that it replaces.
 fn units(old: &Value, new: &Value) -> Vec<FieldPath> {
     let comes_or_goes = |it: &FieldPath| {
-        let is_map = matches!((it.get(old), it.get(new)), (None, Some(Value::Object(_))) | (Some(Value::Object(_)), None));
+        let is_map = matches!(
+            (it.get(old), it.get(new)),
+            (None, Some(Value::Object(_))) | (Some(Value::Object(_)), None)
+        );
         is_map && !it.key().is_some_and(|key| INDEPENDENT.contains(&key))
     };
-    let widen = |field: &FieldPath| ancestors(field).filter(comes_or_goes).last().unwrap_or_else(|| field.clone());
-    let mut fields: Vec<_> = diff_by_name(old, new).iter().filter(|it| !agree(old, new, it)).map(widen).collect();
+    let widen = |field: &FieldPath| {
+        ancestors(field)
+            .filter(comes_or_goes)
+            .last()
+            .unwrap_or_else(|| field.clone())
+    };
+    let mut fields: Vec<_> = diff_by_name(old, new)
+        .iter()
+        .filter(|it| !agree(old, new, it))
+        .map(widen)
+        .collect();
     // The fields of a spec or a container are too many to stand and fall together.
-    let is_small = |it: &FieldPath| it.parent().is_some() && it.key() != Some("spec") && at(old, it).get("image").is_none();
-    let is_replaced = |removed: &&FieldPath| fields.iter().any(|it| it != *removed && may_replace(old, new, it, removed));
-    let parents: Vec<_> = fields.iter().filter(is_replaced).filter_map(FieldPath::parent).filter(is_small).collect();
+    let is_small = |it: &FieldPath| {
+        it.parent().is_some() && it.key() != Some("spec") && at(old, it).get("image").is_none()
+    };
+    let is_replaced = |removed: &&FieldPath| {
+        fields
+            .iter()
+            .any(|it| it != *removed && may_replace(old, new, it, removed))
+    };
+    let parents: Vec<_> = fields
+        .iter()
+        .filter(is_replaced)
+        .filter_map(FieldPath::parent)
+        .filter(is_small)
+        .collect();
     fields.extend(parents);
     fields.sort();
     fields.dedup_by(|inner, outer| inner.starts_with(outer));
@@ -140,11 +205,16 @@ fn units(old: &Value, new: &Value) -> Vec<FieldPath> {
 /// last `}}`.
 fn actions(value: &Value) -> Vec<String> {
     let Some(text) = value.as_str() else {
-        return children(value).into_iter().flat_map(|(key, it)| [actions(&key.into()), actions(it)].concat()).collect();
+        return children(value)
+            .into_iter()
+            .flat_map(|(key, it)| [actions(&key.into()), actions(it)].concat())
+            .collect();
     };
     let action = |(start, _)| {
         let rest: &str = &text[start..];
-        let end = rest.find("}}").filter(|end| !rest[..*end].contains(['"', '`', '*']));
+        let end = rest
+            .find("}}")
+            .filter(|end| !rest[..*end].contains(['"', '`', '*']));
         rest[..end.or(rest.rfind("}}")).unwrap_or(rest.len())].to_owned()
     };
     text.match_indices("{{").map(action).collect()

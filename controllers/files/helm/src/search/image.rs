@@ -15,21 +15,40 @@ pub(super) struct Image<'a> {
 impl<'a> Image<'a> {
     pub(super) fn parse(text: &'a str) -> Self {
         let (rest, digest) = text.split_once('@').unwrap_or((text, ""));
-        let (name, tag) = rest.rsplit_once(':').filter(|it| !it.1.contains('/')).unwrap_or((rest, ""));
+        let (name, tag) = rest
+            .rsplit_once(':')
+            .filter(|it| !it.1.contains('/'))
+            .unwrap_or((rest, ""));
         Self { name, tag, digest }
     }
 
     /// Returns the key of a map that holds the end of the name, and what precedes that end.
     pub(super) fn repository_in<'m>(&self, map: &'m Value) -> Option<(&'m str, &'a str)> {
-        let entries = map.as_object()?.iter().filter_map(|(key, it)| Some((key.as_str(), self.name.strip_suffix(it.as_str()?)?)));
-        entries.filter(|it| it.1.is_empty() || it.1.ends_with('/')).min_by_key(|it| it.1.len())
+        let entries = map
+            .as_object()?
+            .iter()
+            .filter_map(|(key, it)| Some((key.as_str(), self.name.strip_suffix(it.as_str()?)?)));
+        entries
+            .filter(|it| it.1.is_empty() || it.1.ends_with('/'))
+            .min_by_key(|it| it.1.len())
     }
 }
 
 /// Returns the changes of the map at `path`, whose tag is under `tag_key`. A first digest joins the tag, unless
 /// it has a `digest_key`.
-pub(super) fn guess(path: &[String], map: &Value, (tag_key, digest_key): (&str, Option<&str>), old: &Image<'_>, new: &Image<'_>) -> Option<Guess> {
-    let key_of = |text: &str| map.as_object()?.iter().find(|it| !text.is_empty() && it.1 == text).map(|it| it.0.as_str());
+pub(super) fn guess(
+    path: &[String],
+    map: &Value,
+    (tag_key, digest_key): (&str, Option<&str>),
+    old: &Image<'_>,
+    new: &Image<'_>,
+) -> Option<Guess> {
+    let key_of = |text: &str| {
+        map.as_object()?
+            .iter()
+            .find(|it| !text.is_empty() && it.1 == text)
+            .map(|it| it.0.as_str())
+    };
     let mut guess = Guess::new();
     let mut set = |key: &str, text: &str| {
         if map[key] != text {
@@ -37,19 +56,30 @@ pub(super) fn guess(path: &[String], map: &Value, (tag_key, digest_key): (&str, 
         }
     };
     if old.name != new.name {
-        let (key, prefix) = old.repository_in(map).or(map.get("repository").map(|_| ("repository", "")))?;
+        let (key, prefix) = old
+            .repository_in(map)
+            .or(map.get("repository").map(|_| ("repository", "")))?;
         if let Some(rest) = new.name.strip_prefix(prefix) {
             set(key, rest);
         } else {
-            let parts = if prefix.matches('/').count() > 1 { new.name.rsplit_once('/') } else { new.name.split_once('/') };
+            let parts = if prefix.matches('/').count() > 1 {
+                new.name.rsplit_once('/')
+            } else {
+                new.name.split_once('/')
+            };
             let (registry, rest) = parts.unwrap_or(("", new.name));
-            set(key_of(prefix.trim_end_matches('/')).unwrap_or("registry"), registry);
+            set(
+                key_of(prefix.trim_end_matches('/')).unwrap_or("registry"),
+                registry,
+            );
             set(key, rest);
         }
     }
     let [old_hash, new_hash] = [old, new].map(|it| it.digest.trim_start_matches("sha256:"));
     let mut tag = new.tag.to_owned();
-    if let Some(key) = key_of(old.digest).or(digest_key.filter(|_| old_hash.is_empty() && !new_hash.is_empty())) {
+    if let Some(key) =
+        key_of(old.digest).or(digest_key.filter(|_| old_hash.is_empty() && !new_hash.is_empty()))
+    {
         set(key, new.digest);
     } else if let Some(key) = key_of(old_hash) {
         set(key, new_hash);

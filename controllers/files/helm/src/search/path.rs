@@ -61,23 +61,34 @@ pub(super) fn set(root: &mut Value, path: &[String], value: Option<&Value>) {
 pub(super) fn children(value: &Value) -> Vec<(String, &Value)> {
     match value {
         Value::Object(map) => map.iter().map(|(key, it)| (key.clone(), it)).collect(),
-        Value::Array(items) => items.iter().enumerate().map(|(at, it)| (format!("[{at}]"), it)).collect(),
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .map(|(at, it)| (format!("[{at}]"), it))
+            .collect(),
         _ => Vec::new(),
     }
 }
 
 /// Returns the innermost places where two values differ, with the old and the new value. Null stands for none.
-pub(super) fn differences<'a>(at: &[String], old: &'a Value, new: &'a Value) -> Vec<(Path, &'a Value, &'a Value)> {
+pub(super) fn differences<'a>(
+    at: &[String],
+    old: &'a Value,
+    new: &'a Value,
+) -> Vec<(Path, &'a Value, &'a Value)> {
     let mut steps: Path = match (old, new) {
         _ if old == new => return Vec::new(),
         (Value::Object(old), Value::Object(new)) => old.keys().chain(new.keys()).cloned().collect(),
-        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => (0..old.len()).map(|at| format!("[{at}]")).collect(),
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            (0..old.len()).map(|at| format!("[{at}]")).collect()
+        }
         _ => return vec![(at.to_vec(), old, new)],
     };
     steps.sort();
     steps.dedup();
     let below = |step: &String| {
-        let [old, new] = [old, new].map(|it| get(it, std::slice::from_ref(step)).unwrap_or(&Value::Null));
+        let [old, new] =
+            [old, new].map(|it| get(it, std::slice::from_ref(step)).unwrap_or(&Value::Null));
         differences(&join(at, step), old, new)
     };
     steps.iter().flat_map(below).collect()

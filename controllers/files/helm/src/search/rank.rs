@@ -24,7 +24,8 @@ pub(super) fn words(name: &str) -> Words {
     }
     let word = |word: &str| {
         let word = match word.strip_suffix('s').unwrap_or(word) {
-            "" | "extra" | "additional" | "var" | "variable" | "count" | "probe" | "spec" | "yaml" => return None,
+            "" | "extra" | "additional" | "var" | "variable" | "count" | "probe" | "spec"
+            | "yaml" => return None,
             "data" | "configuration" | "conf" => "config",
             "template" => "pod",
             "argument" | "flag" => "arg",
@@ -35,17 +36,39 @@ pub(super) fn words(name: &str) -> Words {
         };
         Some(word.to_owned())
     };
-    spaced.split(|it: char| !it.is_alphabetic()).filter_map(word).collect()
+    spaced
+        .split(|it: char| !it.is_alphabetic())
+        .filter_map(word)
+        .collect()
 }
 
 /// Returns the words of the object and the field, and of the part of the values that has the object's image.
 pub(super) fn context(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value) -> Words {
-    let file = goal.template.split('/').skip(1).filter(|it| *it != "templates").collect::<Vec<_>>().join(" ");
+    let file = goal
+        .template
+        .split('/')
+        .skip(1)
+        .filter(|it| *it != "templates")
+        .collect::<Vec<_>>()
+        .join(" ");
     let field = goal.field.to_string().replace("[name=", " ");
     let kind = &goal.key.kind;
-    let mut context = words(&format!("{kind} {} {} {file} {field}", kind.to_lowercase(), goal.key.name));
-    if let Some(image) = rendered["spec"]["template"]["spec"]["containers"][0]["image"].as_str().map(Image::parse) {
-        let maps: Vec<_> = known.paths.iter().filter(|it| it.0.last().is_some_and(|key| key == "image") && image.repository_in(it.1).is_some()).collect();
+    let mut context = words(&format!(
+        "{kind} {} {} {file} {field}",
+        kind.to_lowercase(),
+        goal.key.name
+    ));
+    if let Some(image) = rendered["spec"]["template"]["spec"]["containers"][0]["image"]
+        .as_str()
+        .map(Image::parse)
+    {
+        let maps: Vec<_> = known
+            .paths
+            .iter()
+            .filter(|it| {
+                it.0.last().is_some_and(|key| key == "image") && image.repository_in(it.1).is_some()
+            })
+            .collect();
         if let [(path, _)] = maps[..] {
             context.extend(words(&path[..path.len() - 1].join(" ")));
         }

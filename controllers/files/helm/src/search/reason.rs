@@ -10,10 +10,22 @@ pub(super) enum Reason {
     Unsupported(&'static str),
     Supplied,
     GitAhead,
-    NoValue { template: String, tried: Vec<String> },
-    Rejected { template: String, value: String },
-    SideEffects { value: String, effects: Effects },
-    Shadowed { value: String, layer: usize },
+    NoValue {
+        template: String,
+        tried: Vec<String>,
+    },
+    Rejected {
+        template: String,
+        value: String,
+    },
+    SideEffects {
+        value: String,
+        effects: Effects,
+    },
+    Shadowed {
+        value: String,
+        layer: usize,
+    },
 }
 
 impl Reason {
@@ -41,7 +53,11 @@ impl Reason {
             message: format!("the change of {what} is not written, because {why}"),
             remedy: format!("{remedy}, or undo the change in the cluster"),
         };
-        FieldOutcome { id: id.clone(), field: field.clone(), verdict: Verdict::Refused(refusal) }
+        FieldOutcome {
+            id: id.clone(),
+            field: field.clone(),
+            verdict: Verdict::Refused(refusal),
+        }
     }
 
     fn explain(&self) -> (Option<IssueKind>, String, &'static str) {

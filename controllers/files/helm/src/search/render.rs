@@ -28,7 +28,9 @@ impl Manifest {
     /// Returns whether Helm or Argo CD runs it as a hook.
     pub fn is_hook(&self) -> bool {
         let annotations = &self.value["metadata"]["annotations"];
-        ["helm.sh/hook", "argocd.argoproj.io/hook"].iter().any(|key| annotations.get(key).is_some())
+        ["helm.sh/hook", "argocd.argoproj.io/hook"]
+            .iter()
+            .any(|key| annotations.get(key).is_some())
     }
 }
 
@@ -43,12 +45,22 @@ pub fn manifests(output: &str) -> Result<Vec<Manifest>, Failure> {
         remedy: "check the chart and its values with `helm template`".to_owned(),
         output: Some(error.to_string()),
     })?;
-    let sources: BTreeMap<u32, &str> = (1..).zip(output.lines()).filter_map(|(at, line)| Some((at, line.strip_prefix("# Source: ")?))).collect();
+    let sources: BTreeMap<u32, &str> = (1..)
+        .zip(output.lines())
+        .filter_map(|(at, line)| Some((at, line.strip_prefix("# Source: ")?)))
+        .collect();
     let mut found = Vec::new();
     for mut document in documents {
-        let template = sources.range(..=document.line).next_back().map_or("", |it| *it.1);
-        let has_duplicate_key = document.problem.is_some_and(|it| it.1.starts_with("duplicate key"));
-        let is_list = document.value["kind"].as_str().is_some_and(|it| it.ends_with("List"));
+        let template = sources
+            .range(..=document.line)
+            .next_back()
+            .map_or("", |it| *it.1);
+        let has_duplicate_key = document
+            .problem
+            .is_some_and(|it| it.1.starts_with("duplicate key"));
+        let is_list = document.value["kind"]
+            .as_str()
+            .is_some_and(|it| it.ends_with("List"));
         let values = match document.value.get_mut("items") {
             Some(Value::Array(items)) if is_list => std::mem::take(items),
             _ => vec![document.value],
@@ -57,7 +69,11 @@ pub fn manifests(output: &str) -> Result<Vec<Manifest>, Failure> {
             if value.get("kind").is_some() {
                 drop_nulls(&mut value);
             }
-            found.push(Manifest { template: template.to_owned(), value, has_duplicate_key });
+            found.push(Manifest {
+                template: template.to_owned(),
+                value,
+                has_duplicate_key,
+            });
         }
     }
     Ok(found)
@@ -91,7 +107,11 @@ impl Key {
         Self {
             kind: text(&value["kind"]),
             name: text(&value["metadata"]["name"]),
-            group: text(&value["apiVersion"]).split_once('/').unwrap_or_default().0.to_owned(),
+            group: text(&value["apiVersion"])
+                .split_once('/')
+                .unwrap_or_default()
+                .0
+                .to_owned(),
             namespace: text(&value["metadata"]["namespace"]),
             occurrence: 0,
         }
@@ -99,11 +119,18 @@ impl Key {
 
     pub(super) fn is(&self, object: &DesiredObject, default_namespace: &str) -> bool {
         let id = object.id();
-        let namespace = if self.namespace.is_empty() { default_namespace } else { &self.namespace };
+        let namespace = if self.namespace.is_empty() {
+            default_namespace
+        } else {
+            &self.namespace
+        };
         self.kind == object.served().kind
             && self.name == id.name.as_str()
             && *self.group == *id.type_id.group
-            && id.namespace.as_ref().is_none_or(|it| it.as_str() == namespace)
+            && id
+                .namespace
+                .as_ref()
+                .is_none_or(|it| it.as_str() == namespace)
     }
 }
 
@@ -120,7 +147,9 @@ impl Render {
         let mut render = Self::default();
         for mut manifest in manifests(output)? {
             let mut key = Key::of(&manifest.value);
-            if key.kind.is_empty() && let Some(values) = manifest.value.get_mut("effectiveValues") {
+            if key.kind.is_empty()
+                && let Some(values) = manifest.value.get_mut("effectiveValues")
+            {
                 render.effective_values = values.take();
                 continue;
             }
@@ -138,7 +167,10 @@ impl Render {
     }
 
     /// Returns the fields that differ. An object that came or went has the empty path.
-    pub(super) fn changes<'a>(&'a self, other: &'a Self) -> Vec<(&'a Key, &'a Manifest, FieldPath)> {
+    pub(super) fn changes<'a>(
+        &'a self,
+        other: &'a Self,
+    ) -> Vec<(&'a Key, &'a Manifest, FieldPath)> {
         let objects: BTreeMap<_, _> = other.objects.iter().chain(&self.objects).collect();
         let mut found = Vec::new();
         for (key, manifest) in objects {
@@ -161,19 +193,24 @@ impl Random {
     pub(super) fn learn(&mut self, first: &Render, second: &Render) {
         for (key, manifest, field) in first.changes(second) {
             if field.parent().is_none() {
-                self.names.insert((manifest.template.clone(), key.kind.clone()));
+                self.names
+                    .insert((manifest.template.clone(), key.kind.clone()));
             }
             self.fields.insert((key.clone(), field));
         }
     }
 
     pub(super) fn overlaps(&self, key: &Key, field: &FieldPath) -> bool {
-        self.fields.iter().any(|it| it.0 == *key && it.1.overlaps(field))
+        self.fields
+            .iter()
+            .any(|it| it.0 == *key && it.1.overlaps(field))
     }
 
     pub(super) fn explains(&self, key: &Key, manifest: &Manifest, field: &FieldPath) -> bool {
         match field.parent() {
-            None => self.names.contains(&(manifest.template.clone(), key.kind.clone())),
+            None => self
+                .names
+                .contains(&(manifest.template.clone(), key.kind.clone())),
             Some(_) => self.fields.contains(&(key.clone(), field.clone())),
         }
     }

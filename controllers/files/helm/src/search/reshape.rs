@@ -11,19 +11,27 @@ pub(super) fn forms(held: &Value, old: &Value, new: &Value) -> Vec<Value> {
     let sample = if new.is_null() { old } else { new };
     let is_scalar = |it| text_of(it).is_some();
     let mut forms = Vec::new();
-    if held.is_null() || std::mem::discriminant(held) == std::mem::discriminant(sample) || (is_scalar(held) && is_scalar(sample) && held.is_boolean() == sample.is_boolean()) {
+    if held.is_null()
+        || std::mem::discriminant(held) == std::mem::discriminant(sample)
+        || (is_scalar(held) && is_scalar(sample) && held.is_boolean() == sample.is_boolean())
+    {
         forms.extend(patch(held, old, new));
     }
     if sample.is_array() && (held.is_object() || is_empty(held)) {
         for is_short in [true, false] {
             if let (Some(old), Some(new)) = (by_name(old, is_short), by_name(new, is_short))
-                && children(&old).iter().all(|(name, it)| new[name] == **it || held.get(name).is_some())
+                && children(&old)
+                    .iter()
+                    .all(|(name, it)| new[name] == **it || held.get(name).is_some())
             {
                 forms.extend(patch(held, &old, &new));
             }
         }
     }
-    if sample.is_array() && (held.is_array() || held.is_null()) && let (Some(old), Some(new)) = (names(old), names(new)) {
+    if sample.is_array()
+        && (held.is_array() || held.is_null())
+        && let (Some(old), Some(new)) = (names(old), names(new))
+    {
         forms.extend(patch(held, &old, &new));
     }
     // Charts often declare an empty value with the wrong type, or take YAML as a text.
@@ -31,7 +39,10 @@ pub(super) fn forms(held: &Value, old: &Value, new: &Value) -> Vec<Value> {
         forms.extend(patch(&Value::Null, old, new));
     }
     if !is_scalar(sample) && held == "" {
-        forms.extend(patch(&Value::Null, old, new).and_then(|it| Some(yaml::canonical(it.as_object()?).into())));
+        forms.extend(
+            patch(&Value::Null, old, new)
+                .and_then(|it| Some(yaml::canonical(it.as_object()?).into())),
+        );
     }
     if held["enabled"] == true && new.is_null() {
         let mut disabled = held.clone();
@@ -54,12 +65,17 @@ fn patch(held: &Value, old: &Value, new: &Value) -> Option<Value> {
     let keeps_other_keys = new.is_null() && old.is_object() && held.is_object() && held != old;
     if !new.is_object() && !keeps_other_keys {
         return Some(match (text_of(held), text_of(old), text_of(new)) {
-            (Some(text), Some(old), Some(changed)) if !text.is_empty() => carry(&text, &old, &changed).map_or_else(|| new.clone(), |it| typed_like(held, &it)),
+            (Some(text), Some(old), Some(changed)) if !text.is_empty() => {
+                carry(&text, &old, &changed).map_or_else(|| new.clone(), |it| typed_like(held, &it))
+            }
             _ => new.clone(),
         });
     }
     let mut map = held.as_object().cloned().unwrap_or_default();
-    let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(Map::keys);
+    let keys = [old, new]
+        .into_iter()
+        .filter_map(Value::as_object)
+        .flat_map(Map::keys);
     for key in keys.filter(|it| old[it] != new[it]) {
         if new[key].is_null() {
             map.remove(key);
@@ -74,10 +90,17 @@ fn patch_list(held: &[Value], old: &[Value], new: &[Value]) -> Option<Vec<Value>
     if held == old {
         return Some(new.to_vec());
     }
-    let find = |list: &[Value], item: &Value| list.iter().position(|it| it == item || (item["name"].is_string() && it["name"] == item["name"]));
+    let find = |list: &[Value], item: &Value| {
+        list.iter()
+            .position(|it| it == item || (item["name"].is_string() && it["name"] == item["name"]))
+    };
     let mut list = held.to_vec();
     let sources = yaml::counterparts(old, new);
-    for (_, item) in old.iter().enumerate().filter(|it| !sources.contains(&Some(it.0))) {
+    for (_, item) in old
+        .iter()
+        .enumerate()
+        .filter(|it| !sources.contains(&Some(it.0)))
+    {
         list.remove(find(&list, item)?);
     }
     for (index, (item, source)) in new.iter().zip(sources).enumerate() {
@@ -105,7 +128,11 @@ fn by_name(list: &Value, is_short: bool) -> Option<Value> {
         }
         let mut rest = item.as_object()?.clone();
         let name = text_of(&rest.remove("name")?)?;
-        let short = rest.get("value").or(rest.get("valueFrom")).filter(|_| is_short).cloned();
+        let short = rest
+            .get("value")
+            .or(rest.get("valueFrom"))
+            .filter(|_| is_short)
+            .cloned();
         Some((name, short.unwrap_or(rest.into())))
     };
     items(list).iter().map(entry).collect()
@@ -113,7 +140,15 @@ fn by_name(list: &Value, is_short: bool) -> Option<Value> {
 
 /// Returns the names of items that have nothing else, such as pull secrets.
 fn names(list: &Value) -> Option<Value> {
-    items(list).iter().map(|it| it.as_object().filter(|it| it.len() == 1)?.get("name").cloned()).collect()
+    items(list)
+        .iter()
+        .map(|it| {
+            it.as_object()
+                .filter(|it| it.len() == 1)?
+                .get("name")
+                .cloned()
+        })
+        .collect()
 }
 
 /// Reads a configuration file: YAML, JSON, or settings in optional `[sections]`.

@@ -22,12 +22,23 @@ struct Release {
 }
 
 fn release(defaults: Value, template: fn(&Value, usize) -> Value) -> Release {
-    Release { template, layers: json!([defaults, {}]), applied: None, has_hidden_values: false, allows_side_effects: false, renders: 0 }
+    Release {
+        template,
+        layers: json!([defaults, {}]),
+        applied: None,
+        has_hidden_values: false,
+        allows_side_effects: false,
+        renders: 0,
+    }
 }
 
 fn deployment(mut container: Value) -> Value {
     container["name"] = json!("web");
-    let volumes = container.as_object_mut().unwrap().remove("volumes").unwrap_or(json!([]));
+    let volumes = container
+        .as_object_mut()
+        .unwrap()
+        .remove("volumes")
+        .unwrap_or(json!([]));
     json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -37,7 +48,12 @@ fn deployment(mut container: Value) -> Value {
 }
 
 impl Program for Release {
-    fn load(&mut self, _: &ReleaseName, _: &ChartSource, _: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
+    fn load(
+        &mut self,
+        _: &ReleaseName,
+        _: &ChartSource,
+        _: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
         Ok(Arc::default())
     }
 
@@ -45,21 +61,48 @@ impl Program for Release {
         let values = request.values.merged();
         let object = deployment((self.template)(&values, self.renders));
         self.renders += 1;
-        Ok(format!("# Source: web.yaml\n{object}\n---\neffectiveValues: {values}\n"))
+        Ok(format!(
+            "# Source: web.yaml\n{object}\n---\neffectiveValues: {values}\n"
+        ))
     }
 }
 
 impl Release {
     /// Sets fields of the container, and returns the written layer and the refusals.
     fn edit(mut self, fields: Value) -> (Value, String) {
-        let values = Values { layers: path::items(&self.layers).to_vec(), ..Values::default() };
-        let before = self.applied.clone().unwrap_or_else(|| (self.template)(&values.merged(), 0));
-        let live = deployment(Values { layers: vec![before.clone(), fields], ..Values::default() }.merged());
+        let values = Values {
+            layers: path::items(&self.layers).to_vec(),
+            ..Values::default()
+        };
+        let before = self
+            .applied
+            .clone()
+            .unwrap_or_else(|| (self.template)(&values.merged(), 0));
+        let live = deployment(
+            Values {
+                layers: vec![before.clone(), fields],
+                ..Values::default()
+            }
+            .merged(),
+        );
         let before = deployment(before);
-        let served = Arc::new(ServedType { type_id: TypeId::new("apps", "deployments"), version: "v1".into(), kind: "Deployment".into(), namespaced: true, sensitive: false });
-        let object = model::sanitize::sanitize(&LiveObject { served, value: live.as_object().unwrap().clone() }).unwrap();
+        let served = Arc::new(ServedType {
+            type_id: TypeId::new("apps", "deployments"),
+            version: "v1".into(),
+            kind: "Deployment".into(),
+            namespaced: true,
+            sensitive: false,
+        });
+        let object = model::sanitize::sanitize(&LiveObject {
+            served,
+            value: live.as_object().unwrap().clone(),
+        })
+        .unwrap();
         let request = Request {
-            release: &ReleaseName { namespace: "shop".into(), name: "web".into() },
+            release: &ReleaseName {
+                namespace: "shop".into(),
+                name: "web".into(),
+            },
             chart: &Chart::default(),
             values: &values,
             writable: 1,
@@ -86,7 +129,10 @@ impl Release {
     #[track_caller]
     fn refuses(self, fields: Value, reason: &str) {
         let (layer, refusals) = self.edit(fields);
-        assert!(layer == json!({}) && refusals.contains(reason), "{layer} {refusals}");
+        assert!(
+            layer == json!({}) && refusals.contains(reason),
+            "{layer} {refusals}"
+        );
     }
 }
 
@@ -98,10 +144,14 @@ fn verbatim(defaults: Value) -> Release {
 fn an_image_is_spread_over_its_parts() {
     let image = json!({"registry": "a.io", "repository": "web", "tag": "1", "digest": "sha256:aa"});
     release(json!({"image": image}), |values, _| {
-        let [registry, name, tag, digest] = ["registry", "repository", "tag", "digest"].map(|it| values["image"][it].as_str().unwrap());
+        let [registry, name, tag, digest] = ["registry", "repository", "tag", "digest"]
+            .map(|it| values["image"][it].as_str().unwrap());
         json!({"image": format!("{registry}/{name}:{tag}@{digest}")})
     })
-    .writes(json!({"image": "b.io/web:1.10@sha256:bb"}), json!({"image": {"registry": "b.io", "tag": "1.10", "digest": "sha256:bb"}}));
+    .writes(
+        json!({"image": "b.io/web:1.10@sha256:bb"}),
+        json!({"image": {"registry": "b.io", "tag": "1.10", "digest": "sha256:bb"}}),
+    );
 }
 
 #[test]
@@ -112,8 +162,14 @@ fn one_list_can_need_two_values() {
 
 #[test]
 fn a_new_line_is_not_appended_to_an_unrelated_value() {
-    assert_eq!(text::carry("info", "log info\n", "log info\nport 1\n"), None);
-    assert_eq!(text::carry("a 1\nb {{ .b }}", "a 1\nb 2", "a 3\nb 2").unwrap(), "a 3\nb {{ .b }}");
+    assert_eq!(
+        text::carry("info", "log info\n", "log info\nport 1\n"),
+        None
+    );
+    assert_eq!(
+        text::carry("a 1\nb {{ .b }}", "a 1\nb 2", "a 3\nb 2").unwrap(),
+        "a 3\nb {{ .b }}"
+    );
 }
 
 #[test]
@@ -124,56 +180,107 @@ fn a_time_that_changes_late_is_no_side_effect() {
 
 #[test]
 fn a_random_field_is_refused() {
-    release(json!({}), |_, renders| json!({"workingDir": renders.to_string()})).refuses(json!({"workingDir": "/"}), "each render");
+    release(
+        json!({}),
+        |_, renders| json!({"workingDir": renders.to_string()}),
+    )
+    .refuses(json!({"workingDir": "/"}), "each render");
 }
 
 #[test]
 fn an_allowed_side_effect_removes_nothing() {
-    let chart = release(json!({"image": "web:1"}), |values, _| json!({"image": values["image"], "tty": (values["image"] == "web:1").then_some(true)}));
-    Release { allows_side_effects: true, ..chart }.refuses(json!({"image": "web:2"}), "helm-side-effects");
+    let chart = release(
+        json!({"image": "web:1"}),
+        |values, _| json!({"image": values["image"], "tty": (values["image"] == "web:1").then_some(true)}),
+    );
+    Release {
+        allows_side_effects: true,
+        ..chart
+    }
+    .refuses(json!({"image": "web:2"}), "helm-side-effects");
 }
 
 #[test]
 fn a_mount_is_written_only_with_its_volume() {
     let edit = json!({"volumeMounts": [{"name": "a", "mountPath": "/a"}], "volumes": [{"name": "a", "emptyDir": {}}]});
     verbatim(json!({"volumeMounts": [], "volumes": []})).writes(edit.clone(), edit.clone());
-    release(json!({"volumeMounts": []}), |values, _| json!({"volumeMounts": values["volumeMounts"]})).refuses(edit, "lack its volume");
+    release(
+        json!({"volumeMounts": []}),
+        |values, _| json!({"volumeMounts": values["volumeMounts"]}),
+    )
+    .refuses(edit, "lack its volume");
 }
 
 #[test]
 fn a_generic_chart_gets_a_key_that_it_does_not_mention() {
-    release(json!({"containers": {"web": {"image": "web:1"}}}), |values, _| values["containers"]["web"].clone())
-        .writes(json!({"workingDir": "/a"}), json!({"containers": {"web": {"workingDir": "/a"}}}));
+    release(
+        json!({"containers": {"web": {"image": "web:1"}}}),
+        |values, _| values["containers"]["web"].clone(),
+    )
+    .writes(
+        json!({"workingDir": "/a"}),
+        json!({"containers": {"web": {"workingDir": "/a"}}}),
+    );
 }
 
 #[test]
 fn a_list_that_a_secret_may_set_is_not_copied_for_one_field() {
-    let chart = release(json!({"apps": [{"image": "web:1"}]}), |values, _| values["apps"][0].clone());
-    Release { has_hidden_values: true, ..chart }.refuses(json!({"image": "web:2"}), "list of a Secret");
+    let chart = release(json!({"apps": [{"image": "web:1"}]}), |values, _| {
+        values["apps"][0].clone()
+    });
+    Release {
+        has_hidden_values: true,
+        ..chart
+    }
+    .refuses(json!({"image": "web:2"}), "list of a Secret");
 }
 
 #[test]
 fn a_higher_layer_is_named() {
-    Release { layers: json!([{}, {}, {"image": "web:1"}]), ..verbatim(json!({})) }.refuses(json!({"image": "web:2"}), "layer 3");
+    Release {
+        layers: json!([{}, {}, {"image": "web:1"}]),
+        ..verbatim(json!({}))
+    }
+    .refuses(json!({"image": "web:2"}), "layer 3");
 }
 
 #[test]
 fn git_may_be_ahead_unless_values_are_hidden() {
-    let ahead = || Release { applied: Some(json!({"image": "web:1"})), ..verbatim(json!({"image": "web:2"})) };
+    let ahead = || Release {
+        applied: Some(json!({"image": "web:1"})),
+        ..verbatim(json!({"image": "web:2"}))
+    };
     ahead().writes(json!({"image": "web:3"}), json!({"image": "web:3"}));
-    Release { has_hidden_values: true, ..ahead() }.refuses(json!({"image": "web:3"}), "SuppliedByApplier");
+    Release {
+        has_hidden_values: true,
+        ..ahead()
+    }
+    .refuses(json!({"image": "web:3"}), "SuppliedByApplier");
 }
 
 #[test]
 fn a_list_loses_no_item_of_the_applier_or_of_git() {
     let [password, mode] = ["PASSWORD", "MODE"].map(|name| json!({"name": name, "value": "x"}));
-    Release { applied: Some(json!({"env": [password]})), ..verbatim(json!({"env": []})) }.refuses(json!({"env": [password, mode]}), "SuppliedByApplier");
-    Release { applied: Some(json!({"args": ["a"]})), ..verbatim(json!({"args": ["a", "b"]})) }.refuses(json!({"args": ["a", "c"]}), "would undo");
+    Release {
+        applied: Some(json!({"env": [password]})),
+        ..verbatim(json!({"env": []}))
+    }
+    .refuses(json!({"env": [password, mode]}), "SuppliedByApplier");
+    Release {
+        applied: Some(json!({"args": ["a"]})),
+        ..verbatim(json!({"args": ["a", "b"]}))
+    }
+    .refuses(json!({"args": ["a", "c"]}), "would undo");
 }
 
 #[test]
 fn a_variable_stays_after_one_that_it_refers_to() {
-    let chart = || release(json!({"env": []}), |values, _| json!({"env": ([path::items(&values["env"]), &[json!({"name": "A", "value": "1"})]].concat())}));
+    let chart = || {
+        release(
+            json!({"env": []}),
+            |values, _| json!({"env": ([path::items(&values["env"]), &[json!({"name": "A", "value": "1"})]].concat())}),
+        )
+    };
     let edit = |value| json!({"env": [{"name": "A", "value": "1"}, {"name": "B", "value": value}]});
     chart().writes(edit("2"), json!({"env": [{"name": "B", "value": "2"}]}));
     chart().refuses(edit("$(A)"), "helm-no-value");
@@ -182,6 +289,9 @@ fn a_variable_stays_after_one_that_it_refers_to() {
 #[test]
 fn only_a_new_template_action_is_refused() {
     let chart = || verbatim(json!({"args": ["a {{ .x }}"]}));
-    chart().writes(json!({"args": ["b {{ .x }}"]}), json!({"args": ["b {{ .x }}"]}));
+    chart().writes(
+        json!({"args": ["b {{ .x }}"]}),
+        json!({"args": ["b {{ .x }}"]}),
+    );
     chart().refuses(json!({"args": ["a {{ .y }}"]}), "new `{{`");
 }

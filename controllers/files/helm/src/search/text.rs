@@ -13,8 +13,13 @@ pub(super) fn text_of(value: &Value) -> Option<String> {
 
 /// Returns a text as a number or a boolean, if it replaces one and prints the same.
 pub(super) fn typed_like(held: &Value, text: &str) -> Value {
-    let typed = text.parse::<Value>().ok().filter(|it| text_of(it).as_deref() == Some(text));
-    typed.filter(|_| held.is_number() || held.is_boolean()).unwrap_or_else(|| text.into())
+    let typed = text
+        .parse::<Value>()
+        .ok()
+        .filter(|it| text_of(it).as_deref() == Some(text));
+    typed
+        .filter(|_| held.is_number() || held.is_boolean())
+        .unwrap_or_else(|| text.into())
 }
 
 /// Returns what `held` becomes if it is the old text, is its changed part, or contains its changed lines.
@@ -31,24 +36,38 @@ pub(super) fn carry(held: &str, old: &str, new: &str) -> Option<String> {
     }
     let (old, new) = changed_lines(old, new);
     let (old, new) = (old.trim(), new.trim());
-    let mut places = held.match_indices(old).filter(|it| old.len() > 2 && is_whole(held, it.0, old.len()));
+    let mut places = held
+        .match_indices(old)
+        .filter(|it| old.len() > 2 && is_whole(held, it.0, old.len()));
     let (start, _) = places.next()?;
     Some([&held[..start], new, &held[start + old.len()..]].concat())
 }
 
 fn changed_part<'a>(part: &str, old: &str, new: &'a str) -> Option<&'a str> {
-    let places = old.match_indices(part).filter(|it| is_whole(old, it.0, part.len()));
-    let mut parts = places.filter_map(|(start, _)| new.strip_prefix(&old[..start])?.strip_suffix(&old[start + part.len()..]));
+    let places = old
+        .match_indices(part)
+        .filter(|it| is_whole(old, it.0, part.len()));
+    let mut parts = places.filter_map(|(start, _)| {
+        new.strip_prefix(&old[..start])?
+            .strip_suffix(&old[start + part.len()..])
+    });
     // A further line or option would render from the end of any value, but does not belong there.
     parts.find(|new| {
-        let is_extended = new.contains(part) && [' ', '=', ';'].iter().any(|it| new.contains(*it) && !part.contains(*it));
+        let is_extended = new.contains(part)
+            && [' ', '=', ';']
+                .iter()
+                .any(|it| new.contains(*it) && !part.contains(*it));
         part.contains('\n') || !(is_extended || new.contains('\n'))
     })
 }
 
 /// Returns whether a part of a text splits no word or number.
 fn is_whole(text: &str, start: usize, length: usize) -> bool {
-    let splits = |at: usize| [char::is_alphabetic, char::is_numeric].iter().any(|class| text[..at].ends_with(class) && text[at..].starts_with(class));
+    let splits = |at: usize| {
+        [char::is_alphabetic, char::is_numeric]
+            .iter()
+            .any(|class| text[..at].ends_with(class) && text[at..].starts_with(class))
+    };
     !splits(start) && !splits(start + length)
 }
 
@@ -56,13 +75,28 @@ fn is_whole(text: &str, start: usize, length: usize) -> bool {
 pub(super) fn changed_lines(old: &str, new: &str) -> (String, String) {
     let [old, new] = [old, new].map(|it| it.lines().collect::<Vec<_>>());
     let spare = old.len().min(new.len()).saturating_sub(1);
-    let end = old.iter().rev().zip(new.iter().rev()).take(spare).take_while(|(a, b)| a == b).count();
-    let start = old.iter().zip(&new).take(spare - end).take_while(|(a, b)| a == b).count();
-    [old, new].map(|it| it[start..it.len() - end].join("\n")).into()
+    let end = old
+        .iter()
+        .rev()
+        .zip(new.iter().rev())
+        .take(spare)
+        .take_while(|(a, b)| a == b)
+        .count();
+    let start = old
+        .iter()
+        .zip(&new)
+        .take(spare - end)
+        .take_while(|(a, b)| a == b)
+        .count();
+    [old, new]
+        .map(|it| it[start..it.len() - end].join("\n"))
+        .into()
 }
 
 /// Splits `--name=value`, `name = value` or `name: value`. A bare option is true.
 pub(super) fn setting(text: &str) -> Option<(&str, &str)> {
-    let (name, value) = text.split_once(['=', ':']).or(text.starts_with("--").then_some((text, "true")))?;
+    let (name, value) = text
+        .split_once(['=', ':'])
+        .or(text.starts_with("--").then_some((text, "true")))?;
     Some((name.trim().trim_start_matches('-'), value.trim()))
 }

@@ -29,18 +29,34 @@ pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found,
         current: Render::default(),
         effective: Value::Null,
         random: Random::default(),
-        found: Found { values: request.values.clone(), ..Found::default() },
+        found: Found {
+            values: request.values.clone(),
+            ..Found::default()
+        },
     };
     search.current = search.render(request.values, false)?;
     search.render_again()?;
     let renders = (&search.current, &search.random);
-    let goals: Vec<_> = request.edits.iter().flat_map(|it| goals(request, it, renders, &mut search.found.fields)).collect();
+    let goals: Vec<_> = request
+        .edits
+        .iter()
+        .flat_map(|it| goals(request, it, renders, &mut search.found.fields))
+        .collect();
     search.goals = &goals;
-    let mut reasons = goals.iter().map(|it| search.pursue(it)).collect::<Result<Vec<_>, _>>()?;
+    let mut reasons = goals
+        .iter()
+        .map(|it| search.pursue(it))
+        .collect::<Result<Vec<_>, _>>()?;
     // What a later goal has written may be what an earlier one lacked.
-    let last_met = reasons.iter().rposition(Option::is_none).unwrap_or_default();
+    let last_met = reasons
+        .iter()
+        .rposition(Option::is_none)
+        .unwrap_or_default();
     for (goal, reason) in goals.iter().zip(&mut reasons).take(last_met) {
-        if reason.as_ref().is_some_and(Reason::may_depend_on_other_fields) {
+        if reason
+            .as_ref()
+            .is_some_and(Reason::may_depend_on_other_fields)
+        {
             *reason = search.pursue(goal)?;
         }
     }
@@ -49,9 +65,17 @@ pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found,
     for (goal, reason) in goals.iter().zip(reasons) {
         // The value for a later goal may have met this one too.
         found.fields.push(if goal.is_met(&search.current) {
-            FieldOutcome { id: goal.object.id().clone(), field: goal.field.clone(), verdict: Verdict::Written }
+            FieldOutcome {
+                id: goal.object.id().clone(),
+                field: goal.field.clone(),
+                verdict: Verdict::Written,
+            }
         } else {
-            reason.unwrap_or(Reason::Unsupported("the value for another edited field undoes it")).refuse(goal.object, &goal.field)
+            reason
+                .unwrap_or(Reason::Unsupported(
+                    "the value for another edited field undoes it",
+                ))
+                .refuse(goal.object, &goal.field)
         });
     }
     found.changed.sort();
@@ -75,14 +99,21 @@ struct Search<'a> {
 impl Search<'_> {
     fn render(&mut self, values: &Values, prints_values: bool) -> Result<Render, Failure> {
         self.found.renders += 1;
-        let request = RenderRequest { release: self.request.release, values, prints_values };
+        let request = RenderRequest {
+            release: self.request.release,
+            values,
+            prints_values,
+        };
         Render::parse(&self.program.render(self.request.chart, &request)?)
     }
 
     /// Like `render`, but Helm's rejection of the values is the inner error.
     fn attempt(&mut self, values: &Values) -> Result<Result<Render, String>, Failure> {
         match self.render(values, false) {
-            Err(Failure { output: Some(output), .. }) => Ok(Err(output)),
+            Err(Failure {
+                output: Some(output),
+                ..
+            }) => Ok(Err(output)),
             other => other.map(Ok),
         }
     }
@@ -123,19 +154,32 @@ impl Search<'_> {
         if goal.is_met(&self.current) {
             return Ok(None);
         }
-        let duplicates = |it: &Render| it.objects.values().filter(|it| it.has_duplicate_key).count();
+        let duplicates = |it: &Render| {
+            it.objects
+                .values()
+                .filter(|it| it.has_duplicate_key)
+                .count()
+        };
         let (mut tried, mut with_effects, mut rejected) = (Vec::new(), Vec::new(), None);
         for change in self.changes(goal) {
             let name = change.name();
             match self.attempt(&change.values)? {
-                Ok(render) if goal.is_met(&render) && duplicates(&render) <= duplicates(&self.current) => {
+                Ok(render)
+                    if goal.is_met(&render) && duplicates(&render) <= duplicates(&self.current) =>
+                {
                     if self.effects(&render).list.is_empty() {
                         return Ok(self.accept(goal, change, render));
                     }
                     with_effects.push((change, render));
                 }
                 // A schema also rejects keys that we made up, which says nothing about the edit.
-                Err(output) if tried.is_empty() && change.guess.iter().all(|it| get(&self.effective, &it.0).is_some()) => {
+                Err(output)
+                    if tried.is_empty()
+                        && change
+                            .guess
+                            .iter()
+                            .all(|it| get(&self.effective, &it.0).is_some()) =>
+                {
                     rejected = Some((name.clone(), output));
                 }
                 _ => {}
@@ -169,21 +213,40 @@ impl Search<'_> {
         if let Some(layer) = change.shadowed_by {
             return Some(Reason::Shadowed { value, layer });
         }
-        let is_list_checked = edited_list(&goal.field).is_some() || at(self.current.value(&goal.key), &goal.field).is_array();
+        let is_list_checked = edited_list(&goal.field).is_some()
+            || at(self.current.value(&goal.key), &goal.field).is_array();
         if self.request.has_hidden_values && !change.copied.is_empty() && !is_list_checked {
-            return Some(Reason::Unsupported("its value is in a list, and a copy could replace that list of a Secret"));
+            return Some(Reason::Unsupported(
+                "its value is in a list, and a copy could replace that list of a Secret",
+            ));
         }
-        let [old, new, live] = [self.current.value(&goal.key), render.value(&goal.key), &goal.target].map(effects::mounts_without_volume);
+        let [old, new, live] = [
+            self.current.value(&goal.key),
+            render.value(&goal.key),
+            &goal.target,
+        ]
+        .map(effects::mounts_without_volume);
         if new > old.max(live) {
-            return Some(Reason::Unsupported("without the rest of the edit, a mount would lack its volume"));
+            return Some(Reason::Unsupported(
+                "without the rest of the edit, a mount would lack its volume",
+            ));
         }
         if effects.is_harmful || !(effects.list.is_empty() || self.request.allows_side_effects) {
             return Some(Reason::SideEffects { value, effects });
         }
         for (path, value) in &change.guess {
-            set(&mut self.effective, path, Some(value).filter(|it| !it.is_null()));
+            set(
+                &mut self.effective,
+                path,
+                Some(value).filter(|it| !it.is_null()),
+            );
         }
-        let note = |list: &Path| format!("the list {} is copied whole, so it no longer follows the chart or lower values", dotted(list));
+        let note = |list: &Path| {
+            format!(
+                "the list {} is copied whole, so it no longer follows the chart or lower values",
+                dotted(list)
+            )
+        };
         self.found.notes.extend(change.copied.iter().map(note));
         self.found.changed.extend(change.paths());
         self.found.side_effects.extend(effects.list);
@@ -194,9 +257,13 @@ impl Search<'_> {
 
     /// Drops each key of ours, at or above a changed one, without which the release means the same.
     fn drop_overrides(&mut self) -> Result<(), Failure> {
-        let Request { writable, marked, .. } = *self.request;
+        let Request {
+            writable, marked, ..
+        } = *self.request;
         let changed = self.found.changed.clone();
-        let paths = changed.iter().flat_map(|path| (1..=path.len()).map(|depth| &path[..depth]));
+        let paths = changed
+            .iter()
+            .flat_map(|path| (1..=path.len()).map(|depth| &path[..depth]));
         let mut tried = Vec::new();
         for path in paths.filter(|it| is_ours(it, marked)) {
             let mut values = self.found.values.clone();
@@ -220,6 +287,8 @@ impl Search<'_> {
     fn means_the_same(&self, render: &Render) -> bool {
         let mut changes = self.current.changes(render).into_iter();
         self.effects(render).list.is_empty()
-            && changes.all(|(key, manifest, field)| !manifest.is_hook() || self.random.explains(key, manifest, &field))
+            && changes.all(|(key, manifest, field)| {
+                !manifest.is_hook() || self.random.explains(key, manifest, &field)
+            })
     }
 }

@@ -117,7 +117,9 @@ impl Folder {
         let own = CHART_DIRECTORIES.iter().filter(|_| is_chart);
         let own = own.filter_map(|it| FolderPath::new(self.path.join(it).ok()?.as_str()).ok());
         let charts = charts.filter(|it| self.usage.skips_other_files && *it != self.path);
-        let files = charts.chain(own).flat_map(|it| self.files.changes_since_below(&Files::default(), &it));
+        let files = charts
+            .chain(own)
+            .flat_map(|it| self.files.changes_since_below(&Files::default(), &it));
         files.map(|it| it.path).collect()
     }
 
@@ -125,7 +127,10 @@ impl Folder {
     /// Jsonnet and no manifests.
     pub(super) fn name_packages(&self, issues: &mut Vec<Refusal>) {
         let packages = &self.packages;
-        let charts = packages.charts.iter().filter(|_| !self.usage.accepts_charts);
+        let charts = packages
+            .charts
+            .iter()
+            .filter(|_| !self.usage.accepts_charts);
         let charts = charts.chain(&packages.enclosing);
         let mut charts = charts.filter(|path| self.is_in_effect(path)).peekable();
         let jsonnet = self.jsonnet_file();

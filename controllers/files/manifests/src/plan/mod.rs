@@ -86,7 +86,9 @@ pub use outcome::{
     Scaled,
 };
 pub use policy::{Mode, Policy, PruneMode};
-pub use scaling::{accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling};
+pub use scaling::{
+    accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling,
+};
 pub use unwritten::{Differences, OpaqueDigests, OpaqueValues, report_reset_accounts};
 pub use versions::in_other_versions;
 pub use wanted::{as_stored, wanted_whole};

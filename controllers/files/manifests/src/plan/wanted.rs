@@ -74,11 +74,7 @@ pub fn as_stored(document: &Value, served: &ServedType) -> Value {
 }
 
 /// Returns the value that makes the document match the whole object, whichever fields changed.
-pub fn wanted_whole(
-    document: &Value,
-    desired: &DesiredObject,
-    defaults: &Defaults,
-) -> Value {
+pub fn wanted_whole(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {
     let mut value = Value::Object(desired.value());
     if let Some(version) = document.get("apiVersion") {
         value["apiVersion"] = version.clone();

@@ -16,7 +16,9 @@ use helm::{Failure, Program, ReleaseName};
 use manifests::kustomize::overlay::Overlay;
 use manifests::plan::ObjectDecision;
 use manifests::{Decision, FileContent, FileEdit, Mode, Outcome, Policy};
-use model::{DesiredObject, IssueKind, Location, ReadError, Refusal, RefusalCode, RepoPath, ResourceId};
+use model::{
+    DesiredObject, IssueKind, Location, ReadError, Refusal, RefusalCode, RepoPath, ResourceId,
+};
 use serde_json::Value;
 
 use crate::Planner;
@@ -62,7 +64,12 @@ struct Work<'a> {
 }
 
 /// Adds the decisions and edits for chart output to an outcome.
-pub(crate) fn plan(planner: &mut Planner<'_>, output: ChartOutput, policy: &Policy, outcome: &mut Outcome) -> Result<Vec<HelmReport>, ReadError> {
+pub(crate) fn plan(
+    planner: &mut Planner<'_>,
+    output: ChartOutput,
+    policy: &Policy,
+    outcome: &mut Outcome,
+) -> Result<Vec<HelmReport>, ReadError> {
     let mut reports = Vec::new();
     let Some(helm) = planner.helm.take() else {
         return Ok(reports);
@@ -70,18 +77,31 @@ pub(crate) fn plan(planner: &mut Planner<'_>, output: ChartOutput, policy: &Poli
     outcome.decisions.extend(output.decisions);
     for group in &output.groups {
         let mut work = Work::new(group);
-        Reducer::new(planner, &mut *helm.program, policy, &mut outcome.differences).reduce(&mut work, helm.settings);
+        Reducer::new(
+            planner,
+            &mut *helm.program,
+            policy,
+            &mut outcome.differences,
+        )
+        .reduce(&mut work, helm.settings);
         if !work.edits.is_empty() {
             let overlay = Overlay::new(planner.tree, &contents(&outcome.edits));
             let (mut folder, tree) = (planner.folder.clone(), overlay.tree());
             manifests::plan(&mut folder, tree, &[], policy, Mode::Inspect, None)?;
             let releases = releases(&folder, tree, helm.settings)?;
-            let workspace = Workspace { folder: &folder, tree, policy, settings: helm.settings, releases: &releases };
+            let workspace = Workspace {
+                folder: &folder,
+                tree,
+                policy,
+                settings: helm.settings,
+                releases: &releases,
+            };
             match work.search(helm.program, &workspace) {
                 Ok(written) => add_edits(outcome, written, &workspace),
                 Err(Stop::Read(error)) => return Err(error),
                 Err(Stop::Refused(failure)) => {
-                    work.refusals.extend(work.edits.iter().map(|it| failed(it.id(), &failure)));
+                    work.refusals
+                        .extend(work.edits.iter().map(|it| failed(it.id(), &failure)));
                     work.report.output = failure.output;
                 }
             }
@@ -107,19 +127,40 @@ impl<'a> Work<'a> {
             output: None,
             more_refusals: Vec::new(),
         };
-        Self { group, report, edits: Vec::new(), applied: Vec::new(), refusals: Vec::new(), landed: Vec::new() }
+        Self {
+            group,
+            report,
+            edits: Vec::new(),
+            applied: Vec::new(),
+            refusals: Vec::new(),
+            landed: Vec::new(),
+        }
     }
 
     /// Finds the values for the edits, and writes them.
-    fn search(&mut self, program: &mut dyn Program, workspace: &Workspace<'_>) -> Result<Written, Stop> {
-        let release = workspace.releases.iter().find(|it| it.is(&self.group.release)).ok_or_else(|| Failure {
-            issue: IssueKind::HelmValuesNotWritable,
-            message: "the same plan removes its release, or changes its name or chart".to_owned(),
-            remedy: "write that change first".to_owned(),
-            output: None,
-        })?;
+    fn search(
+        &mut self,
+        program: &mut dyn Program,
+        workspace: &Workspace<'_>,
+    ) -> Result<Written, Stop> {
+        let release = workspace
+            .releases
+            .iter()
+            .find(|it| it.is(&self.group.release))
+            .ok_or_else(|| Failure {
+                issue: IssueKind::HelmValuesNotWritable,
+                message: "the same plan removes its release, or changes its name or chart"
+                    .to_owned(),
+                remedy: "write that change first".to_owned(),
+                output: None,
+            })?;
         let target = release.target(workspace.tree, &workspace.policy.folder)?;
-        let chart = release.load(program, workspace.tree, &self.group.name, Some(target.writable))?;
+        let chart = release.load(
+            program,
+            workspace.tree,
+            &self.group.name,
+            Some(target.writable),
+        )?;
         self.report.chart = format!("{}-{}", chart.name, chart.version);
         self.report.notes.extend(chart.notes.iter().cloned());
         let request = Request {
@@ -130,7 +171,8 @@ impl<'a> Work<'a> {
             marked: &target.marked,
             edits: &self.edits,
             applied: &self.applied,
-            has_hidden_values: release.has_hidden_values(workspace.settings.stored_values.get(&self.group.name)),
+            has_hidden_values: release
+                .has_hidden_values(workspace.settings.stored_values.get(&self.group.name)),
             policy: workspace.policy,
             allows_side_effects: workspace.settings.allows_side_effects,
         };
@@ -145,10 +187,22 @@ impl<'a> Work<'a> {
         for FieldOutcome { id, field, verdict } in found.fields {
             match (verdict, &result) {
                 (Verdict::InGit, _) => {}
-                (Verdict::Refused(refusal), _) => self.refusals.push(self.located(refusal, Some(&field))),
+                (Verdict::Refused(refusal), _) => {
+                    self.refusals.push(self.located(refusal, Some(&field)))
+                }
                 (Verdict::Written, Err(Stop::Refused(failure))) => {
-                    let message = format!("{field} is not written to {}: {}", paths.join(", "), failure.message);
-                    self.refusals.push(self.located(Refusal { message, ..failed(&id, failure) }, Some(&field)));
+                    let message = format!(
+                        "{field} is not written to {}: {}",
+                        paths.join(", "),
+                        failure.message
+                    );
+                    self.refusals.push(self.located(
+                        Refusal {
+                            message,
+                            ..failed(&id, failure)
+                        },
+                        Some(&field),
+                    ));
                 }
                 (Verdict::Written, _) => self.landed.push(id),
             }
@@ -157,10 +211,15 @@ impl<'a> Work<'a> {
             Err(Stop::Refused(_)) => return Ok(Written::default()),
             result => result?,
         };
-        self.report.values.extend(paths.into_iter().filter_map(|path| {
-            let file = written.parameter_files.get(&path).or(written.layer_file.as_ref())?;
-            Some((path, file.clone()))
-        }));
+        self.report
+            .values
+            .extend(paths.into_iter().filter_map(|path| {
+                let file = written
+                    .parameter_files
+                    .get(&path)
+                    .or(written.layer_file.as_ref())?;
+                Some((path, file.clone()))
+            }));
         self.report.side_effects = found.side_effects;
         self.report.notes.extend(found.notes);
         self.report.notes.append(&mut written.notes);
@@ -169,11 +228,17 @@ impl<'a> Work<'a> {
 
     fn located(&self, mut refusal: Refusal, field: Option<&model::FieldPath>) -> Refusal {
         let release = &self.group.release;
-        let at = release.file.as_ref().or(release.files().pop()).map(|path| Location {
-            path: path.clone(),
-            line: None,
-            field: field.map(|it| it.to_string().trim_start_matches('.').to_owned()).filter(|it| !it.is_empty()),
-        });
+        let at = release
+            .file
+            .as_ref()
+            .or(release.files().pop())
+            .map(|path| Location {
+                path: path.clone(),
+                line: None,
+                field: field
+                    .map(|it| it.to_string().trim_start_matches('.').to_owned())
+                    .filter(|it| !it.is_empty()),
+            });
         refusal.at = refusal.at.or(at);
         refusal
     }
@@ -181,19 +246,32 @@ impl<'a> Work<'a> {
     /// Gives each object of the release its decision.
     fn decide(&mut self, outcome: &mut Outcome) {
         for id in self.group.objects.iter().map(|it| it.id()) {
-            let own = self.refusals.iter().filter(|it| it.object.as_ref() == Some(id));
-            let mut refusals = Vec::from_iter(own.map(|it| self.located(it.clone(), None))).into_iter();
-            let file = self.report.values.first().filter(|_| self.landed.contains(id));
+            let own = self
+                .refusals
+                .iter()
+                .filter(|it| it.object.as_ref() == Some(id));
+            let mut refusals =
+                Vec::from_iter(own.map(|it| self.located(it.clone(), None))).into_iter();
+            let file = self
+                .report
+                .values
+                .first()
+                .filter(|_| self.landed.contains(id));
             let decision = match (file, refusals.next()) {
                 (Some((_, path)), refusal) => {
-                    outcome.partly_refused.extend(refusal.map(|it| (id.clone(), it)));
+                    outcome
+                        .partly_refused
+                        .extend(refusal.map(|it| (id.clone(), it)));
                     Decision::Edited { path: path.clone() }
                 }
                 (None, Some(refusal)) => Decision::Refused(Box::new(refusal)),
                 (None, None) => Decision::NoChange,
             };
             self.report.more_refusals.extend(refusals);
-            outcome.decisions.push(ObjectDecision { id: id.clone(), decision });
+            outcome.decisions.push(ObjectDecision {
+                id: id.clone(),
+                decision,
+            });
         }
     }
 }
@@ -204,14 +282,21 @@ fn contents(edits: &[FileEdit]) -> BTreeMap<RepoPath, Option<Vec<u8>>> {
         FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
         FileContent::Removed => None,
     };
-    edits.iter().map(|it| (it.path.clone(), content(it))).collect()
+    edits
+        .iter()
+        .map(|it| (it.path.clone(), content(it)))
+        .collect()
 }
 
 fn add_edits(outcome: &mut Outcome, written: Written, workspace: &Workspace<'_>) {
     for (path, bytes) in written.files {
         let earlier = outcome.edits.extract_if(.., |it| it.path == path).next();
         outcome.edits.push(FileEdit {
-            held_secret: earlier.is_some_and(|it| it.held_secret) || workspace.folder.accept().is_ok_and(|it| it.holds_secret(&path)),
+            held_secret: earlier.is_some_and(|it| it.held_secret)
+                || workspace
+                    .folder
+                    .accept()
+                    .is_ok_and(|it| it.holds_secret(&path)),
             content: bytes.map_or(FileContent::Removed, FileContent::Plain),
             path,
         });
@@ -222,7 +307,10 @@ fn add_edits(outcome: &mut Outcome, written: Written, workspace: &Workspace<'_>)
 }
 
 fn refused(id: &ResourceId, issue: IssueKind, message: &str, remedy: &str) -> Refusal {
-    Refusal { issue: Some(issue), ..refusal(RefusalCode::HelmValues, id, message, remedy) }
+    Refusal {
+        issue: Some(issue),
+        ..refusal(RefusalCode::HelmValues, id, message, remedy)
+    }
 }
 
 fn failed(id: &ResourceId, failure: &Failure) -> Refusal {

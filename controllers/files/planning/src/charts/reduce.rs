@@ -33,7 +33,10 @@ pub(super) fn may_be_edited(object: &DesiredObject, policy: &Policy) -> bool {
     let owners = object.ownership();
     let is_editor = |name: &&str| {
         !matches!(*name, "helm" | "helm.exe")
-            && matches!(policy.capture.writer(&Author::Operator, Some(name)), Origin::Editor | Origin::Unlisted(_))
+            && matches!(
+                policy.capture.writer(&Author::Operator, Some(name)),
+                Origin::Editor | Origin::Unlisted(_)
+            )
     };
     let managers = owners.managers(&FieldPath::default());
     managers.is_empty() || managers.iter().any(is_editor) || has_unknown_scaler(object)
@@ -41,7 +44,10 @@ pub(super) fn may_be_edited(object: &DesiredObject, policy: &Policy) -> bool {
 
 /// One is also the default of a manifest without a count.
 fn has_unknown_scaler(object: &DesiredObject) -> bool {
-    object.has_unowned_replicas() && replicas().get(&object.value().into()).is_some_and(|it| *it != 1)
+    object.has_unowned_replicas()
+        && replicas()
+            .get(&object.value().into())
+            .is_some_and(|it| *it != 1)
 }
 
 fn replicas() -> FieldPath {
@@ -49,27 +55,49 @@ fn replicas() -> FieldPath {
 }
 
 impl<'a, 'p> Reducer<'a, 'p> {
-    pub(super) fn new(planner: &'a mut Planner<'p>, program: &'a mut dyn Program, policy: &'a Policy, differences: &'a mut Differences) -> Self {
-        Self { planner, program, policy, differences }
+    pub(super) fn new(
+        planner: &'a mut Planner<'p>,
+        program: &'a mut dyn Program,
+        policy: &'a Policy,
+        differences: &'a mut Differences,
+    ) -> Self {
+        Self {
+            planner,
+            program,
+            policy,
+            differences,
+        }
     }
 
     /// Fills in the edits of a release, and refuses those that no render can prove.
     pub(super) fn reduce(&mut self, work: &mut Work<'_>, settings: &Settings) {
         let group = work.group;
         let (deployed, older) = match settings.deployed.get(&group.name) {
-            Some(Deployed::Known { current, older }) => (Some(manifests(current).map_err(|it| it.message)), &older[..]),
+            Some(Deployed::Known { current, older }) => (
+                Some(manifests(current).map_err(|it| it.message)),
+                &older[..],
+            ),
             Some(Deployed::Unreadable(reason)) => (Some(Err(reason.clone())), &[][..]),
             None => (None, &[][..]),
         };
-        work.applied.extend(deployed.iter().flatten().flatten().map(|it| it.value.clone()));
-        let older = LazyCell::new(|| Vec::from_iter(older.iter().flat_map(|it| manifests(it)).flatten()));
+        work.applied.extend(
+            deployed
+                .iter()
+                .flatten()
+                .flatten()
+                .map(|it| it.value.clone()),
+        );
+        let older =
+            LazyCell::new(|| Vec::from_iter(older.iter().flat_map(|it| manifests(it)).flatten()));
         let mut rendered = None;
         for object in &group.objects {
             let (id, owners) = (object.id(), object.ownership().with_helm());
             let is_its = |it: &&Manifest| it.is(object, &group.name.namespace);
             let fields = match (object.changed_fields(), &deployed) {
                 (Some(fields), _) => {
-                    let is_edit = |it: &&FieldPath| self.origin(object, &Ownership::default(), it) != Origin::Controller;
+                    let is_edit = |it: &&FieldPath| {
+                        self.origin(object, &Ownership::default(), it) != Origin::Controller
+                    };
                     Some(fields.iter().filter(is_edit).cloned().collect())
                 }
                 _ if owners.managers(&FieldPath::default()).is_empty() => None,
@@ -78,23 +106,42 @@ impl<'a, 'p> Reducer<'a, 'p> {
                     let mut fields = self.edited_fields(object, &owners, manifest, work);
                     let is_leftover = |field: &mut FieldPath| {
                         manifest.is_none_or(|it| field.get(&it.value).is_none())
-                            && older.iter().filter(is_its).any(|it| self.has_live_value(&it.value, object, field))
+                            && older
+                                .iter()
+                                .filter(is_its)
+                                .any(|it| self.has_live_value(&it.value, object, field))
                     };
                     for field in fields.extract_if(.., is_leftover) {
-                        work.report.notes.push(format!("{id}: {} is left over from an earlier revision, and is not written", shown(object, &field)));
+                        work.report.notes.push(format!(
+                            "{id}: {} is left over from an earlier revision, and is not written",
+                            shown(object, &field)
+                        ));
                     }
                     Some(fields)
                 }
                 _ if !may_be_edited(object, self.policy) => continue,
                 (None, Some(Err(reason))) => {
                     let message = format!("it cannot be compared with what was deployed: {reason}");
-                    work.refusals.push(refusal(RefusalCode::GitMayBeAhead, id, &message, "get access to the deployed release, or make the change in Git"));
+                    work.refusals.push(refusal(
+                        RefusalCode::GitMayBeAhead,
+                        id,
+                        &message,
+                        "get access to the deployed release, or make the change in Git",
+                    ));
                     continue;
                 }
                 (None, None) => {
-                    let render = || manifests(&group.release.render_as(self.program, self.planner.tree, &group.name)?);
+                    let render = || {
+                        manifests(&group.release.render_as(
+                            self.program,
+                            self.planner.tree,
+                            &group.name,
+                        )?)
+                    };
                     match rendered.get_or_insert_with(render) {
-                        Ok(all) => Some(self.edited_fields(object, &owners, all.iter().find(is_its), work)),
+                        Ok(all) => {
+                            Some(self.edited_fields(object, &owners, all.iter().find(is_its), work))
+                        }
                         Err(failure) => {
                             work.refusals.push(failed(id, failure));
                             work.report.output.clone_from(&failure.output);
@@ -108,19 +155,33 @@ impl<'a, 'p> Reducer<'a, 'p> {
     }
 
     fn origin(&self, object: &DesiredObject, owners: &Ownership, field: &FieldPath) -> Origin {
-        self.policy.capture.origin(&Author::Operator, object, owners, field)
+        self.policy
+            .capture
+            .origin(&Author::Operator, object, owners, field)
     }
 
     fn has_live_value(&self, manifest: &Value, object: &DesiredObject, field: &FieldPath) -> bool {
-        field.get(manifest).is_some_and(|it| Some(it) == field.get(&wanted_whole(manifest, object, &self.policy.defaults)))
+        field.get(manifest).is_some_and(|it| {
+            Some(it) == field.get(&wanted_whole(manifest, object, &self.policy.defaults))
+        })
     }
 
     /// Returns the fields that differ from a manifest and that only editors own.
-    fn edited_fields(&mut self, object: &DesiredObject, owners: &Ownership, manifest: Option<&Manifest>, work: &Work<'_>) -> Vec<FieldPath> {
+    fn edited_fields(
+        &mut self,
+        object: &DesiredObject,
+        owners: &Ownership,
+        manifest: Option<&Manifest>,
+        work: &Work<'_>,
+    ) -> Vec<FieldPath> {
         let release = &work.group.release;
         let old = manifest.map_or(json!({}), |it| as_stored(&it.value, object.served()));
         let is_scaled = has_unknown_scaler(object);
-        let counted = if is_scaled { &object.scaled_by_hand() } else { object };
+        let counted = if is_scaled {
+            &object.scaled_by_hand()
+        } else {
+            object
+        };
         let live = wanted_whole(&old, counted, &self.policy.defaults);
         let (mut edits, mut missing) = (Vec::new(), Vec::new());
         for field in diff(&old, &live, &[owners]).all() {
@@ -133,29 +194,57 @@ impl<'a, 'p> Reducer<'a, 'p> {
             } else if owners.other_owner(&field).is_some() && !is_applied {
                 match self.origin(object, owners, &field) {
                     Origin::Editor => edits.push(field),
-                    Origin::Unlisted(entry) => self.omit(object, unknown_editor(object.id(), &entry)),
+                    Origin::Unlisted(entry) => {
+                        self.omit(object, unknown_editor(object.id(), &entry))
+                    }
                     Origin::Applier | Origin::Controller => {}
                 }
             }
         }
         // An edit that replaces a field, as `valueFrom` does `value`, is wrong without that removal.
-        let replaced = Vec::from_iter(missing.extract_if(.., |gone| edits.iter().any(|it| may_replace(&old, &live, it, gone))));
-        if let Some(field) = missing.first().filter(|_| release.rewriter_of(object).is_none()) {
-            let message = format!("its release has {} and the object lacks it, but no removal was recorded", shown(object, field));
-            self.omit(object, refusal(RefusalCode::MissingField, object.id(), &message, "upgrade the release, or remove the field in its values"));
+        let replaced = Vec::from_iter(missing.extract_if(.., |gone| {
+            edits.iter().any(|it| may_replace(&old, &live, it, gone))
+        }));
+        if let Some(field) = missing
+            .first()
+            .filter(|_| release.rewriter_of(object).is_none())
+        {
+            let message = format!(
+                "its release has {} and the object lacks it, but no removal was recorded",
+                shown(object, field)
+            );
+            self.omit(
+                object,
+                refusal(
+                    RefusalCode::MissingField,
+                    object.id(),
+                    &message,
+                    "upgrade the release, or remove the field in its values",
+                ),
+            );
         }
         [edits, replaced].concat()
     }
 
     fn omit(&mut self, object: &DesiredObject, refusal: Refusal) {
-        self.differences.omitted.insert(object.id().clone(), refusal);
+        self.differences
+            .omitted
+            .insert(object.id().clone(), refusal);
     }
 
     /// Adds an edit of some fields, or of an object of which it is not known who wrote what.
-    fn add_edit(&mut self, object: &DesiredObject, mut fields: Option<Vec<FieldPath>>, work: &mut Work<'_>) {
+    fn add_edit(
+        &mut self,
+        object: &DesiredObject,
+        mut fields: Option<Vec<FieldPath>>,
+        work: &mut Work<'_>,
+    ) {
         let (id, release) = (object.id(), &work.group.release);
         let mut edit = object.clone();
-        if let Some(fields) = fields.as_mut().filter(|it| object.has_unowned_replicas() && it.contains(&replicas())) {
+        if let Some(fields) = fields
+            .as_mut()
+            .filter(|it| object.has_unowned_replicas() && it.contains(&replicas()))
+        {
             match self.is_scaled_by_hand(object) {
                 true => edit = edit.scaled_by_hand(),
                 false => fields.retain(|it| *it != replicas()),
@@ -166,19 +255,46 @@ impl<'a, 'p> Reducer<'a, 'p> {
             Some(fields) => edit.only(fields),
             None => edit,
         });
-        let may_copy_secret = object.changed_fields().is_none() && work.applied.is_empty() && release.has_hidden_values(None);
+        let may_copy_secret = object.changed_fields().is_none()
+            && work.applied.is_empty()
+            && release.has_hidden_values(None);
         if may_copy_secret {
             distrust_lists(&mut edit);
         }
         work.refusals.push(if object.is_sensitive() {
-            refused(id, IssueKind::HelmUnsupportedEdit, "it is sensitive, and values are plain text", BY_HAND)
+            refused(
+                id,
+                IssueKind::HelmUnsupportedEdit,
+                "it is sensitive, and values are plain text",
+                BY_HAND,
+            )
         } else if let Some(rewriter) = release.rewriter_of(object) {
-            refusal(RefusalCode::SuppliedByApplier, id, &format!("{rewriter} may change it after Helm has rendered it"), BY_HAND)
+            refusal(
+                RefusalCode::SuppliedByApplier,
+                id,
+                &format!("{rewriter} may change it after Helm has rendered it"),
+                BY_HAND,
+            )
         } else if may_copy_secret && edit.changed_fields().is_none() {
-            let message = "some values of its release are not read, and nothing tells them from an edit";
-            refusal(RefusalCode::SuppliedByApplier, id, message, "pass --before, or use kubectl get --show-managed-fields")
-        } else if self.planner.guard.is_some_and(|it| !it.secrets_in(&edit).is_empty()) {
-            refusal(RefusalCode::SubstitutedSecret, id, "the edit repeats a value that an applier takes from a Secret", BY_HAND)
+            let message =
+                "some values of its release are not read, and nothing tells them from an edit";
+            refusal(
+                RefusalCode::SuppliedByApplier,
+                id,
+                message,
+                "pass --before, or use kubectl get --show-managed-fields",
+            )
+        } else if self
+            .planner
+            .guard
+            .is_some_and(|it| !it.secrets_in(&edit).is_empty())
+        {
+            refusal(
+                RefusalCode::SubstitutedSecret,
+                id,
+                "the edit repeats a value that an applier takes from a Secret",
+                BY_HAND,
+            )
         } else {
             return work.edits.push(Arc::unwrap_or_clone(edit));
         });
@@ -187,10 +303,21 @@ impl<'a, 'p> Reducer<'a, 'p> {
     /// Asks whether no autoscaler targets a workload, and reports it if that stays unknown.
     fn is_scaled_by_hand(&mut self, object: &DesiredObject) -> bool {
         let cluster = self.planner.cluster.as_mut();
-        let listed = cluster.and_then(|it| it.autoscalers(&autoscaler_type(), object.id().namespace.as_ref()).ok());
+        let listed = cluster.and_then(|it| {
+            it.autoscalers(&autoscaler_type(), object.id().namespace.as_ref())
+                .ok()
+        });
         if listed.is_none() {
             let message = "its replica count has no field manager, and the autoscalers of its namespace are not known";
-            self.omit(object, refusal(RefusalCode::AutoscalersUnknown, object.id(), message, BY_HAND));
+            self.omit(
+                object,
+                refusal(
+                    RefusalCode::AutoscalersUnknown,
+                    object.id(),
+                    message,
+                    BY_HAND,
+                ),
+            );
         }
         listed.is_some_and(|all| !all.iter().any(|it| scales(it, object)))
     }
@@ -198,5 +325,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
 
 /// The keys of a sensitive object may be secret too.
 fn shown(object: &DesiredObject, field: &FieldPath) -> String {
-    if object.is_sensitive() { "a field".to_owned() } else { field.to_string() }
+    if object.is_sensitive() {
+        "a field".to_owned()
+    } else {
+        field.to_string()
+    }
 }

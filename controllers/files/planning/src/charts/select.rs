@@ -52,7 +52,11 @@ struct Selector<'a> {
     renders: BTreeMap<usize, Result<Vec<Manifest>, Failure>>,
 }
 
-pub(crate) fn take_out(planner: &mut Planner<'_>, intents: &mut Cow<'_, [Intent]>, policy: &Policy) -> Result<ChartOutput, ReadError> {
+pub(crate) fn take_out(
+    planner: &mut Planner<'_>,
+    intents: &mut Cow<'_, [Intent]>,
+    policy: &Policy,
+) -> Result<ChartOutput, ReadError> {
     let mut output = ChartOutput::default();
     let Some(helm) = &mut planner.helm else {
         return Ok(output);
@@ -60,34 +64,57 @@ pub(crate) fn take_out(planner: &mut Planner<'_>, intents: &mut Cow<'_, [Intent]
     // The last intent of each object counts; a removal has no object.
     let mut latest = BTreeMap::new();
     for intent in intents.to_mut() {
-        latest.extend(intent.objects_mut().iter().map(|it| (it.id().clone(), Some(Arc::clone(it)))));
+        latest.extend(
+            intent
+                .objects_mut()
+                .iter()
+                .map(|it| (it.id().clone(), Some(Arc::clone(it)))),
+        );
         if let Intent::Remove { id } = intent {
             latest.insert(id.clone(), None);
         }
     }
     latest.retain(|id, _| !policy.capture.exclude.excludes_object(id));
     let mut policy = policy.clone();
-    policy.source_namespaces.extend(latest.keys().filter_map(|it| it.namespace.clone()).map(Some));
+    policy.source_namespaces.extend(
+        latest
+            .keys()
+            .filter_map(|it| it.namespace.clone())
+            .map(Some),
+    );
     let Some(folder) = RenderedFolder::read(planner.folder, planner.tree, &policy)? else {
         return Ok(output);
     };
     let documented = BTreeSet::from_iter(latest.keys().filter(|it| folder.contains(it)));
     let releases = releases(planner.folder, planner.tree, helm.settings)?;
-    let mut selector = Selector { releases: &releases, program: &mut *helm.program, tree: planner.tree, policy: &policy, renders: BTreeMap::new() };
+    let mut selector = Selector {
+        releases: &releases,
+        program: &mut *helm.program,
+        tree: planner.tree,
+        policy: &policy,
+        renders: BTreeMap::new(),
+    };
     let (mut groups, mut taken) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
     for (id, object) in &latest {
         let has_document = documented.contains(id);
         let selection = match object {
             Some(object) => {
-                let is_foreign = object.other_applier().is_some() || planner.guard.is_some_and(|it| it.is_of_other(object));
+                let is_foreign = object.other_applier().is_some()
+                    || planner.guard.is_some_and(|it| it.is_of_other(object));
                 selector.object(object, has_document, is_foreign)
             }
             None if has_document => Selection::Other,
             None => selector.removal(id),
         };
         match (selection, object) {
-            (Selection::Release(at), Some(object)) => groups.entry((at, releases[at].name_for(object))).or_default().push(Arc::clone(object)),
-            (Selection::Decided(decision), _) => output.decisions.push(ObjectDecision { id: id.clone(), decision }),
+            (Selection::Release(at), Some(object)) => groups
+                .entry((at, releases[at].name_for(object)))
+                .or_default()
+                .push(Arc::clone(object)),
+            (Selection::Decided(decision), _) => output.decisions.push(ObjectDecision {
+                id: id.clone(),
+                decision,
+            }),
             _ => continue,
         }
         taken.insert(id);
@@ -96,23 +123,37 @@ pub(crate) fn take_out(planner: &mut Planner<'_>, intents: &mut Cow<'_, [Intent]
     for ((at, name), objects) in &groups {
         let release = &releases[*at];
         // Without a namespace in the files, releases of one name in several namespaces all match.
-        if release.storage_namespace.is_some() && groups.keys().any(|(other, it)| other == at && it != name) {
+        if release.storage_namespace.is_some()
+            && groups.keys().any(|(other, it)| other == at && it != name)
+        {
             output.decisions.extend(objects.iter().map(|it| {
                 let decision = match may_be_edited(it, &policy) {
                     true => Decision::Refused(Box::new(ambiguous(it.id()))),
                     false => left_out(),
                 };
-                ObjectDecision { id: it.id().clone(), decision }
+                ObjectDecision {
+                    id: it.id().clone(),
+                    decision,
+                }
             }));
         } else {
-            output.groups.push(Group { release: release.clone(), name: name.clone(), objects: objects.clone() });
+            output.groups.push(Group {
+                release: release.clone(),
+                name: name.clone(),
+                objects: objects.clone(),
+            });
         }
     }
     Ok(output)
 }
 
 impl Selector<'_> {
-    fn object(&mut self, object: &DesiredObject, has_document: bool, is_foreign: bool) -> Selection {
+    fn object(
+        &mut self,
+        object: &DesiredObject,
+        has_document: bool,
+        is_foreign: bool,
+    ) -> Selection {
         let is_installed = match object.applier() {
             Some(ApplierOwner::HelmRelease { .. }) => true,
             Some(ApplierOwner::Flux { .. } | ApplierOwner::ArgoCd { .. }) => false,
@@ -124,7 +165,9 @@ impl Selector<'_> {
         match marked[..] {
             [only] => Selection::Release(only),
             [] if has_document => Selection::Other,
-            [] if is_installed && object.changed_fields().is_some_and(|it| !it.is_empty()) => unknown(object).into(),
+            [] if is_installed && object.changed_fields().is_some_and(|it| !it.is_empty()) => {
+                unknown(object).into()
+            }
             [] if is_installed => Selection::Decided(left_out()),
             [] if is_foreign || !(is_edited() || self.policy.is_working_copy) => Selection::Other,
             [] => self.by_render(object.id(), &self.indexes(Release::is_inflated)),
@@ -137,18 +180,33 @@ impl Selector<'_> {
     }
 
     fn removal(&mut self, id: &ResourceId) -> Selection {
-        let near = self.indexes(|it| id.namespace.as_ref().is_none_or(|own| ["", own.as_str()].contains(&it.name.namespace.as_str())));
+        let near = self.indexes(|it| {
+            id.namespace
+                .as_ref()
+                .is_none_or(|own| ["", own.as_str()].contains(&it.name.namespace.as_str()))
+        });
         match self.by_render(id, &near) {
             Selection::Release(at) => {
-                let message = format!("release {} renders it, and a deletion never becomes a value", self.releases[at].name.name);
-                refused(id, IssueKind::HelmUnsupportedEdit, &message, "turn the object off in the values").into()
+                let message = format!(
+                    "release {} renders it, and a deletion never becomes a value",
+                    self.releases[at].name.name
+                );
+                refused(
+                    id,
+                    IssueKind::HelmUnsupportedEdit,
+                    &message,
+                    "turn the object off in the values",
+                )
+                .into()
             }
             selection => selection,
         }
     }
 
     fn indexes(&self, matches: impl Fn(&Release) -> bool) -> Vec<usize> {
-        (0..self.releases.len()).filter(|at| matches(&self.releases[*at])).collect()
+        (0..self.releases.len())
+            .filter(|at| matches(&self.releases[*at]))
+            .collect()
     }
 
     /// Finds the one release among the candidates that renders an object.
@@ -156,8 +214,16 @@ impl Selector<'_> {
         let (mut found, mut problem) = (Vec::new(), None);
         for &at in candidates {
             let release = &self.releases[at];
-            match self.renders.entry(at).or_insert_with(|| manifests(&release.render(self.program, self.tree)?)) {
-                Ok(all) => found.extend(all.iter().any(|it| is_object(release, it, id, self.policy)).then_some(at)),
+            match self
+                .renders
+                .entry(at)
+                .or_insert_with(|| manifests(&release.render(self.program, self.tree)?))
+            {
+                Ok(all) => found.extend(
+                    all.iter()
+                        .any(|it| is_object(release, it, id, self.policy))
+                        .then_some(at),
+                ),
                 Err(failure) => problem = Some(failed(id, failure)),
             }
         }
@@ -170,24 +236,50 @@ impl Selector<'_> {
 }
 
 fn is_object(release: &Release, manifest: &Manifest, id: &ResourceId, policy: &Policy) -> bool {
-    let text = |pointer| manifest.value.pointer(pointer).and_then(|it| it.as_str()).unwrap_or_default();
+    let text = |pointer| {
+        manifest
+            .value
+            .pointer(pointer)
+            .and_then(|it| it.as_str())
+            .unwrap_or_default()
+    };
     let group = text("/apiVersion").split_once('/').unwrap_or_default().0;
     let namespaces = [release.name.namespace.as_str(), text("/metadata/namespace")];
     release.live_name(&manifest.value) == id.name.as_str()
-        && policy.catalog.find(group, text("/kind")).map_or(*group == *id.type_id.group, |it| it.type_id == id.type_id)
-        && id.namespace.as_ref().is_none_or(|it| namespaces[0].is_empty() || namespaces.contains(&it.as_str()))
+        && policy
+            .catalog
+            .find(group, text("/kind"))
+            .map_or(*group == *id.type_id.group, |it| it.type_id == id.type_id)
+        && id
+            .namespace
+            .as_ref()
+            .is_none_or(|it| namespaces[0].is_empty() || namespaces.contains(&it.as_str()))
 }
 
 fn left_out() -> Decision {
-    Decision::LeftOut { why: Omission::NoDocument(Bar::Helm) }
+    Decision::LeftOut {
+        why: Omission::NoDocument(Bar::Helm),
+    }
 }
 
 fn ambiguous(id: &ResourceId) -> Refusal {
-    refused(id, IssueKind::HelmValuesNotWritable, "it is not known which of several releases or environments it belongs to", "use the folder of one environment, and give its release a namespace")
+    refused(
+        id,
+        IssueKind::HelmValuesNotWritable,
+        "it is not known which of several releases or environments it belongs to",
+        "use the folder of one environment, and give its release a namespace",
+    )
 }
 
 fn unknown(object: &DesiredObject) -> Refusal {
-    let name = installed_as(object).map(|it| format!(" {}/{}", it.namespace, it.name)).unwrap_or_default();
+    let name = installed_as(object)
+        .map(|it| format!(" {}/{}", it.namespace, it.name))
+        .unwrap_or_default();
     let message = format!("the folder has no values for its Helm release{name}");
-    refused(object.id(), IssueKind::HelmValuesNotWritable, &message, "use the folder of its HelmRelease, or pass --helm-chart and --helm-values")
+    refused(
+        object.id(),
+        IssueKind::HelmValuesNotWritable,
+        &message,
+        "use the folder of its HelmRelease, or pass --helm-chart and --helm-values",
+    )
 }

@@ -23,42 +23,88 @@ struct Echo {
 }
 
 impl Program for Echo {
-    fn load(&mut self, _: &ReleaseName, _: &ChartSource, _: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
+    fn load(
+        &mut self,
+        _: &ReleaseName,
+        _: &ChartSource,
+        _: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
         self.is_loaded = true;
         Ok(Arc::default())
     }
 
     fn render(&mut self, _: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
         let values = request.values.merged();
-        let printed = request.prints_values.then(|| format!("---\neffectiveValues: {values}\n"));
-        Ok(format!("---\n{}\n{}", deployment(&values), printed.unwrap_or_default()))
+        let printed = request
+            .prints_values
+            .then(|| format!("---\neffectiveValues: {values}\n"));
+        Ok(format!(
+            "---\n{}\n{}",
+            deployment(&values),
+            printed.unwrap_or_default()
+        ))
     }
 }
 
 /// Returns the listed Deployment with five replicas, which this manager has set.
 fn scaled_by(manager: &str) -> Arc<DesiredObject> {
     let mut value = deployment(&json!({"replicas": 5}));
-    value["metadata"]["annotations"] = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
+    value["metadata"]["annotations"] =
+        json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     value["metadata"]["managedFields"] = json!([
         {"manager": "helm", "fieldsV1": {"f:metadata": {"f:annotations": {}}}},
         {"manager": manager, "fieldsV1": {"f:spec": {"f:replicas": {}}}},
     ]);
-    let served = built_in_types(&Sensitivity::default()).into_iter().find(|it| it.kind == "Deployment");
-    let live = LiveObject { served: served.unwrap().into(), value: value.as_object().unwrap().clone() };
-    Arc::new(model::sanitize::sanitize(&live).unwrap().with_ownership(&Ownership::of(&live.value)))
+    let served = built_in_types(&Sensitivity::default())
+        .into_iter()
+        .find(|it| it.kind == "Deployment");
+    let live = LiveObject {
+        served: served.unwrap().into(),
+        value: value.as_object().unwrap().clone(),
+    };
+    Arc::new(
+        model::sanitize::sanitize(&live)
+            .unwrap()
+            .with_ownership(&Ownership::of(&live.value)),
+    )
 }
 
 /// Returns the number of edited files, the first refusal, and whether the chart was needed.
-fn outcome_of(file: &str, intent: Intent, deployed: Option<Deployed>) -> (usize, Option<RefusalCode>, bool) {
-    let files = FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.as_bytes().to_vec())]);
-    let mut policy = Policy::new(FolderPath::root(), TypeCatalog::from_iter(&built_in_types(&Sensitivity::default())));
+fn outcome_of(
+    file: &str,
+    intent: Intent,
+    deployed: Option<Deployed>,
+) -> (usize, Option<RefusalCode>, bool) {
+    let files =
+        FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.as_bytes().to_vec())]);
+    let mut policy = Policy::new(
+        FolderPath::root(),
+        TypeCatalog::from_iter(&built_in_types(&Sensitivity::default())),
+    );
     policy.edits_helm_values = true;
-    let (mut folder, mut program, mut settings) = (Folder::new(FolderPath::root()), Echo::default(), Settings::default());
-    let name = ReleaseName { namespace: "shop".to_owned(), name: "web".to_owned() };
+    let (mut folder, mut program, mut settings) = (
+        Folder::new(FolderPath::root()),
+        Echo::default(),
+        Settings::default(),
+    );
+    let name = ReleaseName {
+        namespace: "shop".to_owned(),
+        name: "web".to_owned(),
+    };
     settings.deployed.extend(deployed.map(|it| (name, it)));
-    let planner = Planner { helm: Some(Helm { program: &mut program, settings: &settings }), ..Planner::new(&mut folder, files.tree()) };
+    let planner = Planner {
+        helm: Some(Helm {
+            program: &mut program,
+            settings: &settings,
+        }),
+        ..Planner::new(&mut folder, files.tree())
+    };
     let outcome = planner.plan(&[intent], &policy).unwrap().outcome;
-    (outcome.edits.len(), outcome.refusals().next().map(|it| it.code), program.is_loaded)
+    (
+        outcome.edits.len(),
+        outcome.refusals().next().map(|it| it.code),
+        program.is_loaded,
+    )
 }
 
 #[test]
@@ -68,31 +114,64 @@ fn only_an_editors_field_is_rendered_and_written() {
     for manager in ["helm", "helm-controller", "kube-controller-manager"] {
         assert_eq!(of(RELEASE, manager), (0, None, false), "{manager}");
     }
-    assert_eq!(of("", "kubectl-edit"), (0, None, false), "chart output gets no document");
+    assert_eq!(
+        of("", "kubectl-edit"),
+        (0, None, false),
+        "chart output gets no document"
+    );
 }
 
 #[test]
 fn what_helm_has_deployed_is_no_edit() {
-    let [none, two, five] = [json!({}), json!({"replicas": 2}), json!({"replicas": 5})].map(|it| deployment(&it).to_string());
-    let of = |deployed| outcome_of(RELEASE, Intent::Upsert(scaled_by("kubectl-edit")), Some(deployed));
-    let after_five = |current| of(Deployed::Known { current, older: vec![five.clone()] });
+    let [none, two, five] = [json!({}), json!({"replicas": 2}), json!({"replicas": 5})]
+        .map(|it| deployment(&it).to_string());
+    let of = |deployed| {
+        outcome_of(
+            RELEASE,
+            Intent::Upsert(scaled_by("kubectl-edit")),
+            Some(deployed),
+        )
+    };
+    let after_five = |current| {
+        of(Deployed::Known {
+            current,
+            older: vec![five.clone()],
+        })
+    };
     assert_eq!(after_five(two), (1, None, true));
     assert_eq!(after_five(five.clone()), (0, None, false), "Git is ahead");
     assert_eq!(after_five(none), (0, None, false), "a leftover");
-    assert_eq!(of(Deployed::Unreadable(String::new())), (0, Some(RefusalCode::GitMayBeAhead), false));
+    assert_eq!(
+        of(Deployed::Unreadable(String::new())),
+        (0, Some(RefusalCode::GitMayBeAhead), false)
+    );
 }
 
 #[test]
 fn what_a_post_renderer_may_reach_is_refused() {
-    for (target, is_reached) in [("{kind: Deployment}", true), ("{name: w.*}", true), ("{kind: Service}", false), ("{name: db}", false)] {
-        let file = format!("{RELEASE}  postRenderers:\n  - kustomize:\n      patches:\n      - target: {target}\n");
+    for (target, is_reached) in [
+        ("{kind: Deployment}", true),
+        ("{name: w.*}", true),
+        ("{kind: Service}", false),
+        ("{name: db}", false),
+    ] {
+        let file = format!(
+            "{RELEASE}  postRenderers:\n  - kustomize:\n      patches:\n      - target: {target}\n"
+        );
         let (_, refusal, _) = outcome_of(&file, Intent::Upsert(scaled_by("kubectl-edit")), None);
-        assert_eq!(refusal, is_reached.then_some(RefusalCode::SuppliedByApplier), "{target}");
+        assert_eq!(
+            refusal,
+            is_reached.then_some(RefusalCode::SuppliedByApplier),
+            "{target}"
+        );
     }
 }
 
 #[test]
 fn a_deletion_is_refused() {
     let id = scaled_by("helm").id().clone();
-    assert_eq!(outcome_of(RELEASE, Intent::Remove { id }, None), (0, Some(RefusalCode::HelmValues), true));
+    assert_eq!(
+        outcome_of(RELEASE, Intent::Remove { id }, None),
+        (0, Some(RefusalCode::HelmValues), true)
+    );
 }

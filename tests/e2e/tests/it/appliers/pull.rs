@@ -208,19 +208,43 @@ pub(super) fn pull_writes_the_values_file_of_an_application_that_git_lacks(suite
     clone.push().unwrap();
     let source = json!({"path": "chart", "directory": null, "targetRevision": folder.tip(), "helm": {"releaseName": "web", "valueFiles": ["../values/prod.yaml"]}});
     let automated = json!({"prune": false, "selfHeal": false});
-    suite.client.patch(&folder.applier_path(), json!({"spec": {"source": source, "syncPolicy": {"automated": automated}}}));
+    suite.client.patch(
+        &folder.applier_path(),
+        json!({"spec": {"source": source, "syncPolicy": {"automated": automated}}}),
+    );
     folder.wait("the chart's sync", || {
         let status = &folder.applier()["status"];
-        ensure!(status["history"].to_string().contains("prod.yaml") && status["resources"].to_string().contains("Deployment"));
+        ensure!(
+            status["history"].to_string().contains("prod.yaml")
+                && status["resources"].to_string().contains("Deployment")
+        );
         Ok(())
     });
     let (cli, _) = install(&folder);
     cli.install_helm();
-    clone.git(&["remote", "add", "applied", &folder.url]).unwrap();
+    clone
+        .git(&["remote", "add", "applied", &folder.url])
+        .unwrap();
     cli.run("diff values --helm --helm-program absent --strict", 0);
 
-    suite.client.kubectl.run(&["scale", "deployment/web", "--replicas=3", "-n", &folder.name]).unwrap();
-    assert_eq!(cli.run("pull values --helm", 0).0, "modify values/prod.yaml\n");
-    assert_eq!(clone.read("values/prod.yaml").unwrap(), helm::VALUES.replace('2', "3"));
+    suite
+        .client
+        .kubectl
+        .run(&[
+            "scale",
+            "deployment/web",
+            "--replicas=3",
+            "-n",
+            &folder.name,
+        ])
+        .unwrap();
+    assert_eq!(
+        cli.run("pull values --helm", 0).0,
+        "modify values/prod.yaml\n"
+    );
+    assert_eq!(
+        clone.read("values/prod.yaml").unwrap(),
+        helm::VALUES.replace('2', "3")
+    );
     cli.run("diff values --helm", 0);
 }

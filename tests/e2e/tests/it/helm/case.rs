@@ -75,11 +75,24 @@ impl Case {
         let mut files: Files = serde_yaml::from_str(include_str!("chart.yaml")).unwrap();
         files.extend(self.files.clone());
         for (path, text) in &files {
-            write(&home.join(path.replace("charts/store", "charts/web/charts/store")), text);
+            write(
+                &home.join(path.replace("charts/store", "charts/web/charts/store")),
+                text,
+            );
         }
-        let before = self.render(home, &self.deployed.as_ref().map_or_else(|| files[VALUES].clone(), Value::to_string));
+        let before = self.render(
+            home,
+            &self
+                .deployed
+                .as_ref()
+                .map_or_else(|| files[VALUES].clone(), Value::to_string),
+        );
         let after = self.edited(&before);
-        files.extend(self.later_files.iter().map(|(path, text)| (path.clone(), text.replace("SERVER", &url))));
+        files.extend(
+            self.later_files
+                .iter()
+                .map(|(path, text)| (path.clone(), text.replace("SERVER", &url))),
+        );
         for (path, text) in &files {
             write(&repository.join(path), text);
         }
@@ -90,8 +103,13 @@ impl Case {
         let (report, output) = self.plan(home, &before, &after);
         self.check(&report, &output);
         if self.values.is_empty() {
-            let paths = report["edits"].as_array().unwrap().iter().map(|it| it["path"].as_str().unwrap());
-            let changes = paths.map(|path| (path.to_owned(), changed_lines(&files[path], &read(path))));
+            let paths = report["edits"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|it| it["path"].as_str().unwrap());
+            let changes =
+                paths.map(|path| (path.to_owned(), changed_lines(&files[path], &read(path))));
             assert_eq!(changes.collect::<BTreeMap<_, _>>(), self.changes);
         } else {
             assert_eq!(self.render(home, &read(VALUES)), after);
@@ -111,12 +129,26 @@ impl Case {
 
     fn check(&self, report: &Value, output: &str) {
         let refusals = &report["refusals"];
-        assert_eq!(refusals.as_array().unwrap().len(), self.refused.len().min(1), "{output}");
-        assert!(self.refused.iter().all(|it| refusals.to_string().contains(it)), "{output}");
+        assert_eq!(
+            refusals.as_array().unwrap().len(),
+            self.refused.len().min(1),
+            "{output}"
+        );
+        assert!(
+            self.refused
+                .iter()
+                .all(|it| refusals.to_string().contains(it)),
+            "{output}"
+        );
         assert!(self.says.iter().all(|it| output.contains(it)), "{output}");
         assert!(!output.contains("planted-password"), "{output}");
         for prefix in &self.values {
-            assert!(report["helm"][0]["values"].to_string().contains(&format!("\"{prefix}")), "{output}");
+            assert!(
+                report["helm"][0]["values"]
+                    .to_string()
+                    .contains(&format!("\"{prefix}")),
+                "{output}"
+            );
         }
     }
 
@@ -124,19 +156,39 @@ impl Case {
     fn render(&self, home: &Path, values: &str) -> Objects {
         write(&home.join("values.yaml"), values);
         let mut helm = command(&testkit::tools::helm::program().unwrap(), home);
-        let output = helm.args("template web charts/web -n shop -f values.yaml".split(' ')).output().unwrap();
+        let output = helm
+            .args("template web charts/web -n shop -f values.yaml".split(' '))
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
         let mut objects = Objects::new();
         for document in serde_yaml::Deserializer::from_slice(&output.stdout) {
             let mut object = Value::deserialize(document).unwrap();
-            let text = |pointer| object.pointer(pointer).unwrap().as_str().unwrap().to_owned();
-            let (name, kind) = (text("/metadata/name"), text("/apiVersion").replace("v1", &text("/kind")));
+            let text = |pointer| {
+                object
+                    .pointer(pointer)
+                    .unwrap()
+                    .as_str()
+                    .unwrap()
+                    .to_owned()
+            };
+            let (name, kind) = (
+                text("/metadata/name"),
+                text("/apiVersion").replace("v1", &text("/kind")),
+            );
             let metadata = &mut object["metadata"];
             metadata["namespace"] = json!("shop");
             match self.applier {
-                Applier::Helm => metadata["annotations"] = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"}),
-                Applier::Flux => metadata["labels"] = json!({"helm.toolkit.fluxcd.io/name": "web", "helm.toolkit.fluxcd.io/namespace": "shop"}),
-                Applier::ArgoCd => metadata["annotations"] = json!({"argocd.argoproj.io/tracking-id": format!("web:{kind}:shop/{name}")}),
+                Applier::Helm => {
+                    metadata["annotations"] = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"})
+                }
+                Applier::Flux => {
+                    metadata["labels"] = json!({"helm.toolkit.fluxcd.io/name": "web", "helm.toolkit.fluxcd.io/namespace": "shop"})
+                }
+                Applier::ArgoCd => {
+                    metadata["annotations"] =
+                        json!({"argocd.argoproj.io/tracking-id": format!("web:{kind}:shop/{name}")})
+                }
                 Applier::Kustomize => {}
             }
             objects.insert(name, object);
@@ -147,7 +199,9 @@ impl Case {
     fn edited(&self, objects: &Objects) -> Objects {
         let mut objects = Value::Object(objects.clone());
         for (path, value) in &self.edit {
-            let path = format!("/{path}").replace("CONTAINER", "POD/containers/0").replace("POD", "spec/template/spec");
+            let path = format!("/{path}")
+                .replace("CONTAINER", "POD/containers/0")
+                .replace("POD", "spec/template/spec");
             let (parent, key) = path.rsplit_once('/').unwrap();
             match objects.pointer_mut(parent).unwrap() {
                 Value::Array(items) => items.push(value.clone()),
@@ -161,30 +215,56 @@ impl Case {
     /// Returns the report, and all output except the diffs, which quote the user's own file.
     fn plan(&self, home: &Path, before: &Objects, after: &Objects) -> (Value, String) {
         for (file, objects) in [("before.json", before), ("after.json", after)] {
-            let edited = objects.iter().filter(|(name, _)| before[*name] != after[*name]);
+            let edited = objects
+                .iter()
+                .filter(|(name, _)| before[*name] != after[*name]);
             let items: Vec<_> = edited.map(|(_, object)| object).collect();
-            write(&home.join(file), &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+            write(
+                &home.join(file),
+                &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
+            );
         }
-        let output = command(&e2e::operator::program().unwrap().with_file_name("kubectl-reverser"), home)
-            .current_dir(home.join("repository"))
-            .args("plan --write -o json --before ../before.json --upsert ../after.json".split(' '))
-            .args(self.flags.as_deref().unwrap_or(PLAIN).split(' '))
-            .args(self.more_flags.split_whitespace())
-            .output()
-            .unwrap();
-        assert_eq!(output.status.code(), Some(if self.refused.is_empty() { 0 } else { 3 }), "{output:?}");
+        let output = command(
+            &e2e::operator::program()
+                .unwrap()
+                .with_file_name("kubectl-reverser"),
+            home,
+        )
+        .current_dir(home.join("repository"))
+        .args("plan --write -o json --before ../before.json --upsert ../after.json".split(' '))
+        .args(self.flags.as_deref().unwrap_or(PLAIN).split(' '))
+        .args(self.more_flags.split_whitespace())
+        .output()
+        .unwrap();
+        assert_eq!(
+            output.status.code(),
+            Some(if self.refused.is_empty() { 0 } else { 3 }),
+            "{output:?}"
+        );
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();
         let mut rest = report.clone();
         rest["edits"] = Value::Null;
-        (report, format!("{rest}{}", String::from_utf8_lossy(&output.stderr)))
+        (
+            report,
+            format!("{rest}{}", String::from_utf8_lossy(&output.stderr)),
+        )
     }
 }
 
 pub(super) fn command(program: &Path, home: &Path) -> Command {
     let helm = testkit::tools::helm::program().unwrap();
-    let path = format!("{}:{}", helm.parent().unwrap().display(), env::var("PATH").unwrap());
+    let path = format!(
+        "{}:{}",
+        helm.parent().unwrap().display(),
+        env::var("PATH").unwrap()
+    );
     let mut command = Command::new(program);
-    command.current_dir(home).env_clear().env("PATH", path).env("HOME", home).env("TMPDIR", home.join("tmp"));
+    command
+        .current_dir(home)
+        .env_clear()
+        .env("PATH", path)
+        .env("HOME", home)
+        .env("TMPDIR", home.join("tmp"));
     command
 }
 
@@ -196,8 +276,14 @@ pub(super) fn write(path: &Path, text: &str) {
 fn changed_lines(old: &str, new: &str) -> Vec<String> {
     let mut changed = Vec::new();
     for (sign, text, other) in [('-', old, new), ('+', new, old)] {
-        for line in text.lines().filter(|line| other.lines().all(|it| it != *line)) {
-            changed.push(format!("{sign}{}", line.split(" # GitOps Reverser").next().unwrap().trim()));
+        for line in text
+            .lines()
+            .filter(|line| other.lines().all(|it| it != *line))
+        {
+            changed.push(format!(
+                "{sign}{}",
+                line.split(" # GitOps Reverser").next().unwrap().trim()
+            ));
         }
     }
     changed

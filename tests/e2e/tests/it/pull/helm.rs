@@ -24,7 +24,10 @@ spec:
 "#;
 pub(crate) const VALUES: &str = "replicaCount: 2 # one for each zone\n";
 pub(crate) const FILES: [(&str, &str); 4] = [
-    ("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+    (
+        "chart/Chart.yaml",
+        "apiVersion: v2\nname: web\nversion: 1.0.0\n",
+    ),
     ("chart/values.yaml", "replicaCount: 1\nimage:\n  tag: v1\n"),
     ("chart/templates/web.yaml", TEMPLATE),
     ("values/prod.yaml", VALUES),
@@ -34,7 +37,11 @@ const FLAGS: &str = "--helm-chart web=chart --helm-values shop/web=values/prod.y
 
 impl Cli {
     pub(crate) fn install_helm(&self) {
-        std::os::unix::fs::symlink(testkit::tools::helm::program().unwrap(), self.home.path("helm")).unwrap();
+        std::os::unix::fs::symlink(
+            testkit::tools::helm::program().unwrap(),
+            self.home.path("helm"),
+        )
+        .unwrap();
     }
 
     fn helm(&self, arguments: &str) -> String {
@@ -65,12 +72,20 @@ fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() 
     for path in [".", "values", "values/prod.yaml"] {
         let (report, _) = cli.run(&format!("diff {path} {FLAGS} -o json"), 1);
         let report: Value = serde_json::from_str(&report).unwrap();
-        assert_eq!(report["helm"][0]["values"], json!([{"path": "replicaCount", "file": "values/prod.yaml"}]), "{report}");
+        assert_eq!(
+            report["helm"][0]["values"],
+            json!([{"path": "replicaCount", "file": "values/prod.yaml"}]),
+            "{report}"
+        );
     }
     let (written, remarks) = cli.run(&format!("pull {FLAGS}"), 0);
     assert_eq!(written, "modify values/prod.yaml\n");
     assert_eq!(shop.read("values/prod.yaml"), VALUES.replace('2', "3"));
-    assert_eq!(remarks.contains("--force-conflicts"), cli.helm("upgrade --help").contains("--force-conflicts"), "{remarks}");
+    assert_eq!(
+        remarks.contains("--force-conflicts"),
+        cli.helm("upgrade --help").contains("--force-conflicts"),
+        "{remarks}"
+    );
     cli.helm(UPGRADE);
     assert_eq!(cli.run(&format!("diff --strict {FLAGS}"), 0).0, "");
 
@@ -86,10 +101,28 @@ fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() 
 #[test]
 fn a_release_that_is_not_compared_is_counted() {
     let shop = committed();
-    let rendered = shop.cli.helm("template web ./chart -f values/prod.yaml --api-versions apps/v1/Deployment");
-    shop.admin.run_with_input(&["apply", "-n", "shop", "--validate=false", "--server-side", "--field-manager=argocd-controller", "-f", "-"], &rendered).unwrap();
+    let rendered = shop
+        .cli
+        .helm("template web ./chart -f values/prod.yaml --api-versions apps/v1/Deployment");
+    shop.admin
+        .run_with_input(
+            &[
+                "apply",
+                "-n",
+                "shop",
+                "--validate=false",
+                "--server-side",
+                "--field-manager=argocd-controller",
+                "-f",
+                "-",
+            ],
+            &rendered,
+        )
+        .unwrap();
     let kustomization = "helmGlobals: {chartHome: .}\nhelmCharts:\n- {name: chart, releaseName: web, namespace: shop, valuesFile: values/prod.yaml}\n";
-    shop.repository.write("kustomization.yaml", kustomization).unwrap();
+    shop.repository
+        .write("kustomization.yaml", kustomization)
+        .unwrap();
     let (_, remarks) = shop.cli.run("diff", 0);
     assert!(remarks.contains("1 release was not compared"), "{remarks}");
     shop.cli.run("diff --strict", 5);
