@@ -225,8 +225,9 @@ fn only_planning_calls_the_planner() {
         });
         sources.iter().any(|it| it.1.contains("manifests::plan("))
     });
-    let names: Vec<_> = callers.iter().map(|it| it.name.as_str()).collect();
-    assert_eq!(names, ["planning"]);
+    let names: BTreeSet<_> = callers.iter().map(|it| it.name.as_str()).collect();
+    // `helm` plans the edit of a carrier, as a step of `planning`.
+    assert_eq!(names, ["helm", "planning"].into());
 }
 
 #[test]
