@@ -119,6 +119,11 @@ impl Release {
                 && stored.is_some_and(|it| has_more_keys(it, &self.values(None).merged())))
     }
 
+    /// Whether the files may give other values than those that were deployed.
+    pub fn may_differ_from(&self, stored: Option<&Value>) -> bool {
+        stored != Some(&self.values(None).merged())
+    }
+
     /// Whether this is the other release, possibly with other values.
     pub fn is(&self, other: &Self) -> bool {
         (&self.name, &self.owner, &self.file, &self.chart)

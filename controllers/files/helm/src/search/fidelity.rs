@@ -71,6 +71,12 @@ impl<'a> Fidelity<'a> {
         }
     }
 
+    /// Returns whether Git has a value for the field that is not applied.
+    pub(super) fn is_git_ahead(&self, field: &FieldPath) -> bool {
+        self.applied
+            .is_some_and(|it| !agree(it, self.rendered, field))
+    }
+
     /// Returns whether hidden values would undo a field on which Git and the cluster agree.
     pub(super) fn is_overridden(&self, field: &FieldPath) -> bool {
         self.has_hidden_values

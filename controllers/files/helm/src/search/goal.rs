@@ -22,6 +22,8 @@ pub(super) struct Goal<'a> {
     pub field: FieldPath,
     /// The first render of the object, with all its edited fields.
     pub target: Value,
+    /// Whether meeting it replaces a value that is in Git and not applied.
+    pub is_git_ahead: bool,
     defaults: &'a Defaults,
 }
 
@@ -116,6 +118,7 @@ pub(super) fn goals<'a>(
         match reason {
             Some(reason) => outcomes.push(reason.refuse(object, &field)),
             None => goals.push(Goal {
+                is_git_ahead: fidelity.is_git_ahead(&field),
                 object,
                 key: key.clone(),
                 template: manifest.template.clone(),

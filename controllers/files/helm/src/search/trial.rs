@@ -248,6 +248,11 @@ impl Search<'_> {
             )
         };
         self.found.notes.extend(change.copied.iter().map(note));
+        self.found.notes.extend(goal.is_git_ahead.then(|| {
+            format!(
+                "{value} had a change in Git that is not deployed, and the live value replaces it"
+            )
+        }));
         self.found.changed.extend(change.paths());
         self.found.side_effects.extend(effects.list);
         self.found.values = change.values;

@@ -13,7 +13,7 @@ use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode};
 use serde_json::{Value, json};
 
-use super::{BY_HAND, Work, failed, refused};
+use super::{BY_HAND, Group, Work, failed, refused};
 use crate::Planner;
 use crate::compare::distrust_lists;
 use crate::doubts::refusal;
@@ -48,6 +48,27 @@ fn has_unknown_scaler(object: &DesiredObject) -> bool {
         && replicas()
             .get(&object.value().into())
             .is_some_and(|it| *it != 1)
+}
+
+/// Returns a value with nothing but the names of its list items, so that a comparison with it lists every field.
+fn emptied(value: &Value) -> Value {
+    match value {
+        Value::Object(map) => map
+            .iter()
+            .map(|(key, it)| {
+                (
+                    key.clone(),
+                    if key == "name" {
+                        it.clone()
+                    } else {
+                        emptied(it)
+                    },
+                )
+            })
+            .collect(),
+        Value::Array(items) => items.iter().map(emptied).collect(),
+        _ => Value::Null,
+    }
 }
 
 fn replicas() -> FieldPath {
@@ -90,6 +111,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
         let older =
             LazyCell::new(|| Vec::from_iter(older.iter().flat_map(|it| manifests(it)).flatten()));
         let mut rendered = None;
+        let may_differ = group
+            .release
+            .may_differ_from(settings.stored_values.get(&group.name));
         for object in &group.objects {
             let (id, owners) = (object.id(), object.ownership().with_helm());
             let is_its = |it: &&Manifest| it.is(object, &group.name.namespace);
@@ -117,11 +141,17 @@ impl<'a, 'p> Reducer<'a, 'p> {
                             shown(object, &field)
                         ));
                     }
+                    if let Some(manifest) =
+                        manifest.filter(|_| may_differ && may_be_edited(object, self.policy))
+                    {
+                        self.report_undone(object, manifest, &fields, group);
+                    }
                     Some(fields)
                 }
                 _ if !may_be_edited(object, self.policy) => continue,
                 (None, Some(Err(reason))) => {
-                    let message = format!("it cannot be compared with what was deployed: {reason}");
+                    let message =
+                        format!("{id} cannot be compared with what was deployed: {reason}");
                     work.refusals.push(refusal(
                         RefusalCode::GitMayBeAhead,
                         id,
@@ -151,6 +181,54 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 }
             };
             self.add_edit(object, fields, work);
+        }
+    }
+
+    /// Reports an editor's value that equals the deployed one and not Git's. It may undo an edit that was pulled.
+    fn report_undone(
+        &mut self,
+        object: &DesiredObject,
+        deployed: &Manifest,
+        edited: &[FieldPath],
+        group: &Group,
+    ) {
+        let (owners, held) = (object.ownership().with_helm(), &deployed.value);
+
+        let mut own = diff(&emptied(held), held, &[&owners]).fields;
+        own.retain(|field| {
+            !edited.iter().any(|it| it.overlaps(field))
+                && owners.other_owner(field).is_some()
+                && self.origin(object, &owners, field) == Origin::Editor
+        });
+        if own.is_empty() || object.is_sensitive() {
+            return;
+        }
+        let rendered = group
+            .release
+            .render_as(self.program, self.planner.tree, &group.name)
+            .and_then(|it| manifests(&it));
+        let report = match rendered {
+            Err(failure) => Some(failed(object.id(), &failure)),
+            Ok(all) => {
+                let mut in_git = all.iter().filter(|it| it.is(object, &group.name.namespace));
+                let field = in_git.find_map(|it| {
+                    own.iter()
+                        .find(|field| !self.has_live_value(&it.value, object, field))
+                });
+                field.map(|field| {
+                    refusal(
+                        RefusalCode::GitMayBeAhead,
+                        object.id(),
+                        &format!(
+                            "an editor set {field} to the deployed value, and Git has another"
+                        ),
+                        "upgrade the release, or revert that value in Git",
+                    )
+                })
+            }
+        };
+        if let Some(report) = report {
+            self.omit(object, report);
         }
     }
 
@@ -186,12 +264,32 @@ impl<'a, 'p> Reducer<'a, 'p> {
         let (mut edits, mut missing) = (Vec::new(), Vec::new());
         for field in diff(&old, &live, &[owners]).all() {
             // Without an applier, `kubectl apply` is how the output of `helmCharts` gets into the cluster.
-            let is_applied = !owners.has_applier() && owners.is_applied_client_side(&field);
+            let is_applied = !owners.has_applier()
+                && owners.managers(&field).iter().any(|it| {
+                    *it == "kubectl-client-side-apply" || (*it == "kubectl" && field != replicas())
+                });
             if field.get(&live).is_none() {
                 missing.extend((!owners.applier_lists(&field)).then_some(field));
             } else if is_scaled && field == replicas() {
                 edits.push(field);
-            } else if owners.other_owner(&field).is_some() && !is_applied {
+            } else if is_applied {
+                // A kustomization may add labels and annotations, or rewrite the object.
+                if field.get(&old).is_some()
+                    && !object.is_sensitive()
+                    && release.rewriter_of(object).is_none()
+                {
+                    let message = format!("kubectl applied another {field} than the values render");
+                    self.omit(
+                        object,
+                        refusal(
+                            RefusalCode::GitMayBeAhead,
+                            object.id(),
+                            &message,
+                            "apply the folder",
+                        ),
+                    );
+                }
+            } else if owners.other_owner(&field).is_some() {
                 match self.origin(object, owners, &field) {
                     Origin::Editor => edits.push(field),
                     Origin::Unlisted(entry) => {

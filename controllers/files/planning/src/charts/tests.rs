@@ -139,7 +139,7 @@ fn what_helm_has_deployed_is_no_edit() {
         })
     };
     assert_eq!(after_five(two), (1, None, true));
-    assert_eq!(after_five(five.clone()), (0, None, false), "Git is ahead");
+    assert_eq!(after_five(five.clone()), (0, None, true), "Git is ahead");
     assert_eq!(after_five(none), (0, None, false), "a leftover");
     assert_eq!(
         of(Deployed::Unreadable(String::new())),

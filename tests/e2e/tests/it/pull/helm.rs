@@ -86,6 +86,13 @@ fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() 
         cli.helm("upgrade --help").contains("--force-conflicts"),
         "{remarks}"
     );
+    shop.kubectl("scale deployment web --replicas=2");
+    assert!(
+        cli.run(&format!("diff {FLAGS}"), 1)
+            .1
+            .contains("Git is ahead")
+    );
+    shop.kubectl("scale deployment web --replicas=3");
     cli.helm(UPGRADE);
     assert_eq!(cli.run(&format!("diff --strict {FLAGS}"), 0).0, "");
 
