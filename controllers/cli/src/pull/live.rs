@@ -31,6 +31,8 @@ pub(super) struct Live {
     pub(super) documented: BTreeSet<ResourceId>,
     /// The appliers of the objects that `-l` or a missing `--new` leaves out, and whether such an object has a document.
     pub(super) unselected_appliers: BTreeSet<(ApplierOwner, bool)>,
+    /// The applier of each release document, also of one that `-l` leaves out.
+    pub(super) appliers: BTreeMap<ResourceId, ApplierOwner>,
     /// The collections that were listed completely and without a selector.
     complete: Vec<Collection>,
     pub(super) unlisted: Vec<UnlistedReport>,
@@ -157,6 +159,10 @@ impl Live {
             && !reads_cluster
         {
             return;
+        }
+        if has_document && matches!(&*id.type_id.resource, "helmreleases" | "applications") {
+            self.appliers
+                .extend(entry.applier().map(|it| (id.clone(), it.clone())));
         }
         let homes = || neighbours.homes(id).filter(|_| !has_document);
         let is_ours = match has_document {

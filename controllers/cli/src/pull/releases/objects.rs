@@ -48,16 +48,24 @@ impl Released {
         let mut released = Self::default();
         for release in all {
             let carrier = live
-                .objects
+                .appliers
                 .iter()
-                .find(|it| live.documented.contains(it.id()) && is_carrier(it.id(), &release));
+                .find(|(id, _)| is_carrier(id, &release));
             let other = carrier
-                .and_then(|it| it.applier())
+                .map(|it| it.1)
                 .filter(|it| it.kind().is_some() && !appliers.applies_folder(it));
+            let is_unlisted = release.owner.is_some()
+                && live
+                    .unlisted
+                    .iter()
+                    .any(|it| it.resource.as_deref() == Some("helmreleases"));
             let result = match (run.releases, other) {
                 (Some(_), Some(other)) if !run.flags.ignore_appliers => Err(format!(
                     "{other} applies it from another folder; pass that folder, or --ignore-appliers"
                 )),
+                (Some(_), None) if is_unlisted && !run.flags.ignore_appliers => Err(
+                    "it is not known which folder applies it; pass --ignore-appliers".to_owned(),
+                ),
                 (Some(releases), _) => released.add(run, releases, &release, live),
                 (None, _) => Err("pass --helm".to_owned()),
             };
@@ -91,6 +99,14 @@ impl Released {
     ) -> Result<(), String> {
         let name = &release.name;
         let application = releases.application(release);
+        let deployed = application.and_then(|it| helm::carrier::of_application(it, run.tree).ok());
+        if deployed.is_some_and(|all| all.iter().all(|it| it.files() != release.files())) {
+            self.has_failed = true;
+            return Err(
+                "the live Application reads other values files; check the path and --context"
+                    .to_owned(),
+            );
+        }
         let stored = match release.storage_namespace.as_deref() {
             Some("") => Revisions::read(run, &name.namespace, &name.name),
             Some(namespace) => Revisions::read(run, namespace, &name.name),
@@ -142,6 +158,11 @@ impl Released {
             }),
             (Ok(None), Some(application)) if objects.iter().any(|it| has_editor(run, it)) => {
                 application::deployed(run, releases, application, release)
+            }
+            (Ok(None), None) if release.owner.as_ref().and_then(application::name).is_some() => {
+                Some(Deployed::Unreadable(
+                    "its Application cannot be read".to_owned(),
+                ))
             }
             (Ok(None), _) => None,
         };

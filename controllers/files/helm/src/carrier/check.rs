@@ -23,6 +23,22 @@ impl Workspace<'_> {
         values: &Values,
         written: &mut Written,
     ) -> Result<(), Stop> {
+        let mut stored = self
+            .settings
+            .stored_values
+            .iter()
+            .filter(|it| release.is_named(it.0));
+        if matches!(
+            release.layers.get(target.writable).map(|it| &it.place),
+            Some(Place::Defaults { .. })
+        ) && (release.files().len() > 1
+            || stored.any(|it| release.has_hidden_values(Some(it.1))))
+        {
+            return Err(stop(
+                "the release has values of its own, and the chart's are for every release",
+                "pass the folder of those values, or --helm-values",
+            ));
+        }
         let overlay = Overlay::new(self.tree, &written.files);
         let mut folder = self.folder.clone();
         let outcome = manifests::plan(
@@ -141,6 +157,7 @@ impl Workspace<'_> {
 /// Whether a release, read from a document as it is written or from the cluster, is one of the folder.
 fn is_source_of(written: &Release, own: &Release) -> bool {
     match (&written.object, &own.object) {
+        (Some(_), Some(_)) if own.file.is_none() && written.files() != own.files() => false,
         (Some(written), Some(own)) => {
             own.names.iter().any(|it| it == written.name())
                 && (own.file.is_none()

@@ -69,6 +69,7 @@ fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() 
 
     shop.kubectl("scale deployment web --replicas=3");
     cli.run(&format!("pull {FLAGS} --helm-program absent"), 3);
+    cli.run("pull -n shop --helm-chart web=chart", 3);
     for path in [".", "values", "values/prod.yaml"] {
         let (report, _) = cli.run(&format!("diff {path} {FLAGS} -o json"), 1);
         let report: Value = serde_json::from_str(&report).unwrap();
