@@ -6,6 +6,7 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use flate2::read::MultiGzDecoder;
+use model::ignore::IgnoreRules;
 use model::{Content, FileEntry, FileTree, Files, FolderPath};
 use serde_json::Value;
 
@@ -67,7 +68,12 @@ impl Location<'_> {
                     return ChartFiles::unpack(File::open(path)?);
                 }
                 if path.join("Chart.yaml").exists() {
-                    chart.add_directory(&path, "")?;
+                    let rules = fs::read_to_string(path.join(".helmignore")).unwrap_or_default();
+                    // Helm reads a negation otherwise than Git does. It applies the rules to the copy again.
+                    let rules = IgnoreRules::parse(&rules)
+                        .ok()
+                        .filter(|_| !rules.lines().any(|it| it.starts_with('!')));
+                    chart.add_directory(&path, "", &rules.unwrap_or_default())?;
                 }
             }
             Self::Tree(tree, path) => chart.add_tree(*tree, &resolve(path).ok_or_else(outside)?)?,
@@ -170,13 +176,20 @@ impl ChartFiles {
         Ok(self)
     }
 
-    fn add_directory(&mut self, directory: &Path, prefix: &str) -> io::Result<()> {
+    fn add_directory(
+        &mut self,
+        directory: &Path,
+        prefix: &str,
+        rules: &IgnoreRules,
+    ) -> io::Result<()> {
         for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let path = format!("{prefix}{}", entry.file_name().display());
             match entry.file_type()? {
-                _ if entry.file_name() == ".git" => {}
-                kind if kind.is_dir() => self.add_directory(&entry.path(), &format!("{path}/"))?,
+                kind if entry.file_name() == ".git" || rules.is_ignored(&path, kind.is_dir()) => {}
+                kind if kind.is_dir() => {
+                    self.add_directory(&entry.path(), &format!("{path}/"), rules)?
+                }
                 kind if kind.is_file() => self.add(&path, File::open(entry.path())?)?,
                 _ => return Err(irregular(&path)),
             }

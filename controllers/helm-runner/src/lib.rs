@@ -140,7 +140,18 @@ impl Runner {
         let found = inspect::inspect(&files).map_err(|error| unreadable(&files.name(), &error))?;
         if !self.copies.contains_key(&found.chart.digest) {
             let directory = Scratch::new()?;
-            for (path, bytes) in files.iter() {
+            // The values files of releases often lie in the chart, and may have passwords.
+            let reads_files = found
+                .chart
+                .templates
+                .iter()
+                .any(|it| it.1.contains(".Files"));
+            let is_needed = |path: &str| {
+                reads_files
+                    || matches!(path, "values.yaml" | "values.schema.json")
+                    || !["values", "secrets"].iter().any(|it| path.starts_with(it))
+            };
+            for (path, bytes) in files.iter().filter(|it| is_needed(it.0)) {
                 directory.write(&format!("chart/{path}"), bytes)?;
             }
             let copy = ChartCopy {

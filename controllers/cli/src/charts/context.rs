@@ -1,22 +1,7 @@
 //! Keeps the inline passwords beside a changed value out of its diff.
 
-use manifests::kustomize::has_credentials;
-
-const SECRET_WORDS: [&str; 6] = ["pass", "secret", "token", "key", "credential", "auth"];
-
-/// Drops all unchanged lines of a file's diff if one of them may have a password.
-pub(super) fn hide_if_secret(diff: &mut String) {
-    let mut context = diff
-        .lines()
-        .filter(|it| it.starts_with(' '))
-        .map(str::to_lowercase);
-    if context.any(|line| has_credentials(&line) || SECRET_WORDS.iter().any(|it| line.contains(it)))
-    {
-        *diff = without_context(diff);
-    }
-}
-
-fn without_context(diff: &str) -> String {
+/// Drops all unchanged lines of a file's diff.
+pub(super) fn without_context(diff: &str) -> String {
     let mut lines = diff.split_inclusive('\n');
     let mut text = String::from_iter(lines.by_ref().take(2));
     let (mut old, mut new) = (0_usize, 0_usize);

@@ -64,7 +64,7 @@ pub(crate) fn add_releases(report: &mut PlanReport, releases: Vec<HelmReport>) {
             .iter_mut()
             .filter(|edit| one.values.iter().any(|it| it.1.as_str() == edit.path))
         {
-            super::context::hide_if_secret(&mut edit.diff);
+            edit.diff = super::context::without_context(&edit.diff);
         }
         let values = one.values.into_iter().map(|(path, file)| ValueReport {
             path,

@@ -116,7 +116,7 @@ impl Release {
         !self.hidden_paths.is_empty()
             || self.layers.iter().any(is_hidden)
             || (self.owner.is_none()
-                && stored.is_some_and(|it| has_more_keys(it, &self.values(None).merged())))
+                && stored.is_some_and(|it| has_other_values(it, &self.values(None).merged())))
     }
 
     /// Whether the files may give other values than those that were deployed.
@@ -269,9 +269,14 @@ impl Release {
     }
 }
 
-fn has_more_keys(value: &Value, other: &Value) -> bool {
-    let mut entries = value.as_object().into_iter().flatten();
-    entries.any(|(key, below)| other.get(key).is_none_or(|it| has_more_keys(below, it)))
+/// A placeholder in a file may stand for a password from `--set`, so values count as well as keys.
+fn has_other_values(value: &Value, other: &Value) -> bool {
+    match value.as_object() {
+        Some(map) => map
+            .iter()
+            .any(|(key, it)| has_other_values(it, &other[key])),
+        None => !value.is_null() && !manifests::yaml::same(value, other),
+    }
 }
 
 /// Returns the release that Helm's annotations name.

@@ -206,7 +206,7 @@ fn units(old: &Value, new: &Value) -> Vec<FieldPath> {
 
 /// Returns each `{{ … }}` in a value and its keys. One with a quote or a comment, which may hide its end, runs to the
 /// last `}}`.
-fn actions(value: &Value) -> Vec<String> {
+pub(super) fn actions(value: &Value) -> Vec<String> {
     let Some(text) = value.as_str() else {
         return children(value)
             .into_iter()

@@ -6,9 +6,9 @@ use super::candidates;
 use super::change::{Change, Removal, delete, is_ours};
 use super::effects::{self, Effects};
 use super::fidelity::edited_list;
-use super::goal::{Goal, goals};
+use super::goal::{Goal, actions, goals};
 use super::known::Known;
-use super::path::{Path, dotted, get, set};
+use super::path::{Path, dotted, get, is_empty, set};
 use super::reason::Reason;
 use super::render::{Random, Render, at};
 use super::{FieldOutcome, Found, Request, Verdict};
@@ -213,6 +213,15 @@ impl Search<'_> {
         if let Some(layer) = change.shadowed_by {
             return Some(Reason::Shadowed { value, layer });
         }
+        if change
+            .guess
+            .iter()
+            .any(|(path, new)| self.flattens(goal, path, new))
+        {
+            return Some(Reason::Unsupported(
+                "its value would become a copy of text that the chart makes from other values",
+            ));
+        }
         let is_list_checked = edited_list(&goal.field).is_some()
             || at(self.current.value(&goal.key), &goal.field).is_array();
         if self.request.has_hidden_values && !change.copied.is_empty() && !is_list_checked {
@@ -258,6 +267,20 @@ impl Search<'_> {
         self.found.values = change.values;
         self.current = render;
         None
+    }
+
+    /// Whether a new value has the result of a template in its place. That result may include a password.
+    fn flattens(&self, goal: &Goal<'_>, path: &Path, new: &Value) -> bool {
+        let held = get(&self.effective, path).unwrap_or(&Value::Null);
+        let rendered = at(self.current.value(&goal.key), &goal.field);
+        let kept = [actions(new), actions(rendered)].concat();
+        let is_generated = is_empty(held)
+            && rendered.as_str().is_some_and(|it| it.contains('\n'))
+            && new == at(&goal.target, &goal.field);
+        // An image has no password, and its tag often defaults to a template.
+        new.is_string()
+            && goal.field.key() != Some("image")
+            && (is_generated || actions(held).iter().any(|it| !kept.contains(it)))
     }
 
     /// Drops each key of ours, at or above a changed one, without which the release means the same.
