@@ -35,7 +35,8 @@ pub(super) fn between(
                 || random.explains(key, manifest, &field)
                 || (manifest.is_hook()
                     && after.objects.get(key).is_some_and(|it| it.is_hook())
-                    && old.is_object())
+                    && old.is_object()
+                    && !loses(at(old, &field), at(new, &field)))
                 || follows(key, &field, (before, after), goals)
                 || own()
                     .next()
@@ -55,8 +56,8 @@ pub(super) fn between(
     effects
 }
 
-/// Counts the mounts that make a workload invalid.
-pub(super) fn mounts_without_volume(object: &Value) -> usize {
+/// Counts the mounts, probes and variables of a workload that name something absent.
+pub(super) fn dangling_references(object: &Value) -> usize {
     let spec = object
         .pointer("/spec/jobTemplate/spec")
         .unwrap_or(&object["spec"]);
@@ -71,10 +72,27 @@ pub(super) fn mounts_without_volume(object: &Value) -> usize {
     let containers = items(&pod["containers"])
         .iter()
         .chain(items(&pod["initContainers"]));
-    containers
-        .flat_map(|it| items(&it["volumeMounts"]))
-        .filter(|it| !names.contains(&&it["name"]))
-        .count()
+    let count = |container: &Value| {
+        let lacks =
+            |list: &str, name: &str| items(&container[list]).iter().all(|it| it["name"] != name);
+        let mounts = items(&container["volumeMounts"])
+            .iter()
+            .filter(|it| !names.contains(&&it["name"]));
+        let probes = ["livenessProbe", "readinessProbe", "startupProbe"].map(|it| &container[it]);
+        let ports = probes
+            .iter()
+            .flat_map(|it| ["httpGet", "tcpSocket"].map(|key| it[key]["port"].as_str()))
+            .flatten();
+        let text = container.to_string();
+        let variables = text
+            .split("$(")
+            .skip(1)
+            .filter_map(|it| Some(it.split_once(')')?.0));
+        mounts.count()
+            + ports.filter(|it| lacks("ports", it)).count()
+            + variables.filter(|it| lacks("env", it)).count()
+    };
+    containers.map(count).sum()
 }
 
 fn loses(old: &Value, new: &Value) -> bool {

@@ -198,7 +198,19 @@ fn units(old: &Value, new: &Value) -> Vec<FieldPath> {
         .filter_map(FieldPath::parent)
         .filter(is_small)
         .collect();
-    fields.extend(parents);
+    // A request must not pass its limit.
+    let resources_with = |key| {
+        Vec::from_iter(
+            fields
+                .iter()
+                .flat_map(ancestors)
+                .filter(|it| it.key() == Some(key))
+                .filter_map(|it| it.parent()),
+        )
+    };
+    let (mut resources, limited) = (resources_with("requests"), resources_with("limits"));
+    resources.retain(|it| limited.contains(it));
+    fields.extend(parents.into_iter().chain(resources));
     fields.sort();
     fields.dedup_by(|inner, outer| inner.starts_with(outer));
     fields

@@ -234,10 +234,10 @@ impl Search<'_> {
             render.value(&goal.key),
             &goal.target,
         ]
-        .map(effects::mounts_without_volume);
+        .map(effects::dangling_references);
         if new > old.max(live) {
             return Some(Reason::Unsupported(
-                "without the rest of the edit, a mount would lack its volume",
+                "without the rest of the edit, a volume, port or variable would be missing",
             ));
         }
         if effects.is_harmful || !(effects.list.is_empty() || self.request.allows_side_effects) {
