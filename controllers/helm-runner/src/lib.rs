@@ -34,7 +34,7 @@ pub use stored::{StoredRelease, decode_release};
 
 const CACHE_BYTES: usize = 64 << 20;
 /// Helm renders in reverse order of names, so this runs before most templates that change `.Values`.
-const VALUES_TEMPLATE: &str = "chart/templates/zz-gitops-reverser-values.yaml";
+const VALUES_TEMPLATE: &str = "chart/templates/zz-gitops-reverser";
 
 /// How charts are found and rendered.
 #[derive(Debug, Clone, Default)]

@@ -120,7 +120,8 @@ fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Fa
             .map_err(|_| io::Error::other("its output was lost"))
     });
     let (output, errors) = (output??, errors??);
-    if status.code().is_none() {
+    // A wrapper script reports a signal as a code above 128.
+    if status.code().is_none_or(|it| it > 128) {
         return Err(io::Error::other(status.to_string()));
     }
     if status.success() {

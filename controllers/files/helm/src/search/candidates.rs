@@ -12,7 +12,7 @@ use super::known::Known;
 use super::path::{Path, children, differences, get, is_empty, items, join, keys};
 use super::rank::{Words, context, score, words};
 use super::render::{Random, ancestors, at};
-use super::reshape::{forms, parsed};
+use super::reshape::{as_hosts, forms, parsed};
 use super::text::{carry, changed_lines, setting, text_of, typed_like};
 
 /// Guesses below this score are not worth a render.
@@ -54,6 +54,9 @@ pub(super) fn list(
             break;
         }
         list.same_name(name, old, new, start);
+        if name == "rules" && goal.key.kind == "Ingress" {
+            list.same_name("hosts", &as_hosts(old), &as_hosts(new), 2);
+        }
         // The entries of a ConfigMap are often variables, or come from a value that is named after it.
         if name == "data" {
             list.same_name(

@@ -138,6 +138,16 @@ fn by_name(list: &Value, is_short: bool) -> Option<Value> {
     items(list).iter().map(entry).collect()
 }
 
+/// Returns the rules of an Ingress without their backends, which charts fill in.
+pub(super) fn as_hosts(rules: &Value) -> Value {
+    let path = |it: &Value| json!({"path": it["path"], "pathType": it["pathType"]});
+    let paths = |rule: &Value| Value::from_iter(items(&rule["http"]["paths"]).iter().map(path));
+    items(rules)
+        .iter()
+        .map(|it| json!({"host": it["host"], "paths": paths(it)}))
+        .collect()
+}
+
 /// Returns the names of items that have nothing else, such as pull secrets.
 fn names(list: &Value) -> Option<Value> {
     items(list)
