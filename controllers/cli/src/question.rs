@@ -184,7 +184,14 @@ impl Question {
         };
         // What a server sent has a uid, and the fields whose meaning depends on who wrote them are finalizers or in
         // `spec`.
-        let is_stripped = has("uid")
+        let mut ports = object
+            .get("spec")
+            .and_then(|it| it["ports"].as_array())
+            .into_iter()
+            .flatten();
+        let has_node_port =
+            self.policy.edits_helm_values && ports.any(|it| it.get("nodePort").is_some());
+        let is_stripped = (has("uid") || has_node_port)
             && !has("managedFields")
             && (object.contains_key("spec") || has("finalizers"));
         self.without_managers += usize::from(is_stripped);

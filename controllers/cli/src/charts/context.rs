@@ -47,12 +47,9 @@ pub(super) fn without_context(diff: &str) -> String {
 mod tests {
     #[test]
     fn a_password_beside_a_change_is_not_shown() {
-        let mut diff =
-            "--- a/v\n+++ b/v\n@@ -4,2 +4,3 @@\n-a: 1\n+a: 2\n dbPassword: heron\n+b: 3\n"
-                .to_owned();
-        super::hide_if_secret(&mut diff);
+        let diff = "--- a/v\n+++ b/v\n@@ -4,2 +4,3 @@\n-a: 1\n+a: 2\n dbPassword: heron\n+b: 3\n";
         assert_eq!(
-            diff,
+            super::without_context(diff),
             "--- a/v\n+++ b/v\n@@ -4,1 +4,1 @@\n-a: 1\n+a: 2\n@@ -5,0 +6,1 @@\n+b: 3\n"
         );
     }

@@ -208,7 +208,7 @@ fn a_mount_is_written_only_with_its_volume() {
         json!({"volumeMounts": []}),
         |values, _| json!({"volumeMounts": values["volumeMounts"]}),
     )
-    .refuses(edit, "lack its volume");
+    .refuses(edit, "would be missing");
 }
 
 #[test]

@@ -44,3 +44,15 @@ a remote meta-schema in a subchart:
   edit: *scale
   changes: *scaled
   says: [schema validation is skipped]
+
+a template in a value is not replaced with its result:
+  files:
+    charts/web/templates/login.yaml: |
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: login}
+      data: {banner: {{ tpl .Values.banner . | quote }}}
+    apps/values.yaml: |
+      banner: "{{ .Release.Name }}-a"
+  edit: {login/data/banner: web-b}
+  refused: [helm-unsupported-edit]
