@@ -188,7 +188,7 @@ impl ChartFiles {
             match entry.file_type()? {
                 kind if entry.file_name() == ".git" || rules.is_ignored(&path, kind.is_dir()) => {}
                 kind if kind.is_dir() => {
-                    self.add_directory(&entry.path(), &format!("{path}/"), rules)?
+                    self.add_directory(&entry.path(), &format!("{path}/"), rules)?;
                 }
                 kind if kind.is_file() => self.add(&path, File::open(entry.path())?)?,
                 _ => return Err(irregular(&path)),

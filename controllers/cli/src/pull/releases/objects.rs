@@ -218,7 +218,7 @@ impl Released {
                     id,
                     &served.kind,
                     format!("release {} has it, but {why}", title(&release.name)),
-                ))
+                ));
             };
             let entry = match list.map(|it| it.get(id).map(Rc::clone)) {
                 Ok(Some(entry)) => entry,

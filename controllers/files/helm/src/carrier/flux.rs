@@ -137,7 +137,7 @@ fn add_reference(
     match (field, text(&reference["targetPath"])) {
         (None, "") => release.add_hidden(description),
         (Some(field), "") => {
-            release.add_text(Place::Text(field.clone()), &description, text(field.get()))
+            release.add_text(Place::Text(field.clone()), &description, text(field.get()));
         }
         (None, path) => release.hidden_paths.push((path.to_owned(), description)),
         (Some(field), path) => {

@@ -106,7 +106,7 @@ impl Release {
     pub(super) fn add_text(&mut self, place: Place, description: &str, text: &str) {
         match parse(text).map(Option::unwrap_or_default) {
             Ok(value) if value["sops"].get("mac").is_some() => {
-                self.add_hidden(format!("the encrypted {description}"))
+                self.add_hidden(format!("the encrypted {description}"));
             }
             Ok(value) => self.add(place, &value),
             Err(problem) => {

@@ -140,10 +140,10 @@ impl<'a> Repository<'a> {
                 text(&object.value["kind"]),
             ) {
                 (Some("helm.toolkit.fluxcd.io"), "HelmRelease") => {
-                    found.push(flux::release(object, self)?)
+                    found.push(flux::release(object, self)?);
                 }
                 (Some("argoproj.io"), "Application") => {
-                    found.extend(argocd::releases(object, self.tree)?)
+                    found.extend(argocd::releases(object, self.tree)?);
                 }
                 _ => {}
             }

@@ -86,7 +86,7 @@ impl Workspace<'_> {
                 self.edit_file(path, &mut written, |it| it.clone_from(new))?;
             }
             Some(Place::Entry { file, path }) => {
-                self.edit_file(file, &mut written, |it| put(it, path, inline))?
+                self.edit_file(file, &mut written, |it| put(it, path, inline))?;
             }
             Some(Place::Map(field)) => fields.push((field, inline)),
             Some(Place::Text(field)) => {
@@ -100,7 +100,7 @@ impl Workspace<'_> {
             match field {
                 _ if old == new => continue,
                 Some(field) if !new.value.contains('$') => {
-                    fields.push((field, Some(new.value.clone().into())))
+                    fields.push((field, Some(new.value.clone().into())));
                 }
                 _ => {
                     return Err(stop(

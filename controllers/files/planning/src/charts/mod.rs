@@ -188,7 +188,7 @@ impl<'a> Work<'a> {
             match (verdict, &result) {
                 (Verdict::InGit, _) => {}
                 (Verdict::Refused(refusal), _) => {
-                    self.refusals.push(self.located(refusal, Some(&field)))
+                    self.refusals.push(self.located(refusal, Some(&field)));
                 }
                 (Verdict::Written, Err(Stop::Refused(failure))) => {
                     let message = format!(

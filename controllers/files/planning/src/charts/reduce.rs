@@ -293,7 +293,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 match self.origin(object, owners, &field) {
                     Origin::Editor => edits.push(field),
                     Origin::Unlisted(entry) => {
-                        self.omit(object, unknown_editor(object.id(), &entry))
+                        self.omit(object, unknown_editor(object.id(), &entry));
                     }
                     Origin::Applier | Origin::Controller => {}
                 }

@@ -180,14 +180,13 @@ impl Case {
             metadata["namespace"] = json!("shop");
             match self.applier {
                 Applier::Helm => {
-                    metadata["annotations"] = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"})
+                    metadata["annotations"] = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
                 }
                 Applier::Flux => {
-                    metadata["labels"] = json!({"helm.toolkit.fluxcd.io/name": "web", "helm.toolkit.fluxcd.io/namespace": "shop"})
+                    metadata["labels"] = json!({"helm.toolkit.fluxcd.io/name": "web", "helm.toolkit.fluxcd.io/namespace": "shop"});
                 }
                 Applier::ArgoCd => {
-                    metadata["annotations"] =
-                        json!({"argocd.argoproj.io/tracking-id": format!("web:{kind}:shop/{name}")})
+                    metadata["annotations"] = json!({"argocd.argoproj.io/tracking-id": format!("web:{kind}:shop/{name}")});
                 }
                 Applier::Kustomize => {}
             }
