@@ -65,6 +65,7 @@ fn written_values_render_the_edit_and_nothing_else() {
 }
 
 fn check(rng: &mut Rng, home: &Path) {
+    std::fs::create_dir(home.join("tmp")).unwrap();
     let independent = write_chart(rng, home);
     let before = render(home);
     let mut live = before.clone();
