@@ -99,11 +99,12 @@ impl Released {
     ) -> Result<(), String> {
         let name = &release.name;
         let application = releases.application(release);
-        let deployed = application.and_then(|it| helm::carrier::of_application(it, run.tree).ok());
-        if deployed.is_some_and(|all| all.iter().all(|it| it.files() != release.files())) {
+        let is_other =
+            application.map(|it| helm::carrier::is_other_environment(it, release, run.tree));
+        if is_other.transpose().map_err(|it| it.source.to_string())? == Some(true) {
             self.has_failed = true;
             return Err(
-                "the live Application reads other values files; check the path and --context"
+                "the live Application has another environment's values; check the path and --context"
                     .to_owned(),
             );
         }

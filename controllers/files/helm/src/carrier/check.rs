@@ -32,6 +32,8 @@ impl Workspace<'_> {
             release.layers.get(target.writable).map(|it| &it.place),
             Some(Place::Defaults { .. })
         ) && (release.files().len() > 1
+            || !release.parameters.is_empty()
+            || release.may_differ_from(Some(&serde_json::json!({})))
             || stored.any(|it| release.has_hidden_values(Some(it.1))))
         {
             return Err(stop(

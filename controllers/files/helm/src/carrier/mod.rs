@@ -122,6 +122,34 @@ pub fn of_application(application: &Value, tree: FileTree<'_>) -> Result<Vec<Rel
     )
 }
 
+/// Returns whether a live Application is that of another environment than the release: it reads other files, or has
+/// the values of another document.
+///
+/// # Errors
+/// Fails if file content cannot be read.
+pub fn is_other_environment(
+    application: &Value,
+    release: &Release,
+    tree: FileTree<'_>,
+) -> Result<bool, ReadError> {
+    let mut live = of_application(application, tree)?;
+    live.retain(|it| it.files() == release.files());
+    let is_live = |one: &Release| {
+        live.iter()
+            .any(|it| it.owner == one.owner && it.values(None) == one.values(None))
+    };
+    if live.is_empty() || is_live(release) {
+        return Ok(live.is_empty());
+    }
+    let repository = Repository::read(
+        &Folder::new(model::FolderPath::root()),
+        tree,
+        &Settings::default(),
+    )?;
+    let all = repository.releases_of(repository.everywhere()?)?;
+    Ok(all.iter().any(|it| it.file != release.file && is_live(it)))
+}
+
 /// Returns a string, or the empty one for anything else.
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
