@@ -148,6 +148,7 @@ impl Runner {
                 .any(|it| it.1.contains(".Files"));
             let is_needed = |path: &str| {
                 reads_files
+                    || path.contains('/')
                     || matches!(path, "values.yaml" | "values.schema.json")
                     || !["values", "secrets"].iter().any(|it| path.starts_with(it))
             };

@@ -36,7 +36,8 @@ pub(super) fn between(
                 || (manifest.is_hook()
                     && after.objects.get(key).is_some_and(|it| it.is_hook())
                     && old.is_object()
-                    && !loses(at(old, &field), at(new, &field)))
+                    && (matches!(&*key.kind, "Job" | "Pod")
+                        || !loses(at(old, &field), at(new, &field))))
                 || follows(key, &field, (before, after), goals)
                 || own()
                     .next()
@@ -56,8 +57,8 @@ pub(super) fn between(
     effects
 }
 
-/// Counts the mounts, probes and variables of a workload that name something absent.
-pub(super) fn dangling_references(object: &Value) -> usize {
+/// Returns the volumes, ports and variables that a workload names and lacks.
+pub(super) fn dangling_references(object: &Value) -> Vec<String> {
     let spec = object
         .pointer("/spec/jobTemplate/spec")
         .unwrap_or(&object["spec"]);
@@ -72,7 +73,7 @@ pub(super) fn dangling_references(object: &Value) -> usize {
     let containers = items(&pod["containers"])
         .iter()
         .chain(items(&pod["initContainers"]));
-    let count = |container: &Value| {
+    let absent = |container: &Value| {
         let lacks =
             |list: &str, name: &str| items(&container[list]).iter().all(|it| it["name"] != name);
         let mounts = items(&container["volumeMounts"])
@@ -88,11 +89,13 @@ pub(super) fn dangling_references(object: &Value) -> usize {
             .split("$(")
             .skip(1)
             .filter_map(|it| Some(it.split_once(')')?.0));
-        mounts.count()
-            + ports.filter(|it| lacks("ports", it)).count()
-            + variables.filter(|it| lacks("env", it)).count()
+        let absent = mounts
+            .filter_map(|it| it["name"].as_str())
+            .chain(ports.filter(|it| lacks("ports", it)))
+            .chain(variables.filter(|it| lacks("env", it)));
+        Vec::from_iter(absent.map(str::to_owned))
     };
-    containers.map(count).sum()
+    containers.flat_map(absent).collect()
 }
 
 fn loses(old: &Value, new: &Value) -> bool {

@@ -8,7 +8,7 @@ use super::effects::{self, Effects};
 use super::fidelity::edited_list;
 use super::goal::{Goal, actions, goals};
 use super::known::Known;
-use super::path::{Path, dotted, get, is_empty, set};
+use super::path::{Path, children, dotted, get, is_empty, set};
 use super::reason::Reason;
 use super::render::{Random, Render, at};
 use super::{FieldOutcome, Found, Request, Verdict};
@@ -83,6 +83,28 @@ pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found,
     found.side_effects.sort();
     found.side_effects.dedup();
     Ok(found)
+}
+
+/// Returns the texts whose keys call them secret.
+fn passwords(values: &Value) -> Vec<&str> {
+    let mut found = Vec::new();
+    for (key, value) in children(values) {
+        let is_secret = [
+            "password",
+            "passwd",
+            "pass",
+            "pw",
+            "token",
+            "apikey",
+            "secretkey",
+            "clientsecret",
+        ]
+        .iter()
+        .any(|it| key.to_lowercase().replace('_', "").ends_with(it));
+        found.extend(value.as_str().filter(|it| is_secret && it.len() > 5));
+        found.extend(passwords(value));
+    }
+    found
 }
 
 struct Search<'a> {
@@ -235,7 +257,7 @@ impl Search<'_> {
             &goal.target,
         ]
         .map(effects::dangling_references);
-        if new > old.max(live) {
+        if new.iter().any(|it| !old.contains(it) && !live.contains(it)) {
             return Some(Reason::Unsupported(
                 "without the rest of the edit, a volume, port or variable would be missing",
             ));
@@ -277,10 +299,26 @@ impl Search<'_> {
         let is_generated = is_empty(held)
             && rendered.as_str().is_some_and(|it| it.contains('\n'))
             && new == at(&goal.target, &goal.field);
+        let has = |value: &Value, text: &str| value.to_string().contains(text);
+        if passwords(&self.effective)
+            .into_iter()
+            .any(|it| has(rendered, it) && has(new, it) && !has(held, it))
+        {
+            return true;
+        }
+        let is_name = |action: &str| {
+            matches!(
+                action.trim_matches(['{', '-', ' ']),
+                ".Release.Name" | ".Release.Namespace"
+            )
+        };
         // An image has no password, and its tag often defaults to a template.
         new.is_string()
             && goal.field.key() != Some("image")
-            && (is_generated || actions(held).iter().any(|it| !kept.contains(it)))
+            && (is_generated
+                || actions(held)
+                    .iter()
+                    .any(|it| !kept.contains(it) && !is_name(it)))
     }
 
     /// Drops each key of ours, at or above a changed one, without which the release means the same.

@@ -13,7 +13,7 @@ use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode};
 use serde_json::{Value, json};
 
-use super::{BY_HAND, Group, Work, failed, refused};
+use super::{BY_HAND, Work, failed, refused};
 use crate::Planner;
 use crate::compare::distrust_lists;
 use crate::doubts::refusal;
@@ -144,7 +144,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                     if let Some(manifest) =
                         manifest.filter(|_| may_differ && may_be_edited(object, self.policy))
                     {
-                        self.report_undone(object, manifest, &fields, group);
+                        self.report_undone(object, manifest, &fields, work);
                     }
                     Some(fields)
                 }
@@ -190,8 +190,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
         object: &DesiredObject,
         deployed: &Manifest,
         edited: &[FieldPath],
-        group: &Group,
+        work: &mut Work<'_>,
     ) {
+        let group = work.group;
         let (owners, held) = (object.ownership().with_helm(), &deployed.value);
 
         let mut own = diff(&emptied(held), held, &[&owners]).fields;
@@ -228,6 +229,12 @@ impl<'a, 'p> Reducer<'a, 'p> {
             }
         };
         if let Some(report) = report {
+            work.report.notes.push(format!(
+                "{}: {}; {}",
+                object.id(),
+                report.message,
+                report.remedy
+            ));
             self.omit(object, report);
         }
     }

@@ -53,6 +53,7 @@ a template in a value is not replaced with its result:
       metadata: {name: login}
       data: {banner: {{ tpl .Values.banner . | quote }}}
     apps/values.yaml: |
-      banner: "{{ .Release.Name }}-a"
+      site: web
+      banner: "{{ .Values.site }}-a"
   edit: {login/data/banner: web-b}
   refused: [helm-unsupported-edit]
