@@ -74,6 +74,7 @@ pub(super) fn dangling_references(object: &Value) -> Vec<String> {
         .iter()
         .chain(items(&pod["initContainers"]));
     let absent = |container: &Value| {
+        let text = container.to_string();
         let lacks =
             |list: &str, name: &str| items(&container[list]).iter().all(|it| it["name"] != name);
         let mounts = items(&container["volumeMounts"])
@@ -84,7 +85,6 @@ pub(super) fn dangling_references(object: &Value) -> Vec<String> {
             .iter()
             .flat_map(|it| ["httpGet", "tcpSocket"].map(|key| it[key]["port"].as_str()))
             .flatten();
-        let text = container.to_string();
         let variables = text
             .split("$(")
             .skip(1)
