@@ -61,6 +61,8 @@ pub enum Tool {
     SourceController,
     /// Flux's controller for Kustomizations.
     KustomizeController,
+    /// Flux's controller for HelmReleases.
+    HelmController,
     /// Argo CD. The name that it is started under selects the component.
     ArgoCd,
     /// The oracle for how Kubernetes parses YAML.
@@ -79,7 +81,7 @@ pub enum Tool {
 
 impl Tool {
     /// Every tool, in an order that brings a control plane up first.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Etcd,
         Self::KubeApiserver,
         Self::Kubectl,
@@ -90,6 +92,7 @@ impl Tool {
         Self::Gitea,
         Self::SourceController,
         Self::KustomizeController,
+        Self::HelmController,
         Self::ArgoCd,
         Self::YamlOracle,
         Self::KustomizeOracle,
@@ -107,6 +110,7 @@ impl Tool {
                 | Self::Gitea
                 | Self::SourceController
                 | Self::KustomizeController
+                | Self::HelmController
                 | Self::ArgoCd
         )
     }
@@ -124,6 +128,7 @@ impl Tool {
             Self::Gitea => "gitea",
             Self::SourceController => "source-controller",
             Self::KustomizeController => "kustomize-controller",
+            Self::HelmController => "helm-controller",
             Self::ArgoCd => "argocd",
             Self::YamlOracle => "yaml-oracle",
             Self::KustomizeOracle => "kustomize-oracle",

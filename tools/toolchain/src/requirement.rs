@@ -71,6 +71,7 @@ impl Requirement {
             Tool::Actionlint => new([1, 7]..=[1, 7], &["--version"], "actionlint=1.7.12"),
             Tool::SourceController
             | Tool::KustomizeController
+            | Tool::HelmController
             | Tool::ArgoCd
             | Tool::YamlOracle
             | Tool::KustomizeOracle
