@@ -91,6 +91,8 @@ words! {
         NamespaceNotAuthorized = "NamespaceNotAuthorized",
         /// A part of the spec that only a reconcile can check is not valid.
         InvalidConfig = "InvalidConfig",
+        /// The target asks for Helm values, and the operator may not run Helm.
+        HelmNotEnabled = "HelmNotEnabled",
         /// A prerequisite is not met yet.
         Blocked = "Blocked",
         /// A bug in the operator interrupted the reconcile, which is retried.

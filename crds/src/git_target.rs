@@ -17,9 +17,11 @@ use crate::schema;
 use crate::words::words;
 
 mod exclude;
+mod helm;
 mod status;
 
 pub use exclude::Exclusion;
+pub use helm::{Helm, HelmValues, PlainRelease, SideEffects};
 pub use status::{
     ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
@@ -108,6 +110,9 @@ pub struct GitTargetSpec {
     /// What may be written in a kustomize folder beyond documents and entries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kustomize: Option<Kustomize>,
+    /// How edits of a Helm chart's output are written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helm: Option<Helm>,
     /// How to treat a ${VAR} token that the applier substitutes. Refuse stalls the target if a token is not in the
     /// live object. Keep leaves the token in place and writes the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -36,7 +36,7 @@ fn instance<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
 
 impl ApplierOwner {
     /// Reads the mark of a live object of this kind.
-    pub(crate) fn of(metadata: &Map<String, Value>, id: &ResourceId, kind: &str) -> Option<Self> {
+    pub fn of(metadata: &Map<String, Value>, id: &ResourceId, kind: &str) -> Option<Self> {
         let read = |map: &str, key: &str| metadata.get(map)?.get(key)?.as_str();
         let labelled = |group: &str| {
             let name = read("labels", &format!("{group}/name"))?;

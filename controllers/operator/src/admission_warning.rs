@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use attribution::admission::Write;
-use model::capture::{Bar, Origin};
+use model::capture::{Bar, HelmValues, Origin};
 use model::{
     ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject, Namespace, ServedType,
 };
@@ -75,7 +75,8 @@ fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
 /// A folder that is a plain mirror takes the objects of every applier.
 fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
     if object.applier().is_none() {
-        return mirror.config.capture.bars_document(object) != Some(Bar::Helm);
+        let capture = &mirror.config.capture;
+        return capture.bars_document(object) != Some(Bar::Helm) || capture.helm.as_ref().is_some_and(|it| names_release_of(it, object));
     }
     let lookup = mirror
         .appliers
@@ -83,4 +84,10 @@ fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
         .filter(|_| mirror.config.coordination.is_some());
     let role = lookup.and_then(|it| it.0.known_role(object.applier()?));
     role.is_none_or(|it| it == ApplierRole::Own)
+}
+
+fn names_release_of(helm: &HelmValues, object: &DesiredObject) -> bool {
+    let value = object.value();
+    let has = |key: &str, text: &str| value.get("metadata").is_some_and(|it| it["annotations"][key] == text);
+    helm.releases.iter().any(|it| has("meta.helm.sh/release-name", &it.name) && has("meta.helm.sh/release-namespace", &it.namespace))
 }

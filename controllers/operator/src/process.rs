@@ -115,6 +115,7 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
     });
     // Git jobs are already cancelled; one that hangs on the disk or DNS must not block the exit.
     runtime.shutdown_timeout(BLOCKING_JOBS_TIMEOUT);
+    supervisor::stop_helm();
     ended?;
     tracing::info!("stopped");
     Ok(())
@@ -145,6 +146,7 @@ async fn listen_for_signals(shutdown: CancellationToken) {
         }
     }
     tracing::error!("stopped without draining");
+    supervisor::stop_helm();
     std::process::exit(i32::from(FAILED));
 }
 

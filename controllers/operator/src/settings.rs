@@ -45,6 +45,8 @@ pub struct Settings {
     pub unused_redis: bool,
     /// The Git side.
     pub git: GitSettings,
+    /// How charts are rendered; `None` if they are not.
+    pub helm: Option<supervisor::HelmSettings>,
     /// The extension API.
     pub api: ApiSettings,
     /// Health and metrics.
@@ -196,6 +198,7 @@ impl Settings {
             resolver: None,
             unused_redis: !flags.redis.redis_addr.is_empty() && !uses_redis,
             git: git(&flags.git),
+            helm: flags.helm.helm_program.clone().map(|program| supervisor::HelmSettings { program, chart_sources: flags.helm.helm_chart_sources.0.clone() }),
             api: api(&flags.api, &identity)?,
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),
             commit_request_ttl: flags.saves.commit_request_ttl,

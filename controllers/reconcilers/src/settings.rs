@@ -23,6 +23,8 @@ pub struct Settings {
     pub allow_git_http: bool,
     /// Whether the push receiver listens.
     pub receiver_enabled: bool,
+    /// Whether charts may be rendered.
+    pub helm_enabled: bool,
     /// How long a finished CommitRequest is kept; zero keeps it for ever.
     pub commit_request_ttl: Duration,
     /// The ConfigMap of the operator's namespace with host keys for providers that bring none.

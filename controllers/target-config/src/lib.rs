@@ -1,12 +1,15 @@
 //! Converts the settings and grants of our kinds to those of the planner and of `policy`, for the operator and the commands.
 
 pub mod grants;
+mod helm;
 pub mod selectors;
 
 use crds::GitTarget;
 use crds::git_target::PruneMode;
 use manifests::Placement;
 use model::Sensitivity;
+
+pub use helm::helm;
 
 /// Returns the prune mode.
 pub fn prune(target: &GitTarget) -> manifests::PruneMode {
@@ -28,7 +31,7 @@ pub fn prune_limit(target: &GitTarget) -> Option<u32> {
 ///
 /// # Errors
 ///
-/// Returns a problem for each invalid entry of `spec.exclude`.
+/// Returns a problem for each invalid entry of `spec.exclude` and `spec.helm.releases`.
 pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
     let (mut exclude, mut problems) = (model::capture::Exclusions::default(), Vec::new());
     for (index, it) in target.spec.exclude.iter().flatten().enumerate() {
@@ -36,6 +39,7 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
             problems.push(format!("spec.exclude[{index}]: {problem}"));
         }
     }
+    let helm = helm::read(target, &mut problems);
     if !problems.is_empty() {
         return Err(problems);
     }
@@ -45,6 +49,7 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
         since: created.and_then(|it| u64::try_from(it.0.as_millisecond()).ok()),
         editors: target.spec.editors.clone().unwrap_or_default(),
         exclude,
+        helm,
     })
 }
 

@@ -74,6 +74,20 @@ spec:
   kustomize:
     patches: Author
     sharedFiles: Refuse
+  helm:
+    values: Edit
+    sideEffects: Refuse
+    secretRef:
+      group: ""
+      kind: Secret
+      name: charts
+    releases:
+      - name: web
+        namespace: shop
+        chart: web
+        repository: oci://registry.example.com/charts
+        version: 1.4.0
+        valuesFiles: [clusters/vineyard/web-values.yaml]
   substitutions: Keep
   appliedBy: Auto
   suspend: false

@@ -213,6 +213,20 @@ GitTarget:
   - {path: "spec.kustomize", type: "Object", list: field table}
   - {path: "spec.kustomize.patches", type: "string", enum: ["ReadOnly", "Edit", "Author"], default: "ReadOnly", list: field table}
   - {path: "spec.kustomize.sharedFiles", type: "string", enum: ["Refuse", "Edit"], default: "Refuse", list: field table}
+  - {path: "spec.helm", type: "Object", list: field table}
+  - {path: "spec.helm.values", type: "string", enum: ["Ignore", "Edit"], default: "Ignore", list: field table}
+  - {path: "spec.helm.sideEffects", type: "string", enum: ["Refuse", "Allow"], default: "Refuse", list: field table}
+  - {path: "spec.helm.secretRef", type: "Object", list: field table}
+  - {path: "spec.helm.secretRef.group", type: "string", enum: [""], default: "", list: field table}
+  - {path: "spec.helm.secretRef.kind", type: "string", enum: ["Secret"], default: "Secret", list: field table}
+  - {path: "spec.helm.secretRef.name", type: "string", required: true, list: field table}
+  - {path: "spec.helm.releases", type: "[]Object", list: field table}
+  - {path: "spec.helm.releases[].name", type: "string", required: true, list: field table}
+  - {path: "spec.helm.releases[].namespace", type: "string", required: true, list: field table}
+  - {path: "spec.helm.releases[].chart", type: "string", required: true, list: field table}
+  - {path: "spec.helm.releases[].repository", type: "string", list: field table}
+  - {path: "spec.helm.releases[].version", type: "string", list: field table}
+  - {path: "spec.helm.releases[].valuesFiles", type: "[]string", list: field table}
   - {path: "spec.appliedBy", type: "string", enum: ["Auto", "Flux", "ArgoCD", "None"], default: "Auto", list: field table}
   - {path: "spec.capture", type: "string", enum: ["Everything", "Edits"], default: "Everything", list: field table}
   - {path: "spec.editors", type: "[]string", list: field table}

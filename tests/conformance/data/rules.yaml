@@ -46,6 +46,10 @@ objects:
     placement:
       byType: {v1/configmaps: a.yaml}
     prune: {mode: Never}
+    helm:
+      values: Edit
+      secretRef: {name: charts}
+      releases: [{name: a, namespace: a, chart: a, repository: "oci://a", version: "1", valuesFiles: [a]}]
     applierClaimRef: {kind: FluxClaim, name: claim}
     onRefusal: Ignore
     encryption:
@@ -573,6 +577,7 @@ cases:
       - GitTarget spec.gitBranchRef.name
       - GitTarget spec.kubeProviderRef.name
       - GitTarget spec.encryption.secretRef.name
+      - GitTarget spec.helm.secretRef.name
       - WatchRule spec.gitTargetRef.name
       - ClusterWatchRule spec.gitTargetRef.name
       - GitReceiver spec.secretRef.name
@@ -596,6 +601,7 @@ cases:
       - GitTarget spec.gitBranchRef.name
       - GitTarget spec.kubeProviderRef.name
       - GitTarget spec.encryption.secretRef.name
+      - GitTarget spec.helm.secretRef.name
       - WatchRule spec.gitTargetRef.name
       - ClusterWatchRule spec.gitTargetRef.name
       - GitReceiver spec.secretRef.name
@@ -619,6 +625,7 @@ cases:
       - GitTarget spec.gitBranchRef.name
       - GitTarget spec.kubeProviderRef.name
       - GitTarget spec.encryption.secretRef.name
+      - GitTarget spec.helm.secretRef.name
       - WatchRule spec.gitTargetRef.name
       - ClusterWatchRule spec.gitTargetRef.name
       - GitReceiver spec.secretRef.name
@@ -671,6 +678,7 @@ cases:
       - GitProvider spec.commit.signing.secretRef.group
       - GitProvider spec.pullRequests.secretRef.group
       - GitTarget spec.encryption.secretRef.group
+      - GitTarget spec.helm.secretRef.group
     accepted: ""
     refused: apps
     says:
@@ -680,6 +688,7 @@ cases:
       - GitProvider spec.commit.signing.secretRef.kind
       - GitProvider spec.pullRequests.secretRef.kind
       - GitTarget spec.encryption.secretRef.kind
+      - GitTarget spec.helm.secretRef.kind
     accepted: Secret
     refused: ConfigMap
     says:
@@ -1810,3 +1819,104 @@ cases:
     refused: {apiURL: "https://me:token@git.example.org"}
     says:
       - "PLACE.apiURL: Invalid value: must not contain a user or password: use spec.pullRequests.secretRef"
+  - at:
+      - GitTarget spec.helm.values
+    accepted: Edit
+    refused: Always
+    says:
+      - "PLACE: Unsupported value: \"Always\": supported values: \"Ignore\", \"Edit\""
+  - at:
+      - GitTarget spec.helm.sideEffects
+    accepted: Allow
+    refused: Always
+    says:
+      - "PLACE: Unsupported value: \"Always\": supported values: \"Refuse\", \"Allow\""
+  - at:
+      - GitTarget spec.helm
+    accepted: {}
+    refused: {sideEffects: Allow}
+    says:
+      - "PLACE: Invalid value: sideEffects, secretRef and releases need values: Edit"
+  - at:
+      - GitTarget spec.helm.releases[0]
+    accepted: {name: a, namespace: a, chart: a}
+    refused: {name: a, namespace: a, chart: a, version: "1"}
+    says:
+      - "PLACE: Invalid value: set both repository and version, or neither for a chart in Git"
+  - at:
+      - GitTarget spec.helm.releases[0].name
+      - GitTarget spec.helm.releases[0].namespace
+      - GitTarget spec.helm.releases[0].chart
+    accepted: a
+    refused: ABSENT
+    says:
+      - "PLACE: Required value"
+  - at:
+      - GitTarget spec.helm.releases[0].chart
+      - GitTarget spec.helm.releases[0].version
+      - GitTarget spec.helm.releases[0].valuesFiles[0]
+    accepted: a
+    refused: ""
+    says:
+      - "PLACE: Invalid value: \"\": PLACE in body should be at least 1 chars long"
+  - at:
+      - GitTarget spec.helm.releases[0].name
+    accepted: {text: a, times: 53}
+    refused: {text: a, times: 54}
+    says:
+      - "PLACE: Too long: may not be more than 53 bytes"
+  - at:
+      - GitTarget spec.helm.releases[0].namespace
+    accepted: {text: a, times: 63}
+    refused: {text: a, times: 64}
+    says:
+      - "PLACE: Too long: may not be more than 63 bytes"
+  - at:
+      - GitTarget spec.helm.releases[0].chart
+      - GitTarget spec.helm.releases[0].valuesFiles[0]
+    accepted: {text: a, times: 4096}
+    refused: {text: a, times: 4097}
+    says:
+      - "PLACE: Too long: may not be more than 4096 bytes"
+  - at:
+      - GitTarget spec.helm.releases[0].version
+    accepted: {text: a, times: 128}
+    refused: {text: a, times: 129}
+    says:
+      - "PLACE: Too long: may not be more than 128 bytes"
+  - at:
+      - GitTarget spec.helm.releases[0].repository
+    accepted: {text: "oci://ab", times: 256}
+    refused: {text: "oci://ab", times: 257}
+    says:
+      - "PLACE: Too long: may not be more than 2048 bytes"
+  - at:
+      - GitTarget spec.helm.releases[0].name
+    accepted: "a.b"
+    refused: "a/b"
+    says:
+      - "PLACE: Invalid value: \"a/b\": PLACE in body should match '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'"
+  - at:
+      - GitTarget spec.helm.releases[0].namespace
+    accepted: "a-b"
+    refused: "a.b"
+    says:
+      - "PLACE: Invalid value: \"a.b\": PLACE in body should match '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'"
+  - at:
+      - GitTarget spec.helm.releases[0].repository
+    accepted: "https://a/b"
+    refused: "https://me@a"
+    says:
+      - "PLACE: Invalid value: \"https://me@a\": PLACE in body should match '^(https?|oci)://[^@?#\\s]+$'"
+  - at:
+      - GitTarget spec.helm.releases[0].valuesFiles
+    accepted: {list: a%, times: 32}
+    refused: {list: a%, times: 33}
+    says:
+      - "PLACE: Too many: 33: must have at most 32 items"
+  - at:
+      - GitTarget spec.helm.releases
+    accepted: {repeat: {name: a, namespace: a, chart: a}, times: 256}
+    refused: {repeat: {name: a, namespace: a, chart: a}, times: 257}
+    says:
+      - "PLACE: Too many: 257: must have at most 256 items"

@@ -86,6 +86,7 @@ impl Capture {
             false => self.writer(&Author::Operator, creation.manager.as_deref()),
         };
         match origin {
+            _ if self.helm.is_some() && creation.is_helms => Some(Bar::Helm),
             Origin::Applier => None,
             _ if self.edits_only && creation.is_helms => Some(Bar::Helm),
             Origin::Controller => Some(Bar::Controller),

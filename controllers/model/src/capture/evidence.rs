@@ -2,7 +2,7 @@
 
 use super::Capture;
 use super::controllers::{is_controller, is_listed, matches_any};
-use crate::fields::{APPLIERS, FieldPath, Ownership};
+use crate::fields::{APPLIERS, FieldPath, HELM, Ownership};
 use crate::{Actor, Author, DesiredObject, Refusal, RefusalCode, RefusalScope, ResourceId};
 
 /// Field managers of the tools that people edit with. Browsers are recorded as `Mozilla`.
@@ -30,10 +30,19 @@ pub enum Origin {
 }
 
 impl Capture {
+    /// Reads the field managers of a live object.
+    pub fn ownership(&self, live: &crate::LiveObject) -> Ownership {
+        let ownership = Ownership::of(&live.value);
+        match self.helm {
+            Some(_) => ownership.with_helm(),
+            None => ownership,
+        }
+    }
+
     /// Returns who made a write. One with neither an author nor a field manager counts as an editor's.
     pub fn writer(&self, author: &Author, manager: Option<&str>) -> Origin {
         let user = username(author);
-        if manager.is_some_and(|it| APPLIERS.contains(&it)) {
+        if manager.is_some_and(|it| APPLIERS.contains(&it) || (self.helm.is_some() && HELM.contains(&it))) {
             Origin::Applier
         } else if self.is_editor(author) || manager.is_some_and(|it| self.lists(it)) {
             Origin::Editor

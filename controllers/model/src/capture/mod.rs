@@ -5,6 +5,7 @@ mod creation;
 mod event;
 mod evidence;
 mod exclude;
+mod helm;
 mod kept;
 #[cfg(test)]
 mod tests;
@@ -18,9 +19,10 @@ pub(crate) use creation::Creation;
 pub(crate) use event::Write;
 pub use evidence::{Origin, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
+pub use helm::{HelmValues, NamedChart, NamedRelease};
 pub(crate) use kept::Kept;
 
-/// The settings `capture`, `editors` and `exclude` of a target.
+/// The settings `capture`, `editors`, `exclude` and `helm` of a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capture {
     /// Whether `spec.capture` is `Edits`.
@@ -30,6 +32,9 @@ pub struct Capture {
     /// Patterns of usernames and field managers.
     pub editors: Vec<String>,
     pub exclude: Exclusions,
+    /// Set if edits of chart output become values. The `helm` program is then an applier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helm: Option<HelmValues>,
 }
 
 /// Matches a pattern in which `*` stands for any text.

@@ -15,6 +15,8 @@ pub(crate) const APPLIERS: [&str; 4] = [
     "argocd-controller",
     "argocd-application-controller",
 ];
+/// The field managers of the `helm` program.
+pub(crate) const HELM: [&str; 2] = ["helm", "helm.exe"];
 /// The manager of `kubectl apply`. Argo CD 3.1 and 3.2 use it too, before a server-side apply of an object that has it.
 const CLIENT_SIDE_APPLY: &str = "kubectl-client-side-apply";
 
@@ -66,7 +68,7 @@ impl Ownership {
     #[must_use]
     pub fn with_helm(mut self) -> Self {
         for manager in &mut self.0 {
-            manager.is_applier |= matches!(manager.name.as_str(), "helm" | "helm.exe");
+            manager.is_applier |= HELM.contains(&manager.name.as_str());
         }
         self
     }

@@ -31,6 +31,7 @@ pub(super) fn problems(
         audit_needs_a_certificate(flags, given),
         route_binding_needs_tls(flags),
         timeouts_are_ordered(flags),
+        chart_sources_need_helm(flags),
     ]
     .into_iter()
     .flatten()
@@ -60,6 +61,13 @@ fn identity(environment: &Environment) -> Option<JointProblem> {
         namespace,
         "the namespace that the operator runs in",
     )
+}
+
+fn chart_sources_need_helm(flags: &Flags) -> Option<JointProblem> {
+    if flags.helm.helm_program.is_some() || flags.helm.helm_chart_sources.0.is_empty() {
+        return None;
+    }
+    problem(&["--helm-chart-sources", "--helm-program"], None, "an empty list, unless --helm-program is set")
 }
 
 fn pod_ip(environment: &Environment) -> Option<JointProblem> {

@@ -7,6 +7,7 @@ pub mod api;
 pub mod attribution;
 mod check;
 pub mod git;
+pub mod helm;
 pub mod ingress;
 pub mod leader_election;
 pub mod logging;
@@ -92,6 +93,9 @@ pub struct Flags {
     /// The Git side.
     #[command(flatten)]
     pub git: git::GitFlags,
+    /// Rendering charts.
+    #[command(flatten)]
+    pub helm: helm::HelmFlags,
     /// The extension API.
     #[command(flatten)]
     pub api: api::ApiFlags,

@@ -71,6 +71,7 @@ impl Control {
         let excluded = vec![views::GROUP.to_owned()];
         let supervisor_settings = supervisor::Settings {
             data_dir,
+            helm: settings.helm.clone(),
             branch: branch_settings(&settings.git, clock.now().wall),
             source: source::Settings::documented(settings.source.sensitivity.clone(), excluded),
             clock: Arc::clone(&clock),
@@ -216,6 +217,7 @@ fn reconciler_settings(settings: &Settings, write_fence: WriteFence) -> reconcil
         sensitivity: settings.source.sensitivity.clone(),
         allow_git_http: settings.git.allow_http_credentials,
         receiver_enabled: settings.servers.receiver != Listen::Off,
+        helm_enabled: settings.helm.is_some(),
         commit_request_ttl: settings.commit_request_ttl,
         default_known_hosts: settings.git.default_known_hosts.clone(),
         allow_missing_known_hosts: settings.git.allow_missing_known_hosts,

@@ -29,6 +29,8 @@ pub enum TargetProblem {
     },
     /// Invalid templates, windows or placement, with one message each.
     InvalidConfig(Vec<String>),
+    /// It asks for Helm values, and the operator may not run Helm.
+    HelmNotEnabled,
 }
 
 impl TargetProblem {
@@ -41,6 +43,7 @@ impl TargetProblem {
             Self::AuditRouteConflict { .. } => "AuditRouteConflict",
             Self::PathConflict { .. } => "TargetConflict",
             Self::InvalidConfig(_) => "InvalidConfig",
+            Self::HelmNotEnabled => "HelmNotEnabled",
         }
     }
 
@@ -73,6 +76,9 @@ impl TargetProblem {
                 )
             }
             Self::InvalidConfig(problems) => joined(problems),
+            Self::HelmNotEnabled => "spec.helm.values is Edit, but the operator may not render charts, so nothing is written; \
+                 ask an administrator to set the chart value helmValues.enabled (--helm-program), or remove spec.helm"
+                .to_owned(),
         }
     }
 }

@@ -90,6 +90,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
         config,
         encryption: observed.encryption.order.clone(),
         appliers: observed.lookup.clone(),
+        chart_login: observed.helm.clone()?,
         rules,
         generation: 0,
     })

@@ -7,6 +7,7 @@ mod decide;
 pub(crate) mod deletions;
 mod encryption;
 mod gates;
+mod helm;
 mod in_sync;
 mod layout;
 mod observe;
@@ -83,7 +84,8 @@ impl Kind for GitTargets {
             (Err(failure), None) => return Err(failure),
         };
         self.remind(place, &encryption, memory);
-        let observed = observe::observe(&self.0, place, object, encryption, memory);
+        let helm = helm::access(&self.0, place, &object, memory.order.as_ref()).await?;
+        let observed = observe::observe(&self.0, place, object, encryption, helm, memory);
         let decision = decide::decide(&observed, &self.0.settings);
         if let (None, decide::Mirror::Start(_)) = (&memory.order, &decision.mirror)
             && let Some(restore) = unwritten::restore_first(&observed)

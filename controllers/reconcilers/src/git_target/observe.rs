@@ -1,4 +1,4 @@
-//! Reads the GitTarget, its references, competing targets, rules and actor views. Its Secret is read beforehand.
+//! Reads the GitTarget, its references, competing targets, rules and actor views. Its Secrets are read beforehand.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use status_store::{BranchView, SourceView};
 use supervisor::MirrorOrder;
 
 use super::encryption::Prepared;
+use super::helm::HelmAccess;
 use super::{Memory, admission, sharing};
 use crate::applier_claim::{Claim, claim_of};
 use crate::context::{Context, Stores, fresh_request, git_branch_of, kube_provider_of};
@@ -43,6 +44,7 @@ pub(super) struct Observed {
     pub(super) findings: Findings,
     /// The resolved encryption state.
     pub(super) encryption: Prepared,
+    pub(super) helm: HelmAccess,
     /// The types that hold secrets.
     pub(super) sensitivity: Sensitivity,
     /// What the branch writer last published; `None` while none runs.
@@ -76,6 +78,7 @@ pub(super) fn observe(
     place: &NamespacedName,
     object: Arc<GitTarget>,
     encryption: Prepared,
+    helm: HelmAccess,
     memory: &Memory,
 ) -> Observed {
     let stores = &context.stores;
@@ -115,6 +118,7 @@ pub(super) fn observe(
             .and_then(|key| Claim::find(stores, &key)),
         remote_branch: admission::remote_branch(stores, &subject),
         encryption,
+        helm,
         sensitivity: context.settings.sensitivity.clone(),
         branch_view: branch.map(|entry| entry.view.now()),
         source_view: source.map(|entry| entry.view.now()),
@@ -176,6 +180,7 @@ fn observer_subject(observed: &Observed) -> Option<Subject> {
             .map(Claim::applier)
             .filter(|_| !ignores_appliers),
         ignores_appliers,
+        edits_helm_values: target_config::helm(&target.object).is_some(),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Finds the target's own Git credential and keys, which a `*` rule leaves out. Pure.
+//! Finds the target's own credentials and keys, which a `*` rule leaves out. Pure.
 
 use model::{ResourceId, TypeId};
 use source::RuleDeclaration;
@@ -32,13 +32,14 @@ fn used(observed: &Observed) -> Vec<ResourceId> {
             &it.secret_ref.as_ref()?.name,
         )
     });
+    let charts = target_config::helm(&observed.subject.object).and_then(|it| secret(observed.key.namespace.as_str(), &it.secret_ref.as_ref()?.name));
     let Some(provider) = &observed.git_provider else {
         // The watches keep running while the GitProvider is missing for a moment.
         let before = observed
             .order
             .iter()
             .flat_map(|it| it.config.capture.exclude.objects());
-        return before.cloned().chain(keys).collect();
+        return before.cloned().chain(keys).chain(charts).collect();
     };
     let (spec, namespace) = (&provider.spec, provider.metadata.namespace.as_deref());
     let references = [
@@ -54,6 +55,7 @@ fn used(observed: &Observed) -> Vec<ResourceId> {
         .into_iter()
         .filter_map(|it| secret(namespace?, &it?.name))
         .chain(keys)
+        .chain(charts)
         .collect()
 }
 

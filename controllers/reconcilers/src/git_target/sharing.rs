@@ -38,12 +38,13 @@ pub(super) fn is_ignored(target: &GitTarget) -> bool {
     target.spec.applied_by == Some(AppliedBy::None)
 }
 
-fn captures_edits(target: &GitTarget) -> bool {
-    target.spec.capture == Some(crd::Capture::Edits)
+/// Returns whether the spec says that people own the folder, whether or not it has an applier.
+fn is_declared_owned(target: &GitTarget) -> bool {
+    target.spec.capture == Some(crd::Capture::Edits) || target_config::helm(target).is_some()
 }
 
 pub(super) fn is_owned_by_people(observed: &Observed) -> bool {
-    kind(observed).is_some() || captures_edits(&observed.subject.object)
+    kind(observed).is_some() || is_declared_owned(&observed.subject.object)
 }
 
 /// Returns the status, unless it is about another branch or the target has stopped sharing.
@@ -63,7 +64,7 @@ fn recorded_status(observed: &Observed) -> Option<&GitTargetStatus> {
         .status
         .as_ref()
         .filter(is_current)
-        .filter(|_| !is_ignored(target) || captures_edits(target))
+        .filter(|_| !is_ignored(target) || is_declared_owned(target))
 }
 
 /// Returns the tool that the status names.
@@ -214,7 +215,7 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
     let applied_by = match kind(observed) {
         Some(ApplierKind::Flux) => DetectedApplier::Flux,
         Some(ApplierKind::ArgoCd) => DetectedApplier::ArgoCd,
-        None if captures_edits(&observed.subject.object) => DetectedApplier::None,
+        None if is_declared_owned(&observed.subject.object) => DetectedApplier::None,
         None => return (DetectedApplier::None, None),
     };
     let before = recorded_status(observed).and_then(|status| status.sharing.clone());
@@ -366,7 +367,7 @@ fn problem(observed: &Observed) -> Option<(Reason, String)> {
     if let Some((_, found)) = appliers().find(|(_, found)| found.state == ApplierState::Unreadable)
     {
         let effect = match kind(observed) {
-            None if !captures_edits(&observed.subject.object) => {
+            None if !is_declared_owned(&observed.subject.object) => {
                 "every write is mirrored, including the applier's; set spec.appliedBy to Flux or ArgoCD if it applies \
                  this folder, otherwise to None"
             }

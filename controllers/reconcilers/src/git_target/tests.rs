@@ -170,6 +170,7 @@ fn new() -> Observed {
         now: NOW,
         subject,
         checkpoint_error: None,
+        helm: Ok(None),
         lookup: None,
         findings: applier::observer::Findings::default(),
     }

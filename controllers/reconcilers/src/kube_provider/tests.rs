@@ -21,6 +21,7 @@ fn settings(consent: &str) -> Settings {
         sensitivity: model::Sensitivity::default(),
         allow_git_http: false,
         receiver_enabled: false,
+        helm_enabled: false,
         commit_request_ttl: Duration::ZERO,
         default_known_hosts: None,
         allow_missing_known_hosts: false,

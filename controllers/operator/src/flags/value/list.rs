@@ -36,6 +36,19 @@ pub fn kube_provider_list(text: &str) -> Result<KubeProviderList, Disallowed> {
     }
 }
 
+/// The URL prefixes from which charts may be downloaded.
+#[derive(Debug, Clone)]
+pub struct ChartSourceList(pub Vec<supervisor::ChartPrefix>);
+
+/// Reads URL prefixes.
+///
+/// # Errors
+/// Returns what is wrong with the first invalid one.
+pub fn chart_source_list(text: &str) -> Result<ChartSourceList, Disallowed> {
+    let prefixes: Result<_, String> = entries(text).map(str::parse).collect();
+    prefixes.map(ChartSourceList).map_err(|problem| Disallowed::but(format!("URL prefixes separated by commas, each {problem}")))
+}
+
 /// Reads `resource` (core group) and `group/resource` entries.
 ///
 /// # Errors
