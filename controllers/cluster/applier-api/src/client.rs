@@ -31,7 +31,22 @@ pub(crate) const GIT_REPOSITORY: Resource = Resource {
     api_version: "source.toolkit.fluxcd.io/v1",
     plural: "gitrepositories",
 };
-pub(crate) const HELM_RELEASE: Resource = Resource {
+pub const HELM_CHART: Resource = Resource {
+    kind: "HelmChart",
+    api_version: "source.toolkit.fluxcd.io/v1",
+    plural: "helmcharts",
+};
+pub const HELM_REPOSITORY: Resource = Resource {
+    kind: "HelmRepository",
+    api_version: "source.toolkit.fluxcd.io/v1",
+    plural: "helmrepositories",
+};
+pub const OCI_REPOSITORY: Resource = Resource {
+    kind: "OCIRepository",
+    api_version: "source.toolkit.fluxcd.io/v1",
+    plural: "ocirepositories",
+};
+pub const HELM_RELEASE: Resource = Resource {
     kind: "HelmRelease",
     api_version: "helm.toolkit.fluxcd.io/v2",
     plural: "helmreleases",
@@ -41,7 +56,7 @@ pub(crate) const CONFIG_MAP: Resource = Resource {
     api_version: "v1",
     plural: "configmaps",
 };
-pub(crate) const SECRET: Resource = Resource {
+pub const SECRET: Resource = Resource {
     kind: "Secret",
     api_version: "v1",
     plural: "secrets",
@@ -223,6 +238,21 @@ impl Api {
             .send(&subject, Request::new(path).list(&params))
             .await?;
         Ok(items(&page["items"]).cloned().collect())
+    }
+
+    /// Lists the metadata of the Secrets of a Helm release.
+    pub async fn release_secrets(&self, namespace: &str, name: &str) -> Result<Vec<Value>, ApiError> {
+        let secrets = Reference { resource: SECRET, namespace: namespace.to_owned(), name: format!("sh.helm.release.v1.{name}") };
+        let params = ListParams::default().labels(&format!("owner=helm,name={name}"));
+        let page = self.send(&secrets, secrets.request()?.list_metadata(&params)).await?;
+        Ok(items(&page["items"]).map(|it| it["metadata"].clone()).collect())
+    }
+
+    /// Returns the version of the API server.
+    pub async fn version(&self) -> Result<String, ApiError> {
+        let request = http::Request::get("/version").body(Vec::new()).map_err(kube::core::request::Error::BuildRequest);
+        let answer = self.send(&"the cluster's version", request).await?;
+        Ok(text(&answer["gitVersion"]).unwrap_or_default().to_owned())
     }
 
     /// Lists a type in all namespaces, page by page, and keeps what `select` returns.

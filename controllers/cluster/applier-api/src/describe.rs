@@ -75,11 +75,15 @@ pub fn flux_build(kustomization: &Value, source: Option<Source>, repository: &Va
     }
 }
 
+pub(crate) fn argocd_branch(revision: &Value) -> &str {
+    let revision = text(revision).unwrap_or("HEAD");
+    revision.strip_prefix("refs/heads/").unwrap_or(revision)
+}
+
 pub fn argocd_builds(application: &Value) -> Vec<Build> {
     let spec = &application["spec"];
     let build = |source: &Value, url: &Value, revision: &Value, index| {
-        let revision = text(revision).unwrap_or("HEAD");
-        let branch = revision.strip_prefix("refs/heads/").unwrap_or(revision);
+        let branch = argocd_branch(revision);
         let path = AppliedPath {
             path: text(&source["path"]).unwrap_or_default().to_owned(),
             is_recursive: source["directory"]["recurse"] == true,

@@ -12,6 +12,7 @@ pub mod flux;
 pub mod hold;
 pub mod inputs;
 pub mod inspection;
+pub mod installer;
 pub mod locate;
 mod once;
 pub mod operation;

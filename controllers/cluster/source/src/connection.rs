@@ -64,6 +64,10 @@ impl Connection {
         Self(client, Location::OwnCluster, Authors::default())
     }
 
+    pub fn client(&self) -> Client {
+        self.0.clone()
+    }
+
     /// Returns whether this is the cluster that the operator runs in, reached with its own identity.
     pub fn is_own_cluster(&self) -> bool {
         self.1 == Location::OwnCluster

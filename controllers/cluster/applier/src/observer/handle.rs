@@ -34,6 +34,8 @@ pub struct Subject {
     pub claimed: Option<Applier>,
     /// Whether `spec.appliedBy` is `None`. No mark is looked up then.
     pub ignores_appliers: bool,
+    /// Whether `spec.helm.values` is `Edit`.
+    pub edits_helm_values: bool,
 }
 
 /// The clusters to read from. A client is `None` while its KubeProvider is not usable.
@@ -53,6 +55,8 @@ pub(super) struct State {
     pub(super) others: BTreeMap<ApplierOwner, Instant>,
     /// The same for each that once did.
     pub(super) former: BTreeMap<ApplierOwner, Instant>,
+    /// The role of each of the others: `Own` if it installs a chart whose values may be in the folder.
+    pub(super) releases: BTreeMap<ApplierOwner, ApplierRole>,
     pub(super) clients: Clients,
     /// Whether the target's settings were sent to the supervisor and the status, and how they share the folder.
     pub(super) is_confirmed: bool,
@@ -60,6 +64,7 @@ pub(super) struct State {
     /// Whether the recorded appliers wait for their first read, which shows their builds.
     pub(super) is_starting: bool,
     pub(super) ignores_appliers: bool,
+    pub(super) edits_helm_values: bool,
 }
 
 /// The other end of an observer, which ends when this is dropped.
@@ -79,8 +84,9 @@ impl State {
     fn role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
         match owner {
             _ if self.ignores_appliers => Some(ApplierRole::Own),
-            ApplierOwner::HelmRelease { .. } => Some(ApplierRole::Other),
+            ApplierOwner::HelmRelease { .. } if !self.edits_helm_values => Some(ApplierRole::Other),
             ApplierOwner::Manager { .. } => Some(ApplierRole::Own),
+            _ if self.others.contains_key(owner) && self.edits_helm_values => self.releases.get(owner).copied(),
             _ if self.others.contains_key(owner) => Some(ApplierRole::Other),
             _ => self.findings.appliers.get(owner).map(super::Found::role),
         }

@@ -6,6 +6,7 @@
 mod findings;
 mod handle;
 mod read;
+mod releases;
 mod report;
 mod secrets;
 
@@ -69,6 +70,7 @@ impl Observer {
         let state = watch::Sender::new(State {
             is_starting: !recorded.appliers.is_empty(),
             ignores_appliers: subject.ignores_appliers,
+            edits_helm_values: subject.edits_helm_values,
             findings: recorded,
             ..State::default()
         });
@@ -220,6 +222,9 @@ impl Observer {
         }
         for owner in self.asked.clone() {
             if self.state.borrow().needs_read(&owner, Instant::now()) {
+                if self.subject.edits_helm_values {
+                    self.look_up_release(&owner).await?;
+                }
                 self.look_up(&owner).await?;
             }
             self.asked.remove(&owner);
@@ -228,11 +233,10 @@ impl Observer {
     }
 
     async fn look_up(&mut self, owner: &ApplierOwner) -> Result<(), Unread> {
-        let Some(claimed) = self.subject.claimed.clone() else {
-            return self.refresh(owner).await.map(drop);
-        };
-        if claimed.owns(owner) {
-            self.refresh_claimed().await?;
+        match &self.subject.claimed {
+            None if owner.kind().is_some() => return self.refresh(owner).await.map(drop),
+            Some(claimed) if claimed.owns(owner) => drop(self.refresh_claimed().await?),
+            _ => {}
         }
         self.state.send_modify(|state| {
             if !state.findings.appliers.contains_key(owner) {
@@ -346,6 +350,7 @@ impl Observer {
             state
                 .others
                 .retain(|_, read_at| read_at.elapsed() < GONE_FOR);
+            state.releases.retain(|it, _| state.others.contains_key(it));
             let has_other = state.findings.detected().is_some();
             let expired = self
                 .gone

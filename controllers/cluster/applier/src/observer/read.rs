@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use applier_api::client::{Api, ApiError, Reference};
 use applier_api::describe::{self, Build};
+use applier_api::installer::values_sources;
 use applier_api::locate::{candidates, source_of_kustomization};
 use applier_api::source::Source;
 use manifests::kustomize::AppliedPath;
@@ -91,14 +92,20 @@ impl Observer {
             },
             ApplierKind::ArgoCd => describe::argocd_builds(&object),
         };
-        let (state, build) = self
-            .compare(&owner, builds, describe::lacks_revision(&object))
-            .await?;
+        let lacks_revision = describe::lacks_revision(&object);
+        let (mut state, build) = self.compare(&owner, builds, lacks_revision).await?;
+        let mut index = build.as_ref().and_then(|it| it.index);
+        if self.subject.edits_helm_values && build.is_none() {
+            for (at, source) in values_sources(&object, &self.subject.folder) {
+                if self.is_own_source(&owner, &source, lacks_revision).await? {
+                    self.neighbours.remove(&owner);
+                    (state, index) = (ApplierState::Applying, at);
+                }
+            }
+        }
         let mut reading = match applier.kind {
             ApplierKind::Flux => describe::flux_reading(&object),
-            ApplierKind::ArgoCd => {
-                describe::argocd_reading(&object, build.as_ref().and_then(|it| it.index))
-            }
+            ApplierKind::ArgoCd => describe::argocd_reading(&object, index),
         };
         reading.may_drop_fields |= build
             .as_ref()
@@ -134,11 +141,8 @@ impl Observer {
         let mut has_same_source = false;
         self.neighbours.remove(owner);
         for build in builds {
-            let (repository, branch) = (&self.subject.repository, &self.subject.branch);
             if let Some(source) = &build.source
-                && Source::new(&source.url, branch.as_str()).is(repository, branch)
-                && (self.is_own_branch(&source.branch).await?
-                    || (!lacks_revision && self.is_pinned(owner, source).await?))
+                && self.is_own_source(owner, source, lacks_revision).await?
             {
                 has_same_source = true;
                 if self.reads_folder(&build.path).await? {
@@ -154,6 +158,12 @@ impl Observer {
             true => (ApplierState::OtherSource, None),
             false => (ApplierState::Elsewhere, None),
         })
+    }
+
+    async fn is_own_source(&mut self, owner: &ApplierOwner, source: &Source, lacks_revision: bool) -> Result<bool, Unread> {
+        let (repository, branch) = (&self.subject.repository, &self.subject.branch);
+        Ok(Source::new(&source.url, branch.as_str()).is(repository, branch)
+            && (self.is_own_branch(&source.branch).await? || (!lacks_revision && self.is_pinned(owner, source).await?)))
     }
 
     /// Returns whether a source is a tag or a commit. Argo CD spells a tag like a branch.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use model::fields::Ownership;
 use model::sanitize::{identity, left_out_by_wildcard};
 use model::{
     ApplierOwner, Capture, DesiredObject, LeftOut, LiveObject, ResourceId, ServedType, Uid,
@@ -68,7 +67,7 @@ pub(super) fn classify(
             resource_version,
         },
         Ok(object) if is_shared => {
-            Classified::Wanted(Arc::new(object.with_ownership(&Ownership::of(&live.value))))
+            Classified::Wanted(Arc::new(object.with_ownership(&capture.ownership(&live))))
         }
         Ok(object) => Classified::Wanted(Arc::new(object)),
         Err(reason) => Classified::LeftOut {
