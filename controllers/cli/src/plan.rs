@@ -36,7 +36,7 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         ..Planner::new(&mut folder, disk.tree())
     };
     let encryption = question.encryption.as_ref();
-    let planning::Plan { outcome, helm, .. } = match arguments.helm.is_on() {
+    let planning::Plan { outcome, helm, .. } = match policy.edits_helm_values {
         true => plan_with_helm(planner, &question, arguments)?,
         false => plan_live_objects(planner, &question.intents, policy, encryption)?,
     };
@@ -46,6 +46,11 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         stale.clone_from(found.map_err(unread)?);
     }
     let mut report = report(policy, &question.types, disk.tree(), &outcome)?;
+    if arguments.helm.is_on() && report.folder.accepted {
+        let settings = arguments.helm.settings(&arguments.repository, &policy.capture)?;
+        let unused = settings.unused_charts(&folder, disk.tree(), question.intents);
+        report.diagnostics.extend(unused.map_err(unread)?);
+    }
     add_releases(&mut report, helm);
     report.refusals.extend(question.refused);
     report.left_out.splice(..0, question.left_out);
@@ -80,9 +85,9 @@ fn plan_with_helm<'p>(
     let HelmSettings {
         planner: settings,
         mut runner,
-    } = arguments.helm.settings(&arguments.repository)?;
-    runner.kube_version.clone_from(&arguments.kube_version);
-    runner.api_versions.clone_from(&arguments.api_versions);
+    } = arguments.helm.settings(&arguments.repository, &question.policy.capture)?;
+    runner.capabilities.kube_version.clone_from(&arguments.kube_version);
+    runner.capabilities.api_versions.clone_from(&arguments.api_versions);
     interrupt::install()?;
     let progress = Progress::start("reading the folder".to_owned());
     let planner = Planner {

@@ -101,7 +101,7 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
                                 .ownership()
                                 .managers(&FieldPath::default())
                                 .is_empty()
-                                && arguments.helm.is_on()
+                                && question.policy.edits_helm_values
                             {
                                 true => as_edit_of_applied(before, &object),
                                 false => as_edit(before, &object),
@@ -371,7 +371,7 @@ fn policy(arguments: &Plan, target: Option<&GitTarget>, types: &Types) -> Result
     });
     if let Some(target) = target {
         apply_target(&mut policy, target, types)?;
-        if policy.capture.edits_only {
+        if policy.capture.edits_only || policy.capture.helm.is_some() {
             policy.sharing.get_or_insert_with(|| model::Sharing {
                 has_no_applier: true,
                 ..model::Sharing::default()
@@ -399,6 +399,7 @@ pub(super) fn apply_target(
     policy.capture = target_config::capture(target)
         .map_err(Problem::Input)?
         .into();
+    policy.edits_helm_values |= policy.capture.helm.is_some();
     policy.prune = target_config::prune(target);
     policy.kustomize = target_config::kustomize(target);
     policy.serialize_namespace = target.spec.serialize_namespace;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use helm::ChartSource;
 use helm::carrier::{self, PlainRelease};
-use model::{FolderPath, RepoPath};
+use model::{Capture, FolderPath, RepoPath};
 
 /// The flags that turn edits of a chart's output into values.
 #[derive(Debug, Clone, Args)]
@@ -28,7 +28,6 @@ pub(crate) struct HelmFlags {
 }
 
 /// The settings of the planner and of the program.
-#[derive(Default)]
 pub(crate) struct HelmSettings {
     pub(crate) planner: carrier::Settings,
     pub(crate) runner: helm_runner::Settings,
@@ -53,13 +52,11 @@ impl HelmFlags {
             || !self.helm_values.is_empty()
     }
 
-    /// Checks the named files. `root` is that of the repository.
-    pub(crate) fn settings(&self, root: &Path) -> Result<HelmSettings, String> {
+    /// Checks the named files. `root` is that of the repository. The flags replace the same settings of a target.
+    pub(crate) fn settings(&self, root: &Path, capture: &Capture) -> Result<HelmSettings, String> {
         let root = root.canonicalize().unwrap_or_else(|_| root.to_owned());
-        let HelmSettings {
-            mut planner,
-            mut runner,
-        } = HelmSettings::default();
+        let mut planner = capture.helm.as_ref().map(carrier::Settings::from).unwrap_or_default();
+        let mut runner = helm_runner::Settings::default();
         for (release, path) in &self.helm_chart {
             let chart = Path::new(path)
                 .canonicalize()
@@ -99,7 +96,7 @@ impl HelmFlags {
                 .helm_values
                 .iter()
                 .filter(|it| it.0 == key || it.0 == name);
-            planner.releases.push(PlainRelease {
+            let release = PlainRelease {
                 namespace: namespace.map(str::to_owned),
                 name: name.to_owned(),
                 chart: chart.map_or_else(
@@ -109,12 +106,29 @@ impl HelmFlags {
                 values_files: files
                     .map(|it| values_file(&root, &it.1))
                     .collect::<Result<_, _>>()?,
-            });
+            };
+            add(&mut planner.releases, release, runner.charts.contains_key(key) || runner.charts.contains_key(name));
         }
-        planner.allows_side_effects = self.helm_side_effects;
+        planner.allows_side_effects |= self.helm_side_effects;
         runner.program.clone_from(&self.helm_program);
         runner.working_copy = Some(root);
         Ok(HelmSettings { planner, runner })
+    }
+}
+
+/// Adds a release of the flags, or gives their chart and files to the target's release of that name.
+fn add(releases: &mut Vec<PlainRelease>, flagged: PlainRelease, has_chart: bool) {
+    let is_same = |it: &PlainRelease| it.name == flagged.name && (flagged.namespace.is_none() || flagged.namespace == it.namespace);
+    if !releases.iter().any(is_same) {
+        return releases.push(flagged);
+    }
+    for known in releases.iter_mut().filter(|it| is_same(it)) {
+        if has_chart {
+            known.chart = flagged.chart.clone();
+        }
+        if !flagged.values_files.is_empty() {
+            known.values_files.clone_from(&flagged.values_files);
+        }
     }
 }
 
@@ -149,11 +163,11 @@ mod tests {
             helm_side_effects: false,
             helm_program: None,
         };
-        assert!(flags.settings(root.path()).is_err());
+        assert!(flags.settings(root.path(), &Capture::default()).is_err());
         for name in ["a.yaml", "b.yaml"] {
             std::fs::write(root.path().join(name), "").unwrap();
         }
-        let releases = flags.settings(root.path()).unwrap().planner.releases;
+        let releases = flags.settings(root.path(), &Capture::default()).unwrap().planner.releases;
         assert_eq!(releases.len(), 1);
         assert_eq!(releases[0].chart, ChartSource::Git(FolderPath::root()));
         assert!(

@@ -1,6 +1,6 @@
 //! `init`: prints the objects that mirror a cluster into a folder of a checkout.
 //!
-//! `remote` and `folder` read the checkout, `mirror` and `rules` build the objects, and `setup` reads the cluster to
+//! `remote` and `folder` read the checkout, `releases` its Helm releases, `mirror` and `rules` build the objects, and `setup` reads the cluster to
 //! list the remaining steps in a `script`.
 
 mod collisions;
@@ -8,6 +8,7 @@ mod credential;
 mod folder;
 mod grants;
 mod mirror;
+mod releases;
 mod remote;
 mod rules;
 mod script;
@@ -135,7 +136,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         provider_namespace,
         recipients,
     };
-    let target = folder::target(disk.tree(), options, &mut script)?;
+    let releases = releases::Releases::read(&cluster, &url)?;
+    let target = folder::target(disk.tree(), options, &releases, &mut script)?;
     let mut mirror = Mirror {
         name,
         prefix: repository_name(&url),

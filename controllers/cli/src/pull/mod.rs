@@ -216,7 +216,7 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         question::apply_target(&mut policy, target, &types)?;
     }
     policy.is_working_copy = true;
-    policy.edits_helm_values = flags.helm.is_on();
+    policy.edits_helm_values |= flags.helm.is_on();
     // `--new` imports objects of any age.
     Arc::make_mut(&mut policy.capture).since = None;
 
@@ -254,9 +254,9 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         progress: &progress,
         releases: None,
     };
-    let releases = flags
-        .helm
-        .is_on()
+    let releases = run
+        .policy
+        .edits_helm_values
         .then(|| Releases::read(&run, &progress))
         .transpose()?;
     let run = Run {

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use sops::sops_config::{bootstrapped_for, config_paths};
 use sops::{Recipient, SopsConfig};
 
+use super::releases::Releases;
 use super::rules::{Watched, secrets};
 use super::script::Script;
 use crate::disk::unread;
@@ -51,6 +52,7 @@ pub(super) struct Target {
 pub(super) fn target(
     tree: FileTree<'_>,
     options: Options,
+    deployed: &Releases<'_>,
     script: &mut Script,
 ) -> Result<Target, Problem> {
     let mut joining = Joining {
@@ -58,11 +60,13 @@ pub(super) fn target(
         namespace: None,
     };
     let mut folder = Folder::read(tree, options.path, &joining).map_err(unread)?;
-    let has_documents =
+    let releases = deployed.of(&folder, tree)?;
+    let has_documents = !releases.is_empty() ||
         folder.facts().documents > 0 || folder.renders().any(|(_, it)| !it.objects.is_empty());
     folder.set_usage(Usage {
         is_owned: has_documents,
         skips_other_files: has_documents,
+        accepts_charts: !releases.is_empty(),
         ..Usage::default()
     });
     folder.update(tree, &joining).map_err(unread)?;
@@ -70,10 +74,12 @@ pub(super) fn target(
         .into_iter()
         .filter_map(|it| it.0)
         .collect();
-    let namespace = match (&options.namespace, named.first()) {
+    let mut all = named.clone();
+    all.extend(releases.iter().filter_map(|it| Namespace::new(&it.name.namespace).ok()));
+    let namespace = match (&options.namespace, all.first()) {
         (Some(given), _) => given.clone(),
         (None, None) => options.context_namespace,
-        (None, Some(only)) if named.len() == 1 => only.clone(),
+        (None, Some(only)) if all.len() == 1 => only.clone(),
         // A grant to one of them would let its tenant read the others.
         (None, Some(_)) => options.provider_namespace,
     };
@@ -82,6 +88,10 @@ pub(super) fn target(
     if has_documents {
         spec["capture"] = "Edits".into();
         script.note("Only edits are committed. `kubectl reverser pull --new` imports existing objects that have no document.");
+    }
+    if !releases.is_empty() {
+        spec["helm"] = json!({"values": "Edit"});
+        script.note("Edits of the folder's Helm releases become values. That needs the operator's chart value helmValues.enabled; without it, remove `helm` from the GitTarget.");
     }
     if folder.omits_namespace() {
         script.note(&format!(
@@ -95,6 +105,7 @@ pub(super) fn target(
     }
     let mut watched = watched(
         &folder,
+        deployed.collections(&releases, &joining.catalog, &namespace, script)?,
         &joining.catalog,
         &namespace,
         options.namespace.is_some(),
@@ -165,22 +176,25 @@ fn collections(folder: &Folder) -> Result<BTreeSet<(Option<Namespace>, TypeId)>,
         .collect())
 }
 
+pub(super) fn default_types() -> impl Iterator<Item = TypeId> {
+    DEFAULT_TYPES.into_iter().map(|(group, resource)| TypeId::new(group, resource))
+}
+
 fn watched(
     folder: &Folder,
+    released: BTreeSet<(Option<Namespace>, TypeId)>,
     catalog: &TypeCatalog,
     own: &Namespace,
     only_own: bool,
     script: &mut Script,
 ) -> Result<Watched, Problem> {
-    let collections = collections(folder)?;
+    let mut collections = collections(folder)?;
+    collections.extend(released);
     if collections.is_empty() && folder.facts().documents == 0 {
         script.note(
             "The folder has no documents, so the WatchRule has the usual types of an application.",
         );
-        let types = DEFAULT_TYPES.into_iter();
-        return Ok(types
-            .map(|(group, resource)| (own.clone(), TypeId::new(group, resource)))
-            .collect());
+        return Ok(default_types().map(|it| (own.clone(), it)).collect());
     }
     let (mut watched, mut left_out) = (Watched::new(), BTreeSet::new());
     for (namespace, type_id) in collections {

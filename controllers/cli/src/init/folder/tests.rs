@@ -37,7 +37,7 @@ fn derive(files: &[(&str, &str)], namespace: Option<&str>) -> Result<(Target, St
         recipients: BTreeSet::new(),
     };
     let (disk, mut script) = (Disk::read(root.path()).unwrap(), Script::new([]));
-    Ok((target(disk.tree(), options, &mut script)?, script.text()))
+    Ok((target(disk.tree(), options, &Releases::default(), &mut script)?, script.text()))
 }
 
 fn summary(target: &Target) -> String {
@@ -134,4 +134,14 @@ fn a_folder_that_cannot_have_a_target_is_an_error() {
 fn other_yaml_beside_documents_is_skipped() {
     let (target, _) = derive(&[CONFIG, ("apps/values.yaml", "replicas: 2\n")], None).unwrap();
     assert_eq!(target.spec["capture"], "Edits");
+}
+
+#[test]
+fn a_release_turns_helm_values_on_and_adds_its_namespace() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\nspec: {targetNamespace: web}\n";
+    let (target, notes) = derive(&[CONFIG, ("apps/web.yaml", release)], None).unwrap();
+    assert_eq!(target.spec["helm"]["values"], "Edit");
+    assert!(summary(&target).starts_with("operator: shop/configmaps web/configmaps"));
+    assert!(notes.contains("helmValues.enabled"));
+    assert!(derive(&[CONFIG], None).unwrap().0.spec["helm"].is_null());
 }

@@ -1,0 +1,108 @@
+//! Finds the Helm releases of a folder, and the kinds that the cluster says they have. Renders nothing.
+
+use std::collections::BTreeSet;
+
+use applier_api::installer::{applications, sources};
+use applier_api::source::Source;
+use helm::carrier::{Release, Settings};
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::ListParams;
+use manifests::folder::{Folder, TypeCatalog};
+use model::{ApplierOwner, FileTree, Namespace, RepositoryUrl, TypeId};
+use serde_json::Value;
+
+use super::folder::default_types;
+use super::rules::secrets;
+use super::script::Script;
+use super::setup::{Lookup, lookup};
+use crate::Problem;
+use crate::cluster::Cluster;
+use crate::disk::unread;
+
+/// Knows what is deployed. The default knows nothing.
+#[derive(Default)]
+pub(super) struct Releases<'a> {
+    cluster: Option<&'a Cluster>,
+    applications: Vec<Value>,
+    settings: Settings,
+}
+
+/// The API group, kind and namespace of an object. The namespace may be empty.
+type Kind = [String; 3];
+
+impl<'a> Releases<'a> {
+    pub(super) fn read(cluster: &'a Cluster, url: &RepositoryUrl) -> Result<Self, Problem> {
+        let api = applier_api::client::Api(Some(cluster.client.clone()));
+        let applications = cluster.block_on(applications(&api)).map_err(anyhow::Error::msg)?;
+        let is_ours = |source: &Value| {
+            let source = Source::new(&text(&source["repoURL"]), "");
+            RepositoryUrl::new(&source.url).is_ok_and(|it| it.id() == url.id())
+        };
+        let ours = applications.iter().filter(|it| sources(it).iter().any(|it| is_ours(it.1)));
+        let settings = Settings { cluster_objects: ours.cloned().collect(), ..Settings::default() };
+        Ok(Self { cluster: Some(cluster), applications, settings })
+    }
+
+    pub(super) fn of(&self, folder: &Folder, tree: FileTree<'_>) -> Result<Vec<Release>, Problem> {
+        Ok(helm::carrier::releases(folder, tree, &self.settings).map_err(unread)?)
+    }
+
+    /// Returns the namespaces and types of the releases' objects, except Secrets, whose edits never become values.
+    pub(super) fn collections(&self, releases: &[Release], catalog: &TypeCatalog, own: &Namespace, script: &mut Script) -> Result<BTreeSet<(Option<Namespace>, TypeId)>, Problem> {
+        let (mut found, mut unknown) = (BTreeSet::new(), Vec::new());
+        for release in releases {
+            let home = Namespace::new(&release.name.namespace).unwrap_or_else(|_| own.clone());
+            let kinds = match &release.storage_namespace {
+                Some(at) => self.stored(Namespace::new(at).as_ref().unwrap_or(own), &release.name.name)?,
+                None => self.synced(release),
+            };
+            if kinds.is_empty() {
+                unknown.push(release.name.name.as_str());
+                found.extend(default_types().map(|it| (Some(home.clone()), it)));
+            }
+            found.extend(kinds.iter().filter_map(|[group, kind, namespace]| {
+                let known = catalog.find(group, kind).filter(|it| it.type_id != secrets())?;
+                let namespace = Namespace::new(namespace).unwrap_or_else(|_| home.clone());
+                Some((known.namespaced.then_some(namespace), known.type_id.clone()))
+            }));
+        }
+        if !unknown.is_empty() {
+            script.note(&format!("The objects of these releases are unknown, so the WatchRule has the usual types for them: {}.", unknown.join(", ")));
+        }
+        Ok(found)
+    }
+
+    fn stored(&self, namespace: &Namespace, name: &str) -> Result<Vec<Kind>, Problem> {
+        // A name with a `${…}` token is no label value.
+        let Some(cluster) = self.cluster.filter(|_| !name.contains('$')) else {
+            return Ok(Vec::new());
+        };
+        let api = kube::Api::<Secret>::namespaced(cluster.client.clone(), namespace.as_str());
+        let deployed = ListParams::default().labels(&format!("owner=helm,status=deployed,name={name}"));
+        let Lookup::Found(list) = lookup("the Secrets of a release", cluster.block_on(api.list(&deployed)))? else {
+            return Ok(Vec::new());
+        };
+        let manifests = list.iter().filter_map(|it| {
+            let stored = helm_runner::decode_release(&serde_json::json!(it.data))?;
+            helm::search::manifests(&stored.manifest).ok()
+        });
+        let kind = |it: &Value| {
+            let version = text(&it["apiVersion"]);
+            [version.split_once('/').unwrap_or_default().0.to_owned(), text(&it["kind"]), text(&it["metadata"]["namespace"])]
+        };
+        Ok(manifests.flatten().map(|it| kind(&it.value)).collect())
+    }
+
+    fn synced(&self, release: &Release) -> Vec<Kind> {
+        let Some(ApplierOwner::ArgoCd { instance }) = &release.owner else {
+            return Vec::new();
+        };
+        let named = self.applications.iter().filter(|it| it["metadata"]["name"] == **instance);
+        let resources = named.filter_map(|it| it["status"]["resources"].as_array()).flatten();
+        resources.filter(|it| it["hook"] != true).map(|it| ["group", "kind", "namespace"].map(|key| text(&it[key]))).collect()
+    }
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
