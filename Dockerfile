@@ -1,5 +1,14 @@
+# The version is that of tools/toolchain/src/helm.rs. Go checks the sources against its checksum database.
+FROM docker.io/library/golang:1.26-bookworm AS build-helm
+RUN CGO_ENABLED=0 go install -trimpath -ldflags='-s -w' helm.sh/helm/v4/cmd/helm@v4.2.0
+
+# The release workflow exports this stage.
+FROM scratch AS helm
+COPY --from=build-helm /go/bin/helm /helm
+
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
+COPY --from=helm /helm /helm
 COPY . .
 # `cli` builds in half the time, and the operator then uses about a quarter more CPU.
 ARG PROFILE=release
@@ -9,7 +18,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     case "$PROFILE" in release | cli) ;; *) echo "PROFILE must be release or cli" >&2; exit 1 ;; esac \
     && cargo clean --locked --profile "$PROFILE" --workspace \
     && cargo build --locked --profile "$PROFILE" --package gitops-reverser \
-    && image/rootfs.sh "target/$PROFILE/gitops-reverser" /rootfs
+    && image/rootfs.sh "target/$PROFILE/gitops-reverser" /helm /rootfs
 
 # `cargo xtask image` runs this stage alone, with a directory in place of the stage above.
 FROM scratch

@@ -1,11 +1,17 @@
 #!/bin/sh
-# Assembles the image's file system: the binary, the shared libraries that it loads, the CA roots and one user.
+# Assembles the image's file system: the binary, the shared libraries that it loads, Helm, the CA roots and one user.
 # The Dockerfile and `cargo xtask image` both run this, so they make the same image.
 set -eu
 binary=$1
-root=$2
+helm=$2
+root=$3
 
 install -D -m 0755 "$binary" "$root/gitops-reverser"
+if ldd "$helm" >/dev/null 2>&1; then
+    echo "$helm loads shared libraries; the image needs a static Helm" >&2
+    exit 1
+fi
+install -D -m 0755 "$helm" "$root/helm"
 for library in $(ldd "$binary" | grep -o '/[^ ]*'); do
     install -D -m 0755 "$library" "$root$library"
 done

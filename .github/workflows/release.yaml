@@ -79,7 +79,8 @@ jobs:
           name: dist-${{ matrix.platform }}
       - run: tar -xzf gitops-reverser-*.tar.gz gitops-reverser
       - run: cargo build --locked --package xtask
-      - run: sudo target/debug/xtask image --binary gitops-reverser --output ${{ matrix.platform }}.oci.tar
+      - run: docker build --target helm --output target/helm .
+      - run: sudo target/debug/xtask image --binary gitops-reverser --helm target/helm/helm --output ${{ matrix.platform }}.oci.tar
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           if-no-files-found: error

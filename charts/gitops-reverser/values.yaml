@@ -298,6 +298,14 @@ applierAccess:
   # -- Let ArgoCDClaims turn off automated sync and sync Applications in this cluster.
   argocd: false
 
+helmValues:
+  # -- Let GitTargets with spec.helm render charts in the operator's Pod. Their templates run without a sandbox.
+  enabled: false
+  # -- URL prefixes from which charts may be downloaded. Charts in Git and Flux's artifacts need none.
+  chartSources: []
+  # -- Flux's namespace, if it has NetworkPolicies. It gets one more, which admits the operator to source-controller.
+  fluxNamespace: ""
+
 podDisruptionBudget:
   # -- With one replica this allows a drain; it bounds how many Pods go at once when there are more.
   enabled: true

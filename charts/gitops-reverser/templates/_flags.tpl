@@ -26,6 +26,10 @@
 {{- with $manager.recordSteps }}
 - --record-steps={{ . }}
 {{- end }}
+{{- if (.Values.helmValues).enabled }}
+- --helm-program=/helm
+- --helm-chart-sources={{ join "," .Values.helmValues.chartSources }}
+{{- end }}
 - --api-bind-address={{ .Values.servers.api.bindAddress }}
 - --api-tls-mode={{ ternary "self" "secret" (eq .Values.tls.mode "self") }}
 {{- if or .Values.tls.secretName (ne .Values.tls.mode "self") }}

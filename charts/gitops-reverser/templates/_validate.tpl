@@ -8,6 +8,11 @@
 {{- if and (not .Values.rbac.create) (or .Values.applierAccess.flux .Values.applierAccess.argocd) }}
 {{- fail "applierAccess only adds RBAC rules and needs rbac.create=true" }}
 {{- end }}
+{{- with .Values.helmValues }}
+{{- if and (not .enabled) (or .chartSources .fluxNamespace) }}
+{{- fail "helmValues.chartSources and helmValues.fluxNamespace need helmValues.enabled=true" }}
+{{- end }}
+{{- end }}
 {{- if and (eq .Values.rbac.watchTypes.mode "selected") (not .Values.rbac.watchTypes.selected) }}
 {{- fail "rbac.watchTypes.mode=selected needs at least one entry in rbac.watchTypes.selected" }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- /* An upgrade with --reuse-values does not get the defaults of new values. */}}
 {{- $read := ne (toString .Values.rbac.readAppliers) "false" }}
-{{- if and .Values.rbac.create (or $read .Values.applierAccess.flux .Values.applierAccess.argocd) }}
+{{- $helm := (.Values.helmValues).enabled }}
+{{- if and .Values.rbac.create (or $read $helm .Values.applierAccess.flux .Values.applierAccess.argocd) }}
 {{- $name := printf "%s-appliers" (include "gitops-reverser.fullname" .) }}
 # Access to the Flux Kustomizations and Argo CD Applications of this cluster.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -19,6 +20,18 @@ rules:
     resources: [gitrepositories]
     verbs: [get]
   # A tracking annotation has the name of its Application, but not always the namespace.
+  - apiGroups: [argoproj.io]
+    resources: [applications]
+    verbs: [get, list]
+  {{- end }}
+  {{- if $helm }}
+  # Find the chart of an edited release.
+  - apiGroups: [helm.toolkit.fluxcd.io]
+    resources: [helmreleases]
+    verbs: [get]
+  - apiGroups: [source.toolkit.fluxcd.io]
+    resources: [helmcharts, helmrepositories, ocirepositories]
+    verbs: [get]
   - apiGroups: [argoproj.io]
     resources: [applications]
     verbs: [get, list]

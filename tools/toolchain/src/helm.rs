@@ -11,12 +11,15 @@ use crate::{Tool, Tools, cache_folder, conda, machine};
 pub fn program() -> Result<PathBuf> {
     match env::var_os("HELM_MAJOR").unwrap_or_default().to_str() {
         Some("" | "3") => Ok(Tools::ensure(&[Tool::Helm])?.path(Tool::Helm)?.to_owned()),
-        Some("4") => {
-            let prefix = cache_folder()?.join("helm-4");
-            let packages = ["kubernetes-helm=4.2.0"];
-            conda::install(machine::find("micromamba").as_deref(), &prefix, &packages)?;
-            Ok(prefix.join("bin/helm"))
-        }
+        Some("4") => version_4(),
         _ => bail!("HELM_MAJOR must be 3 or 4"),
     }
+}
+
+/// Returns a static Helm of the Dockerfile's version, and installs it if necessary.
+pub fn version_4() -> Result<PathBuf> {
+    let prefix = cache_folder()?.join("helm-4");
+    let packages = ["kubernetes-helm=4.2.0"];
+    conda::install(machine::find("micromamba").as_deref(), &prefix, &packages)?;
+    Ok(prefix.join("bin/helm"))
 }

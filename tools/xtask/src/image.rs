@@ -1,6 +1,6 @@
 //! `cargo xtask image`: the container image as an OCI archive, without a daemon or a base image.
 //!
-//! The binary is built on this machine instead of in the Dockerfile's first stage; the final stage is the
+//! The binary is built on this machine instead of in the Dockerfile's build stage; the final stage is the
 //! Dockerfile's own, run by buildah.
 
 use std::fs;
@@ -28,6 +28,9 @@ pub(crate) struct Arguments {
     /// Package this binary instead of making a release build.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// Package this static Helm 4 instead of installing one with micromamba.
+    #[arg(long, value_name = "FILE")]
+    helm: Option<PathBuf>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
@@ -36,11 +39,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
         "the image is made of this machine's libraries, so it needs Linux: use `docker build`"
     );
     let buildah = machine::install("buildah", "buildah")?;
+    let helm = arguments.helm.clone().map_or_else(toolchain::helm::version_4, Ok)?;
     let binary = build::binary_or_release(arguments.binary.as_deref())?;
     let default = build::target_directory()?.join("gitops-reverser.oci.tar");
     let output = arguments.output.as_ref().unwrap_or(&default);
     build::with_scratch("image", |scratch| {
-        package(&buildah, &binary, &arguments.tag, output, scratch)
+        package(&buildah, [&binary, &helm], &arguments.tag, output, scratch)
     })?;
     println!("{} holds {}", output.display(), arguments.tag);
     Ok(ExitCode::SUCCESS)
@@ -53,16 +57,17 @@ pub(crate) fn build_for_tests() -> Result<()> {
         tag: CHART_IMAGE.to_owned(),
         output: Some(binary.with_extension("oci.tar")),
         binary: Some(binary),
+        helm: None,
     };
     run(&arguments).map(drop)
 }
 
-fn package(buildah: &Path, binary: &Path, tag: &str, output: &Path, scratch: &Path) -> Result<()> {
+fn package(buildah: &Path, programs: [&Path; 2], tag: &str, output: &Path, scratch: &Path) -> Result<()> {
     let context = scratch.join("build");
     let assemble = root().join("image/rootfs.sh");
     succeeds(
         Command::new(assemble)
-            .arg(binary)
+            .args(programs)
             .arg(context.join("rootfs")),
     )?;
     let dockerfile = fs::read_to_string(root().join("Dockerfile"))?;
