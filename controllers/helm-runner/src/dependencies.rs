@@ -10,7 +10,7 @@ use crate::files::{ChartFiles, Location, check_limits, text};
 use crate::{unavailable, unreadable};
 
 /// Returns the archive for a repository, name and version.
-type Pull<'a> = dyn Fn(&str, &str, Option<&str>) -> Result<Vec<u8>, Failure> + 'a;
+pub(crate) type Pull<'a> = dyn Fn(&str, &str, Option<&str>) -> Result<Vec<u8>, Failure> + 'a;
 
 /// Reads a chart with all its dependencies.
 pub(crate) fn complete(
@@ -76,7 +76,7 @@ fn wanted(chart: &ChartFiles) -> BTreeSet<(String, Option<String>, Option<String
             .position(|lock| lock["name"] == declared["name"]);
         let locked = lock.and_then(|index| text(&locks.remove(index)["version"]));
         let version = match text(&declared["version"]) {
-            Some(exact) if is_exact(&exact) => Some(exact),
+            Some(exact) if is_pinned(&exact) => Some(exact),
             range => locked.or(range),
         };
         Some((
@@ -91,12 +91,19 @@ fn wanted(chart: &ChartFiles) -> BTreeSet<(String, Option<String>, Option<String
         .collect()
 }
 
-fn is_exact(version: &str) -> bool {
-    let numbers = version
+/// Whether a version names one chart. That chart will read the values, even if another is deployed.
+pub fn is_pinned(version: &str) -> bool {
+    let core = version
         .trim_start_matches('v')
-        .splitn(4, ['.', '-', '+'])
-        .take(3);
-    numbers.filter(|it| it.parse::<u64>().is_ok()).count() == 3 && !version.contains(' ')
+        .split(['-', '+'])
+        .next()
+        .unwrap_or_default();
+    version.starts_with("sha256:")
+        || (!version.contains(' ')
+            && core
+                .split('.')
+                .map(|it| it.parse::<u64>().is_ok())
+                .eq([true; 3]))
 }
 
 #[cfg(test)]
@@ -127,6 +134,20 @@ mod tests {
         Ok(added
             .map(|(_, bytes)| String::from_utf8_lossy(bytes))
             .collect())
+    }
+
+    #[test]
+    fn only_a_range_yields_to_the_deployed_version() {
+        assert!(
+            ["1.2.3", "v1.2.3-rc.1", "sha256:ab"]
+                .into_iter()
+                .all(is_pinned)
+        );
+        assert!(
+            !["1.2", "1.2.x", "*", ">=1.2.3", "1.2.3 - 2.0.0"]
+                .into_iter()
+                .any(is_pinned)
+        );
     }
 
     #[test]

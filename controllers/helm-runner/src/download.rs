@@ -13,10 +13,10 @@ use crate::scratch::Scratch;
 use crate::{unavailable, unreadable};
 
 /// A chart in a chart repository or an OCI registry. It is displayed without credentials.
-pub(crate) struct Remote<'a> {
-    pub(crate) repository: &'a str,
-    pub(crate) name: &'a str,
-    pub(crate) version: Option<&'a str>,
+pub struct Remote<'a> {
+    pub repository: &'a str,
+    pub name: &'a str,
+    pub version: Option<&'a str>,
 }
 
 impl Remote<'_> {

@@ -2,13 +2,15 @@
 #![allow(clippy::disallowed_methods, reason = "only Helm can render a chart")]
 
 use std::io::{self, Read, Write};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use helm::Failure;
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::render_failed;
 
@@ -16,6 +18,12 @@ pub(crate) const RENDER: Limits = Limits {
     seconds: 30,
     output_mib: 32,
     memory_mib: 1024,
+};
+/// For the templates of tenants.
+pub(crate) const CONFINED: Limits = Limits {
+    seconds: 10,
+    output_mib: 32,
+    memory_mib: 256,
 };
 /// The index of a large repository takes much memory.
 pub(crate) const DOWNLOAD: Limits = Limits {
@@ -26,6 +34,9 @@ pub(crate) const DOWNLOAD: Limits = Limits {
 const INSTALL: &str = "install Helm 3.16 or newer, or name it with --helm-program";
 const CHECK: &str = "check the chart and its values with `helm template`";
 
+/// The running process groups. A wrapper script may have Helm as its child.
+static GROUPS: Mutex<Vec<Pid>> = Mutex::new(Vec::new());
+
 pub(crate) struct Limits {
     seconds: u64,
     output_mib: u64,
@@ -35,26 +46,43 @@ pub(crate) struct Limits {
 /// The program, whose version is checked at its first use.
 pub(crate) struct Helm {
     program: PathBuf,
-    checked: OnceLock<Result<(), Failure>>,
+    pub(crate) is_confined: bool,
+    checked: OnceLock<()>,
 }
 
 impl Helm {
-    pub(crate) fn new(program: Option<PathBuf>) -> Self {
+    pub(crate) fn new(program: Option<PathBuf>, is_confined: bool) -> Self {
         Self {
             program: program.unwrap_or_else(|| "helm".into()),
+            is_confined,
             checked: OnceLock::new(),
         }
     }
 
     pub(crate) fn command(&self) -> Result<Command, Failure> {
-        self.checked.get_or_init(|| self.check()).clone()?;
-        Ok(Command::new(&self.program))
+        if self.checked.get().is_none() {
+            self.check()?;
+            self.checked.get_or_init(|| ());
+        }
+        Ok(self.unchecked())
+    }
+
+    pub(crate) fn limits(&self) -> &'static Limits {
+        if self.is_confined { &CONFINED } else { &RENDER }
+    }
+
+    fn unchecked(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        if self.is_confined {
+            command.env_clear().envs(std::env::var_os("PATH").map(|it| ("PATH", it)));
+        }
+        command
     }
 
     fn check(&self) -> Result<(), Failure> {
-        let mut command = Command::new(&self.program);
+        let mut command = self.unchecked();
         command.args(["version", "--short"]);
-        let problem = match run(command, String::new(), &RENDER).map(|it| version(&it)) {
+        let problem = match run(command, String::new(), self.limits()).map(|it| version(&it)) {
             Ok(Some(found)) if found >= (3, 16) => return Ok(()),
             Ok(Some((major, minor))) => format!("has the version {major}.{minor}"),
             Err(failure) if failure.output.is_none() => return Err(failure),
@@ -70,23 +98,54 @@ impl Helm {
 /// Returns the standard output. A failure has an `output` only if the program ended by itself.
 pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Result<String, Failure> {
     command
+        .process_group(0)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
+    let mut running = groups();
     let mut child = command.spawn().map_err(|error| {
         render_failed(
             format!("cannot run {}: {error}", command.get_program().display()),
             INSTALL,
         )
     })?;
+    let group = Pid::from_child(&child);
+    running.push(group);
+    drop(running);
+    #[cfg(target_os = "linux")]
+    limit_processor_time(group, limits);
     if let Some(mut pipe) = child.stdin.take() {
         // If Helm stops reading, its exit status says why.
         thread::spawn(move || pipe.write_all(input.as_bytes()));
     }
-    supervise(&mut child, limits).unwrap_or_else(|error| {
+    let result = supervise(&mut child, limits).unwrap_or_else(|error| {
+        let _ended = kill_process_group(group, Signal::KILL);
         drop(child.kill().and_then(|()| child.wait()));
         Err(render_failed(format!("Helm was stopped: {error}"), CHECK))
-    })
+    });
+    groups().retain(|it| *it != group);
+    result
+}
+
+/// Kills every Helm. From now on `run` blocks, so that nobody takes the kill for a fault of the chart.
+pub(crate) fn kill_all() {
+    let running = groups();
+    for group in running.iter() {
+        let _ended = kill_process_group(*group, Signal::KILL);
+    }
+    std::mem::forget(running);
+}
+
+fn groups() -> MutexGuard<'static, Vec<Pid>> {
+    GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Ends an endless template even if we are killed. Go's collector uses several cores.
+#[cfg(target_os = "linux")]
+fn limit_processor_time(process: Pid, limits: &Limits) {
+    use rustix::process::{Resource, Rlimit, prlimit};
+    let seconds = Some(4 * limits.seconds + 1);
+    let _ended = prlimit(Some(process), Resource::Cpu, Rlimit { current: seconds, maximum: seconds });
 }
 
 fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Failure>> {

@@ -9,24 +9,40 @@ use tempfile::TempDir;
 
 static DIRECTORIES: Mutex<Vec<TempDir>> = Mutex::new(Vec::new());
 
-/// Removes the temporary directories of all runners, for a process that exits without dropping them.
+/// Kills Helm and removes all temporary directories. Call it once, just before the process exits.
 pub fn clean_up() {
+    crate::process::kill_all();
     directories().clear();
+}
+
+/// Removes what a killed process with our id has left. In a container, every start has the same id.
+pub(crate) fn remove_leftovers() {
+    let own = directories();
+    for entry in fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten() {
+        if entry.file_name().to_string_lossy().starts_with(&prefix()) && own.iter().all(|it| it.path() != entry.path()) {
+            drop(fs::remove_dir_all(entry.path()));
+        }
+    }
+}
+
+fn prefix() -> String {
+    format!("reverser-helm-{}-", std::process::id())
 }
 
 pub(crate) struct Scratch(PathBuf);
 
 impl Scratch {
     pub(crate) fn new() -> Result<Self, Failure> {
+        let mut all = directories();
         let mut builder = tempfile::Builder::new();
         #[cfg(unix)]
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
         let directory = builder
-            .prefix("reverser-helm-")
+            .prefix(&prefix())
             .tempdir()
             .map_err(failure)?;
         let path = directory.path().to_owned();
-        directories().push(directory);
+        all.push(directory);
         Ok(Self(path))
     }
 

@@ -4,9 +4,11 @@ use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use flate2::read::GzDecoder;
+use helm::carrier::Release;
 use serde_json::Value;
 
-use crate::files::MAX_BYTES;
+/// A Secret holds one compressed MiB.
+const MAX_BYTES: u64 = 32 << 20;
 
 /// One revision. Not `Debug`, because its manifest and values may hold passwords.
 pub struct StoredRelease {
@@ -19,8 +21,22 @@ pub struct StoredRelease {
     pub values: Value,
 }
 
-/// Decodes the content of the Secret's key `release`: JSON, compressed and then encoded in base64.
-pub fn decode_release(data: &[u8]) -> Option<StoredRelease> {
+impl StoredRelease {
+    /// Returns the chart's version as its repository has it. Flux appends the digest of an artifact.
+    pub fn version_of(&self, release: &Release) -> &str {
+        let parts = self.chart_version.split_once('+').filter(|_| release.owner.is_some());
+        parts.map_or(&self.chart_version, |it| it.0)
+    }
+}
+
+/// Returns the revision of a release that a Secret of this name holds.
+pub fn revision_of(release: &str, secret: &str) -> Option<u64> {
+    secret.strip_prefix(&format!("sh.helm.release.v1.{release}.v"))?.parse().ok()
+}
+
+/// Decodes a Secret's `data`, whose key `release` is JSON, compressed and then encoded in base64 twice.
+pub fn decode_release(data: &Value) -> Option<StoredRelease> {
+    let data = BASE64_STANDARD.decode(data["release"].as_str()?).ok()?;
     let compressed = BASE64_STANDARD.decode(data).ok()?;
     let mut json = Vec::new();
     GzDecoder::new(&compressed[..])

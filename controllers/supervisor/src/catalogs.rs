@@ -24,6 +24,7 @@ pub(crate) struct CatalogsByTarget {
     read: Arc<ArcSwap<BTreeMap<TargetKey, Known>>>,
     /// The targets that have left, and when.
     left: Arc<ArcSwap<BTreeMap<TargetKey, (Instant, source::ReadSecrets)>>>,
+    pub(crate) helm: Option<Arc<helm_service::Service>>,
 }
 
 /// The cluster that a target is mirrored from.
@@ -33,6 +34,16 @@ pub(crate) struct Cluster {
     pub(crate) settings: Arc<source::Settings>,
     pub(crate) is_shared: bool,
     pub(crate) appliers: Option<source::ApplierLookup>,
+    /// Set if the target edits Helm values.
+    pub(crate) charts: Option<ChartAccess>,
+}
+
+/// What a target may read for its releases.
+#[derive(Clone, Default)]
+pub(crate) struct ChartAccess {
+    pub(crate) grant: source::SourceScope,
+    pub(crate) login: Option<crate::ChartLogin>,
+    pub(crate) repository: Option<model::RepositoryId>,
 }
 
 /// The catalog derived from one view.
@@ -110,6 +121,22 @@ impl Catalogs for CatalogsByTarget {
     fn defaults(&self, target: &TargetKey) -> Defaults {
         self.known(target)
             .map_or_else(Defaults::builtin, |known| known.defaults)
+    }
+
+    fn helm(&self, target: &TargetKey) -> Option<Box<dyn helm::Program>> {
+        let (service, clusters) = (self.helm.clone()?, self.clusters.load());
+        // Without a cluster, as after a restart, the edits in the journal wait.
+        let known = clusters.get(target);
+        let access = known.and_then(|it| it.charts.clone()).unwrap_or_default();
+        let catalog = known.map(|it| it.catalog.clone());
+        let cluster = helm_service::Cluster {
+            api: helm_service::Api(known.map(|it| it.connection.client())),
+            is_own: known.is_some_and(|it| it.connection.is_own_cluster()),
+            types: Box::new(move || catalog.as_ref().map(|it| it.now().types.clone()).unwrap_or_default()),
+            grant: access.grant,
+            repository: access.repository,
+        };
+        Some(service.program(target.clone(), cluster, access.login))
     }
 
     fn read_as(

@@ -22,6 +22,7 @@ mod term;
 mod workers;
 
 pub use event_loop::{Settings, Supervisor};
+pub use helm_service::{ChartLogin, ChartPrefix, HelmSettings, clean_up as stop_helm};
 pub use mirrors::{Mirror, Mirrors};
 pub use order::{
     BranchOrder, BranchSigning, BranchWriter, MirrorOrder, RemoteFactory, SigningSource,

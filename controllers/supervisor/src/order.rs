@@ -87,6 +87,8 @@ pub struct MirrorOrder {
     pub appliers: Option<source::ApplierLookup>,
     /// What its source's grants let it mirror.
     pub grant: source::SourceScope,
+    /// Its login for a chart repository.
+    pub chart_login: Option<crate::ChartLogin>,
     /// The rules that select the mirrored objects.
     pub rules: Vec<RuleDeclaration>,
     /// Generation of this order, so that status store readers can see which one a view reflects.

@@ -116,6 +116,7 @@ mod tests {
         let namespace = Namespace::new("team-a").unwrap();
         let name = |name: &str| ObjectName::new(name).unwrap();
         MirrorOrder {
+            chart_login: None,
             grant: source::SourceScope::default(),
             branch: GitBranchKey::new(namespace.clone(), name(branch)),
             source: KubeProviderKey::new(namespace.clone(), name("local")),

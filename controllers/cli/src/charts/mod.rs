@@ -9,12 +9,34 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use helm::{Chart, ChartSource, Failure, Program, ReleaseName, RenderRequest};
-use helm_runner::Runner;
-use model::FileTree;
+use helm_runner::{Runner, is_pinned};
+use manifests::{Folder, Intent};
+use model::{FileTree, ReadError};
 
 pub(crate) use self::flags::{HelmFlags, HelmSettings};
 pub(crate) use self::report::{ReleaseReport, add_releases, title};
 use crate::progress::Progress;
+
+impl HelmSettings {
+    /// Returns a note for each `--helm-chart` whose release neither a document nor one of the objects names.
+    pub(crate) fn unused_charts(&self, folder: &Folder, tree: FileTree<'_>, mut intents: Vec<Intent>) -> Result<Vec<String>, ReadError> {
+        let objects = Vec::from_iter(intents.iter_mut().flat_map(|it| it.objects_mut().to_vec()));
+        let mut names = Vec::new();
+        for release in helm::carrier::releases(folder, tree, &self.planner)? {
+            let marked = Vec::from_iter(objects.iter().filter(|it| release.marks(it)).map(|it| release.name_for(it)));
+            if marked.is_empty() && release.file.is_some() {
+                names.push(release.name);
+            }
+            names.extend(marked);
+        }
+        let is_used = |key: &str| {
+            let (namespace, name) = key.split_once('/').unwrap_or(("", key));
+            names.iter().any(|it| it.name == name && (namespace.is_empty() || ["", namespace].contains(&&*it.namespace)))
+        };
+        let unused = self.runner.charts.keys().filter(|it| !is_used(it));
+        Ok(unused.map(|key| format!("--helm-chart {key}: neither the folder nor the objects have a release of this name; correct or remove the flag")).collect())
+    }
+}
 
 /// Runs Helm, and shows what it is doing.
 pub(crate) struct Helm {
@@ -63,39 +85,5 @@ impl Program for Helm {
             self.renders
         ));
         self.runner.render(chart, request)
-    }
-}
-
-/// Whether a version names one chart. That chart will read the values, even if another is deployed.
-fn is_pinned(version: &str) -> bool {
-    let core = version
-        .trim_start_matches('v')
-        .split(['-', '+'])
-        .next()
-        .unwrap_or_default();
-    version.starts_with("sha256:")
-        || (!version.contains(' ')
-            && core
-                .split('.')
-                .map(|it| it.parse::<u64>().is_ok())
-                .eq([true; 3]))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_pinned;
-
-    #[test]
-    fn only_a_range_yields_to_the_deployed_version() {
-        assert!(
-            ["1.2.3", "v1.2.3-rc.1", "sha256:ab"]
-                .into_iter()
-                .all(is_pinned)
-        );
-        assert!(
-            !["1.2", "1.2.x", "*", ">=1.2.3", "1.2.3 - 2.0.0"]
-                .into_iter()
-                .any(is_pinned)
-        );
     }
 }

@@ -1,10 +1,13 @@
 //! What planning asks of Helm.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{FileTree, FolderPath, IssueKind};
+use model::{ApplierOwner, CommitId, FileTree, FolderPath, IssueKind};
+use serde_json::Value;
 
 use crate::Values;
+use crate::carrier::{Deployed, Release};
 
 /// Runs Helm. Every method may block.
 pub trait Program {
@@ -24,6 +27,58 @@ pub trait Program {
     /// # Errors
     /// Fails if Helm is missing, rejects the values or exceeds a limit.
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure>;
+
+    /// Names the release that the next chart and its renders are for.
+    fn select(&mut self, _release: &Release, _name: &ReleaseName) {}
+
+    /// Reads what was deployed for a release.
+    ///
+    /// # Errors
+    /// Fails only for a passing reason.
+    fn installed(
+        &mut self,
+        _release: &Release,
+        _name: &ReleaseName,
+        _tree: FileTree<'_>,
+        _past: &mut Past<'_>,
+    ) -> Result<Installed, Failure> {
+        Ok(Installed::default())
+    }
+
+    /// Returns the manifests of the newest revision, also an unfinished one, and of those since an RFC 3339 time. A
+    /// release that is gone or being removed has one empty manifest.
+    ///
+    /// # Errors
+    /// Fails if they cannot be read.
+    fn deployed_since(
+        &mut self,
+        _release: &Release,
+        _name: &ReleaseName,
+        _since: Option<&str>,
+        _tree: FileTree<'_>,
+        _past: &mut Past<'_>,
+    ) -> Result<Vec<String>, Failure> {
+        Ok(Vec::new())
+    }
+
+    /// Reads the live Applications among these appliers, and the chart sources of the HelmReleases.
+    ///
+    /// # Errors
+    /// Fails only for a passing reason.
+    fn cluster_objects(&mut self, _owners: &BTreeSet<ApplierOwner>) -> Result<Vec<Value>, Failure> {
+        Ok(Vec::new())
+    }
+}
+
+/// Calls back with the files of a commit, if it can be read.
+pub type Past<'a> = dyn FnMut(&CommitId, &mut dyn FnMut(FileTree<'_>)) + 'a;
+
+/// What the cluster knows about a release.
+#[derive(Default)]
+pub struct Installed {
+    pub deployed: Option<Deployed>,
+    /// The values in its release Secret.
+    pub values: Option<Value>,
 }
 
 /// A release as its templates see it.
@@ -80,4 +135,6 @@ pub struct Failure {
     pub remedy: String,
     /// Helm's own error, which may repeat a password. Only the commands print it.
     pub output: Option<String>,
+    /// Whether a later attempt may succeed, so that the edit should wait.
+    pub is_passing: bool,
 }

@@ -49,6 +49,8 @@ pub struct Settings {
     pub recorder: Option<Recorder>,
     /// Time that branch writers get to publish their pending writes at shutdown.
     pub shutdown_budget: Duration,
+    /// With `None`, no template is run.
+    pub helm: Option<crate::HelmSettings>,
 }
 
 /// Owns the branch writers and sources, and restarts them when they fail.
@@ -89,11 +91,13 @@ impl Supervisor {
             directory: directory.reader(),
             checkpoints: source::Checkpoints::default(),
         };
+        let mut lookups = Lookups::default();
+        lookups.catalogs.helm = settings.helm.clone().map(|it| Arc::new(helm_service::Service::new(it)));
         let supervisor = Self {
             settings,
             commands,
             directory,
-            lookups: Lookups::default(),
+            lookups,
             branches: BTreeMap::new(),
             restores: BTreeMap::new(),
             providers: BTreeMap::new(),

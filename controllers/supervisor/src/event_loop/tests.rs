@@ -39,6 +39,7 @@ fn settings(data_dir: &Path, budget: Duration) -> Settings {
         source_metrics: source::Metrics::register(&mut registrar, &directory).unwrap(),
         recorder: None,
         shutdown_budget: budget,
+        helm: None,
     }
 }
 

@@ -3,7 +3,6 @@
 //! `homes` gives each release one build. `objects` lists its objects, as `stored` (release Secrets) or `application`
 //! (Argo CD) names them, so that an unedited release needs neither its chart nor a render.
 
-mod application;
 mod homes;
 mod objects;
 mod stored;
@@ -15,6 +14,7 @@ use std::rc::Rc;
 use anyhow::Context as _;
 use helm::ReleaseName;
 use helm::carrier::{Release, Settings};
+use helm_runner::{Capabilities, application};
 use model::{ApplierOwner, Scope};
 use serde_json::Value;
 
@@ -45,12 +45,11 @@ impl Releases {
         let HelmSettings {
             mut planner,
             mut runner,
-        } = run.flags.helm.settings(&run.checkout.root)?;
+        } = run.flags.helm.settings(&run.checkout.root, &run.policy.capture)?;
         let version = cluster
             .block_on(cluster.client.apiserver_version())
             .context("cannot read the version of the cluster")?;
-        runner.kube_version = Some(version.git_version);
-        runner.api_versions = api_versions(run);
+        runner.capabilities = Capabilities::of(version.git_version, &cluster.discovery.catalog.view().types);
         runner.may_download = true;
 
         // Without the right to list these, the repository's documents have to do.
@@ -115,18 +114,4 @@ impl Releases {
                 })
             })
     }
-}
-
-/// Returns `.Capabilities.APIVersions`.
-fn api_versions(run: &Run<'_>) -> Vec<String> {
-    let mut all = BTreeSet::new();
-    for served in run.cluster.discovery.catalog.view().types {
-        let api_version = format!("{}/{}", served.type_id.group, served.version);
-        let api_version = api_version.trim_start_matches('/');
-        all.extend([
-            api_version.to_owned(),
-            format!("{api_version}/{}", served.kind),
-        ]);
-    }
-    all.into_iter().collect()
 }

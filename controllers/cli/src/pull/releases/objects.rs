@@ -17,7 +17,7 @@ use super::stored::Revisions;
 use super::{Releases, application};
 use crate::charts::title;
 use crate::complain;
-use crate::pull::Run;
+use crate::pull::{Run, history};
 use crate::pull::builds::Document;
 use crate::pull::live::{Live, left_out};
 use crate::pull::output::listed;
@@ -114,11 +114,7 @@ impl Released {
             None => Ok(None),
         };
         let version = match (&stored, application, &release.chart) {
-            // Flux appends the digest of an artifact.
-            (Ok(Some(stored)), ..) if release.owner.is_some() => {
-                stored.current.chart_version.split('+').next()
-            }
-            (Ok(Some(stored)), ..) => Some(&*stored.current.chart_version),
+            (Ok(Some(stored)), ..) => Some(stored.current.version_of(release)),
             (_, Some(application), ChartSource::Remote { name, .. }) => {
                 application::chart_version(application, name)
             }
@@ -158,7 +154,7 @@ impl Released {
                 current: stored.current.manifest,
             }),
             (Ok(None), Some(application)) if objects.iter().any(|it| has_editor(run, it)) => {
-                application::deployed(run, releases, application, release)
+                deployed(run, releases, application, release)
             }
             (Ok(None), None) if release.owner.as_ref().and_then(application::name).is_some() => {
                 Some(Deployed::Unreadable(
@@ -300,6 +296,25 @@ impl Released {
             )
         })
     }
+}
+
+/// Renders a release as Argo CD has applied it.
+fn deployed(run: &Run<'_>, releases: &Releases, live: &Value, release: &Release) -> Option<Deployed> {
+    let revision = Some(application::applied(live)).filter(|it| !it.is_empty())?;
+    let program = &mut *releases.past_program.borrow_mut();
+    let mut missing = None;
+    let rendered = application::render(live, &revision, release, program, run.tree, &mut |commit, read| {
+        let commit = commit.to_string();
+        missing = run.checkout.git(&["cat-file", "-e", &commit]).is_err().then(|| commit.clone());
+        if missing.is_none() {
+            history::at_commit(run.checkout, &commit, read);
+        }
+    });
+    Some(match (rendered, missing) {
+        (Ok(current), _) => Deployed::Known { current, older: Vec::new() },
+        (_, Some(commit)) => Deployed::Unreadable(format!("the working copy lacks the applied commit {commit}; run git pull")),
+        (_, None) => Deployed::Unreadable("the applied revision cannot be rendered".to_owned()),
+    })
 }
 
 fn without_hooks(text: &str) -> Result<Vec<Value>, Failure> {

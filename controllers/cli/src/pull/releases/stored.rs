@@ -3,10 +3,8 @@
 use std::cmp::Reverse;
 use std::rc::Rc;
 
-use helm_runner::{StoredRelease, decode_release};
-use k8s_openapi::ByteString;
+use helm_runner::{StoredRelease, decode_release, revision_of};
 use model::{Namespace, Scope};
-use serde::Deserialize as _;
 
 use crate::pull::Run;
 use crate::pull::lists::Listed;
@@ -32,9 +30,8 @@ impl Revisions {
             .get(served.map(|it| (*it, scope)))
             .pop()
             .ok_or("the cluster serves no Secrets")??;
-        let prefix = format!("sh.helm.release.v1.{name}.v");
         let mut found = Vec::from_iter(list.iter().filter_map(|(id, secret)| {
-            let revision: u64 = id.name.as_str().strip_prefix(&prefix)?.parse().ok()?;
+            let revision = revision_of(name, id.name.as_str())?;
             Some((
                 (
                     label(&secret.object(), "status") == Some("deployed"),
@@ -50,7 +47,7 @@ impl Revisions {
         };
         Ok(Some(Self {
             current: decode(&secret).ok_or_else(|| {
-                format!("Secret {namespace}/{prefix}{revision} cannot be decoded")
+                format!("Secret {namespace}/sh.helm.release.v1.{name}.v{revision} cannot be decoded")
             })?,
             others: found.map(|it| it.1).collect(),
         }))
@@ -65,9 +62,5 @@ impl Revisions {
 }
 
 fn decode(secret: &Listed) -> Option<StoredRelease> {
-    decode_release(
-        &ByteString::deserialize(&secret.object().value.get("data")?["release"])
-            .ok()?
-            .0,
-    )
+    decode_release(secret.object().value.get("data")?)
 }

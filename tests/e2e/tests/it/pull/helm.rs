@@ -1,6 +1,7 @@
 //! Live edits of releases that Helm has installed.
 
 use serde_json::{Value, json};
+use testkit::wait;
 
 use super::{Cli, Shop, run};
 
@@ -59,6 +60,20 @@ fn committed() -> Shop {
     shop
 }
 
+fn a_signal_ends_helm_too(cli: &Cli) {
+    let shell = |script: &str| {
+        let mut command = cli.program("sh".as_ref(), "-c");
+        command.arg(script).current_dir(cli.home.folder()).output().unwrap()
+    };
+    shell("echo '#!/bin/sh\nsleep 600 & echo $! > $0.pid; kill $PPID; wait' > hangs; chmod +x hangs");
+    cli.run(&format!("diff {FLAGS} --helm-program hangs"), 143);
+    wait::until("the wrapper's child to end", wait::GENEROUS, || {
+        // A zombie has no command line.
+        shell("cat /proc/$(cat hangs.pid)/cmdline").stdout.is_empty().then_some(())
+    })
+    .unwrap();
+}
+
 #[test]
 fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() {
     let shop = committed();
@@ -69,6 +84,7 @@ fn a_pulled_count_survives_the_next_upgrade_and_an_autoscalers_is_not_written() 
 
     shop.kubectl("scale deployment web --replicas=3");
     cli.run(&format!("pull {FLAGS} --helm-program absent"), 3);
+    a_signal_ends_helm_too(cli);
     cli.run("pull -n shop --helm-chart web=chart", 3);
     for path in [".", "values", "values/prod.yaml"] {
         let (report, _) = cli.run(&format!("diff {path} {FLAGS} -o json"), 1);

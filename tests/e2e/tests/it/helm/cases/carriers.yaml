@@ -1,4 +1,6 @@
 a values file:
+  more_flags: --helm-chart wbe=charts/web
+  says: ["--helm-chart wbe: neither"]
   edit: &image {web/CONTAINER/image: "example.com/web:1.10"}
   changes:
     apps/values.yaml: &tag ['-tag: "1.1" # tested', '+tag: "1.10" # tested']

@@ -1,0 +1,120 @@
+//! Reads what Argo CD has deployed from the status of an Application.
+
+use helm::carrier::Release;
+use helm::{Failure, Past, Program};
+use model::{ApplierOwner, CommitId, FileTree};
+use serde_json::{Value, json};
+
+use crate::render_failed;
+
+/// Sources, each with its commit or chart version.
+pub type Revision<'a> = Vec<(&'a Value, &'a str)>;
+
+/// Returns the name of an Application, without its namespace.
+pub fn name(owner: &ApplierOwner) -> Option<&str> {
+    match owner {
+        ApplierOwner::ArgoCd { instance } => instance.rsplit('_').next(),
+        _ => None,
+    }
+}
+
+fn one_or_many<'a>(parent: &'a Value, key: &str) -> &'a [Value] {
+    match parent[format!("{key}s")].as_array() {
+        Some(many) if !many.is_empty() => many,
+        _ => std::slice::from_ref(&parent[key]),
+    }
+}
+
+/// Returns the sources of a spec.
+pub fn sources(parent: &Value) -> &[Value] {
+    one_or_many(parent, "source")
+}
+
+/// Returns the applied revision, which is empty before the first sync.
+pub fn applied(application: &Value) -> Revision<'_> {
+    let status = &application["status"];
+    let last = status["history"]
+        .as_array()
+        .and_then(|it| it.last())
+        .unwrap_or(&Value::Null);
+    // Argo CD does not sync a commit that the cluster matches already.
+    match status["sync"]["status"] == "Synced" {
+        true => revision(&status["sync"]["comparedTo"], &status["sync"]),
+        false => revision(last, last),
+    }
+}
+
+/// Returns the applied revision, that of the last operation, and those deployed since an RFC 3339 time.
+pub fn revisions_since<'a>(application: &'a Value, since: Option<&str>) -> Vec<Revision<'a>> {
+    let status = &application["status"];
+    let history = status["history"].as_array().into_iter().flatten();
+    let recent = history.filter(|it| since.is_some() && it["deployedAt"].as_str() >= since);
+    let operation = &status["operationState"];
+    // A revision that needed no sync may have followed an operation that ended long ago.
+    let is_recent = operation["phase"] != "Succeeded" || (since.is_some() && operation["finishedAt"].as_str() >= since);
+    let mut all = Vec::from_iter(recent.chain(is_recent.then_some(&operation["syncResult"])).map(|it| revision(it, it)));
+    all.push(applied(application));
+    all.retain(|it| !it.is_empty());
+    all.dedup();
+    all
+}
+
+fn revision<'a>(specs: &'a Value, revisions: &'a Value) -> Revision<'a> {
+    let pairs = sources(specs)
+        .iter()
+        .zip(one_or_many(revisions, "revision"));
+    pairs.filter_map(|(source, revision)| Some((source, revision.as_str()?))).collect()
+}
+
+/// Returns the deployed version of a chart.
+pub fn chart_version<'a>(application: &'a Value, chart: &str) -> Option<&'a str> {
+    applied(application)
+        .into_iter().find(|it| it.0["chart"] == chart)
+        .map(|it| it.1)
+}
+
+/// Returns the objects of an Application, as manifests without content.
+pub fn resources(application: &Value) -> Option<Vec<Value>> {
+    let resources = application["status"]["resources"].as_array()?.iter();
+    let stub = |it: &Value| {
+        let [group, version] = ["group", "version"].map(|key| it[key].as_str().unwrap_or_default());
+        json!({"apiVersion": format!("{group}/{version}"), "kind": it["kind"], "metadata": {"namespace": it["namespace"], "name": it["name"]}})
+    };
+    Some(
+        resources
+            .filter(|it| it["hook"] != true && it["requiresPruning"] != true)
+            .map(stub)
+            .collect(),
+    )
+}
+
+/// Renders a release as Argo CD does for a revision.
+///
+/// # Errors
+/// Fails if its commit or chart cannot be had, or Helm fails.
+pub fn render(application: &Value, revision: &Revision<'_>, release: &Release, program: &mut dyn Program, tree: FileTree<'_>, past: &mut Past<'_>) -> Result<String, Failure> {
+    let mut then = application.clone();
+    then["spec"]["sources"] = Value::from_iter(revision.iter().filter_map(|(source, revision)| {
+        let mut source = source.as_object()?.clone();
+        source.insert("targetRevision".to_owned(), (*revision).into());
+        Some(source)
+    }));
+    let failed = |message| render_failed(message, "sync the Application");
+    let mut render = |tree: FileTree<'_>| {
+        let all = helm::carrier::of_application(&then, tree).unwrap_or_default();
+        let same = all.iter().find(|it| it.name.name == release.name.name);
+        same.ok_or_else(|| failed("the applied revision lacks the release".to_owned()))?.render(program, tree)
+    };
+    let commits = Vec::from_iter(revision.iter().flat_map(|it| CommitId::new(it.1)));
+    let Some(first) = commits.first() else {
+        return render(tree);
+    };
+    for commit in &commits {
+        let mut rendered = None;
+        past(commit, &mut |tree| rendered = Some(render(tree)));
+        if let Some(rendered) = rendered {
+            return rendered;
+        }
+    }
+    Err(failed(format!("the applied commit {first} cannot be read")))
+}

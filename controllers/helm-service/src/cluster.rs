@@ -1,0 +1,137 @@
+//! Reads the objects that describe a release, as far as the target's grants reach.
+
+use applier_api::client::{Api, ApiError, HELM_CHART, HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY, Reference, Resource};
+use applier_api::source::Source;
+use applier_api::{describe, locate};
+use helm::Failure;
+use helm_runner::{Capabilities, application};
+use model::{ApplierOwner, Namespace, RepositoryId, RepositoryUrl, ServedType};
+use policy::SourceScope;
+use serde_json::Value;
+
+use crate::{block_on, lasting, passing, text, unless_passing};
+
+const CHECK_CLUSTER: &str = "check the target's KubeProvider";
+pub(crate) const CHECK_RELEASE: &str = "check the status of the HelmRelease and its source";
+
+/// A source cluster as one target may see it.
+pub struct Cluster {
+    pub api: Api,
+    /// Whether the operator runs in it, and so can reach Flux's artifacts.
+    pub is_own: bool,
+    pub types: Box<dyn Fn() -> Vec<ServedType>>,
+    pub grant: SourceScope,
+    /// The target's Git repository.
+    pub repository: Option<RepositoryId>,
+}
+
+impl Cluster {
+    pub(crate) fn capabilities(&self) -> Result<Capabilities, Failure> {
+        let version = block_on(self.api.version()).map_err(failure)?;
+        match &(self.types)()[..] {
+            [] => Err(passing("the cluster's kinds are not known yet", CHECK_CLUSTER)),
+            types => Ok(Capabilities::of(version, types)),
+        }
+    }
+
+    /// Fails unless one of the namespaces is granted.
+    pub(crate) fn check_grant(&self, subject: &str, namespaces: &[&str]) -> Result<(), Failure> {
+        if namespaces.iter().flat_map(|it| Namespace::new(*it)).any(|it| self.grant.namespaces.allows(&it)) {
+            return Ok(());
+        }
+        Err(lasting(format!("{subject} is in a namespace that the target may not mirror"), "grant that namespace in the KubeProvider"))
+    }
+
+    pub(crate) fn get(&self, resource: Resource, namespace: &str, name: &str) -> Result<Value, ApiError> {
+        block_on(self.api.get(&Reference { resource, namespace: namespace.to_owned(), name: name.to_owned() }))
+    }
+
+    /// Returns the Application that a mark names; `None` if it is gone.
+    pub(crate) fn application(&self, owner: &ApplierOwner) -> Result<Option<Value>, Failure> {
+        let (mut found, mut denial) = (Vec::new(), None);
+        for applier in block_on(locate::candidates(&self.api, owner)).map_err(failure)? {
+            let read = match block_on(self.api.get(&Reference::of_applier(&applier))) {
+                Err(ApiError::NotFound(_)) => continue,
+                Ok(it) if describe::mark(&applier, &it) != *owner && owner.to_string() != applier.to_string() => continue,
+                read => unless_passing(read.map_err(failure))?,
+            };
+            let granted = read.and_then(|it| {
+                self.check_grant(&owner.to_string(), &[&applier.namespace, text(&it["spec"]["destination"]["namespace"])])?;
+                Ok(it)
+            });
+            match granted {
+                Ok(it) => found.push(it),
+                Err(failure) => denial = Some(failure),
+            }
+        }
+        match (found.len(), denial) {
+            (0, Some(denial)) => Err(denial),
+            (0 | 1, _) => Ok(found.pop()),
+            _ => Err(lasting(format!("{owner} exists in several namespaces"), "rename one of them")),
+        }
+    }
+
+    /// Returns the HelmChart or OCIRepository of a HelmRelease.
+    pub(crate) fn chart_of(&self, namespace: &str, name: &str) -> Result<Value, Failure> {
+        let release = self.get(HELM_RELEASE, namespace, name).map_err(failure)?;
+        let (spec, subject) = (&release["spec"], format!("HelmRelease {namespace}/{name}"));
+        self.check_grant(&subject, &[namespace, text(&spec["targetNamespace"])])?;
+        let reference = spec.get("chartRef").unwrap_or(&spec["chart"]["spec"]["sourceRef"]);
+        let home = reference["namespace"].as_str().unwrap_or(namespace);
+        let missing = || passing(format!("{subject} has no chart yet"), CHECK_RELEASE);
+        let read = if spec.get("chartRef").is_some() {
+            if home != namespace {
+                self.check_grant(&format!("the chartRef of {subject}"), &[home])?;
+            }
+            let resource = match text(&reference["kind"]) {
+                "OCIRepository" => OCI_REPOSITORY,
+                "HelmChart" => HELM_CHART,
+                other => return Err(lasting(format!("the chart of {subject} comes from an unsupported {other}"), "make the change in Git")),
+            };
+            self.get(resource, home, text(&reference["name"]))
+        } else {
+            // Flux creates this HelmChart only if it lets the release use that source.
+            let chart = format!("{namespace}-{name}");
+            if release["status"]["helmChart"] != format!("{home}/{chart}") {
+                return Err(missing());
+            }
+            self.get(HELM_CHART, home, &chart)
+        };
+        read.map_err(|error| match error {
+            ApiError::NotFound(_) => missing(),
+            other => failure(other),
+        })
+    }
+
+    /// Returns an Application that reads the target's repository, or the sources of a HelmRelease.
+    pub(crate) fn objects_of(&self, owner: &ApplierOwner) -> Result<Vec<Value>, Failure> {
+        match owner {
+            ApplierOwner::ArgoCd { .. } => {
+                let is_ours = |source: &Value| {
+                    let url = RepositoryUrl::new(&Source::new(text(&source["repoURL"]), "").url);
+                    url.is_ok_and(|url| self.repository.as_ref().is_some_and(|it| url.reaches(it)))
+                };
+                Ok(Vec::from_iter(self.application(owner)?.filter(|it| application::sources(&it["spec"]).iter().any(is_ours))))
+            }
+            ApplierOwner::HelmRelease { namespace, name } => {
+                let chart = self.chart_of(namespace, name)?;
+                let source = &chart["spec"]["sourceRef"];
+                let mut objects = Vec::new();
+                if source["kind"] == HELM_REPOSITORY.kind {
+                    objects.push(self.get(HELM_REPOSITORY, text(&chart["metadata"]["namespace"]), text(&source["name"])).map_err(failure)?);
+                }
+                objects.push(chart);
+                Ok(objects)
+            }
+            ApplierOwner::Flux { .. } | ApplierOwner::Manager { .. } => Ok(Vec::new()),
+        }
+    }
+}
+
+pub(crate) fn failure(error: ApiError) -> Failure {
+    match error {
+        ApiError::Unavailable(..) | ApiError::Conflict(_) => passing(error.to_string(), CHECK_CLUSTER),
+        ApiError::Forbidden(..) => lasting(error.to_string(), "let the identity of the KubeProvider read it"),
+        ApiError::NotFound(_) | ApiError::Rejected(..) => lasting(error.to_string(), "make the change in Git"),
+    }
+}

@@ -1,0 +1,134 @@
+//! Gives each plan of the operator its [`helm::Program`].
+//!
+//! A `session` serves one plan of one target. It reads `releases` and Flux's `artifact` from the target's `cluster`, or
+//! pulls from a `repository` among the allowed `sources`, over `http`. Sessions share the [`Service`]: its cache of
+//! archives, and one renderer at which they take turns. No request is made during a turn.
+
+mod artifact;
+mod cluster;
+mod http;
+mod releases;
+mod repository;
+mod session;
+mod sources;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use helm::{Failure, Program};
+use helm_runner::Renderer;
+use model::{IssueKind, Namespace, TargetKey};
+use tokio::runtime::Handle;
+
+pub use applier_api::client::Api;
+pub use cluster::Cluster;
+pub use helm_runner::clean_up;
+pub use sources::{ChartLogin, ChartPrefix};
+
+const CACHE_BYTES: usize = 32 << 20;
+const CACHE_ENTRIES: usize = 256;
+/// A version can be published again, and a login revoked.
+const CACHE_AGE: Duration = Duration::from_secs(600);
+
+/// What the administrator allows.
+#[derive(Debug, Clone)]
+pub struct HelmSettings {
+    pub program: PathBuf,
+    pub chart_sources: Vec<ChartPrefix>,
+}
+
+/// What all plans share.
+pub struct Service {
+    sources: Vec<ChartPrefix>,
+    /// Tokio's locks serve their waiters in order.
+    renderer: tokio::sync::Mutex<Renderer>,
+    /// Each namespace has one place in the renderer's queue, however many branches and previews it has.
+    places: Mutex<BTreeMap<Namespace, Arc<tokio::sync::Mutex<()>>>>,
+    /// Oldest first.
+    archives: Mutex<VecDeque<(ArchiveKey, Instant, Archive)>>,
+}
+
+type Archive = Arc<[u8]>;
+/// A target finds only what it has downloaded itself, with the same login.
+type ArchiveKey = (TargetKey, Option<ChartLogin>, String);
+
+impl Service {
+    pub fn new(settings: HelmSettings) -> Self {
+        Self {
+            sources: settings.chart_sources,
+            renderer: Renderer::confined(settings.program).into(),
+            places: Mutex::default(),
+            archives: Mutex::default(),
+        }
+    }
+
+    /// Returns the program for one plan. Use it on a thread of the runtime that may block.
+    pub fn program(self: Arc<Self>, target: TargetKey, cluster: Cluster, login: Option<ChartLogin>) -> Box<dyn Program> {
+        Box::new(session::Session::new(self, target, cluster, login))
+    }
+
+    /// Waits for the renderer. `None` if the deadline comes first.
+    fn in_turn<T>(&self, tenant: &Namespace, deadline: Instant, work: impl FnOnce(&mut Renderer) -> T) -> Option<T> {
+        let place = {
+            let mut places = lock(&self.places);
+            places.retain(|_, it| Arc::strong_count(it) > 1);
+            Arc::clone(places.entry(tenant.clone()).or_default())
+        };
+        let turn = async { (place.lock().await, self.renderer.lock().await) };
+        let (_place, mut renderer) = block_on(tokio::time::timeout_at(deadline.into(), turn)).ok()?;
+        Some(work(&mut renderer))
+    }
+
+    fn archive(&self, key: ArchiveKey, download: impl FnOnce() -> Result<Vec<u8>, Failure>) -> Result<Archive, Failure> {
+        lock(&self.archives).retain(|it| it.1.elapsed() < CACHE_AGE);
+        if let Some(known) = lock(&self.archives).iter().find(|it| it.0 == key) {
+            return Ok(Arc::clone(&known.2));
+        }
+        let archive = Archive::from(download()?);
+        let mut all = lock(&self.archives);
+        all.push_back((key, Instant::now(), Arc::clone(&archive)));
+        while all.len() > CACHE_ENTRIES || all.iter().map(|it| it.2.len()).sum::<usize>() > CACHE_BYTES {
+            all.pop_front();
+        }
+        Ok(archive)
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    Handle::current().block_on(future)
+}
+
+fn lasting(message: impl Into<String>, remedy: &str) -> Failure {
+    Failure {
+        issue: IssueKind::HelmChartUnavailable,
+        message: message.into(),
+        remedy: remedy.to_owned(),
+        output: None,
+        is_passing: false,
+    }
+}
+
+fn passing(message: impl Into<String>, remedy: &str) -> Failure {
+    Failure { is_passing: true, ..lasting(message, remedy) }
+}
+
+/// Turns a lasting failure into an answer.
+fn unless_passing<T>(result: Result<T, Failure>) -> Result<Result<T, Failure>, Failure> {
+    match result {
+        Err(failure) if failure.is_passing => Err(failure),
+        other => Ok(other),
+    }
+}
+
+/// Returns a string, or the empty one for anything else.
+fn text(value: &serde_json::Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
