@@ -36,6 +36,8 @@ pub(crate) struct Input {
     pub(crate) is_submitted: bool,
     /// Whether the submitted object was compared with the live one.
     pub(crate) compares_live: bool,
+    /// The applier of an object whose deletion is reviewed.
+    pub(crate) deleted: BTreeMap<ResourceId, model::ApplierOwner>,
     bytes: usize,
 }
 
@@ -75,9 +77,11 @@ pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, Plan
                 input.left_out.insert(id, LeftOut::Excluded);
                 return Ok(input);
             }
+            let object = shared_object(mirror, &id, &live.served)?;
+            input.deleted.extend(object.as_ref().and_then(|it| Some((id.clone(), it.applier()?.clone()))));
             input
                 .intents
-                .push(match shared_object(mirror, &id, &live.served)? {
+                .push(match object {
                     // The planner leaves it out, and names its applier.
                     Some(object) if object.other_applier().is_some() => Intent::Upsert(object),
                     _ => Intent::Remove { id },

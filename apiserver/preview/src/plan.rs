@@ -6,11 +6,11 @@ use manifests::object_diff::DiffBase;
 use manifests::{EncryptionContext, Folder, Mode};
 use model::applier::SubstitutedSecrets;
 use model::{ApplierOwner, DesiredObject, FileTree, Namespace, ServedType};
-use planning::Planner;
+use planning::{Live, Planner};
 use rand::Rng as _;
 use supervisor::Mirror;
 use views::planner::{Plan, PlanError};
-use writer::cycle::{Unreadable, policy_of};
+use writer::cycle::{Charts, Past, Unreadable, policy_of};
 
 use crate::input::Input;
 use crate::{answer, unavailable};
@@ -37,7 +37,12 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
     let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
     let keys = mirror.encryption.as_deref();
     let mut lookups = Lookups { mirror, input };
+    let mut charts = Charts::new(&*mirror.catalogs, &config.key, &policy, &mirror.branch);
+    let past = Past::new(&base);
+    let live = Live { deleted: input.deleted.clone(), ..Live::new(&past) };
     let planner = Planner {
+        helm: charts.as_mut().map(Charts::helm),
+        live: Some(&live),
         input: match input.is_submitted {
             true => planning::Input::Changes,
             false => planning::Input::Snapshot,

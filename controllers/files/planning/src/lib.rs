@@ -19,7 +19,7 @@ mod substituted;
 #[cfg(test)]
 mod tests;
 
-pub use charts::{Helm, HelmReport};
+pub use charts::{Commits, Helm, HelmReport, Live, Remover, is_waiting, release_key};
 pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason};
 pub use planner::{Error, Input, Plan, Planner};

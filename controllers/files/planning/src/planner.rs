@@ -8,7 +8,7 @@ use manifests::plan::{report_reset_accounts, report_unknown_scaling};
 use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
 use model::{FileTree, ReadError};
 
-use crate::charts::{self, Helm, HelmReport};
+use crate::charts::{self, Helm, HelmReport, Live};
 use crate::compare::{History, keep_edits};
 use crate::doubts::{self, Doubt};
 use crate::guard::{SecretGuard, Withheld, leave_out};
@@ -30,6 +30,8 @@ pub struct Planner<'a> {
     pub guard: Option<&'a SecretGuard>,
     /// With it, edits of chart output become values. The policy must have `edits_helm_values`.
     pub helm: Option<Helm<'a>>,
+    /// What the operator adds to `helm`.
+    pub live: Option<&'a Live<'a>>,
     /// The commits of a working copy. With them, people own the folder even if it is not shared.
     pub history: Option<&'a dyn History>,
     /// What the reduction of a snapshot has left to report.
@@ -87,6 +89,7 @@ impl<'a> Planner<'a> {
             cluster: None,
             guard: None,
             helm: None,
+            live: None,
             history: None,
             doubts: Vec::new(),
             prune_limit: None,

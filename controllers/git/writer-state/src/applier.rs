@@ -167,6 +167,10 @@ pub enum RemovalAnswer {
     /// The same, and the tip does not have what was removed either.
     NotInGit,
     Unexplained,
+    /// It is chart output, and its release still has what was removed.
+    EditOfRelease,
+    /// It is chart output, and what its release has deployed cannot be read.
+    UnreadRelease,
 }
 
 /// Asks what a target's folder has at `from` and lacks at `to`.
@@ -193,6 +197,12 @@ pub struct HistoryAnswers {
 /// What the Git job checks the edits of a shared folder against.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SharedFolder {
+    /// The Helm releases whose edits wait for a chart.
+    #[serde(default)]
+    pub waiting: BTreeMap<String, model::Refusal>,
+    /// The objects that a plan has left unwritten, if the target edits Helm values.
+    #[serde(default)]
+    pub reported: std::collections::BTreeSet<ResourceId>,
     /// The base commit, and the commits that the appliers have applied last.
     pub applied: Vec<CommitId>,
     /// Those before, newest first. A waiting edit may have replaced one of their values.

@@ -20,12 +20,14 @@ mod write;
 use std::collections::BTreeMap;
 
 use manifests::Folder;
+use model::capture::{HelmValues, NamedChart};
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use crate::{ChartSource, ReleaseName};
 pub use layer::Target;
 pub use release::{Release, installed_as};
+pub use repository::Index;
 use repository::Repository;
 pub use write::{Stop, Workspace, Written};
 
@@ -40,6 +42,22 @@ pub struct Settings {
     pub deployed: BTreeMap<ReleaseName, Deployed>,
     /// The values in each release Secret. They only show whether the files lack some, such as those of `--set`.
     pub stored_values: BTreeMap<ReleaseName, Value>,
+    pub index: Index,
+}
+
+impl From<&HelmValues> for Settings {
+    fn from(spec: &HelmValues) -> Self {
+        let releases = spec.releases.iter().cloned().map(|it| PlainRelease {
+            namespace: Some(it.namespace),
+            name: it.name,
+            chart: match it.chart {
+                NamedChart::Git(path) => ChartSource::Git(path),
+                NamedChart::Remote { repository, name, version } => ChartSource::Remote { repository, name, version: Some(version) },
+            },
+            values_files: it.values_files,
+        });
+        Self { releases: releases.collect(), allows_side_effects: spec.allows_side_effects, ..Self::default() }
+    }
 }
 
 /// A release that the user names. One without files yields to a document.

@@ -103,6 +103,28 @@ impl Release {
         files.collect()
     }
 
+    /// Whether a change of a file may change its render.
+    pub fn reads(&self, path: &RepoPath) -> bool {
+        let carriers = self.layers.iter().filter_map(|it| match &it.place {
+            Place::Map(field) | Place::Text(field) => Some(&field.object),
+            _ => None,
+        });
+        self.files().contains(&path)
+            || self.file.as_ref() == Some(path)
+            || carriers.chain(&self.object).any(|it| it.inputs.contains(path) || it.file.as_ref().is_some_and(|it| it.parent().contains(path)))
+            || matches!(&self.chart, ChartSource::Git(chart) if chart.contains(path))
+    }
+
+    /// Whether all values of its files are among those that were deployed.
+    pub fn is_within(&self, stored: &Value) -> bool {
+        !has_other_values(&self.values(None).merged(), stored)
+    }
+
+    /// Whether both have the same chart source and values.
+    pub fn has_inputs_of(&self, other: &Self) -> bool {
+        self.chart == other.chart && self.values(Some(0)) == other.values(Some(0))
+    }
+
     /// Whether it is an entry of `helmCharts`, whose objects have no mark.
     pub fn is_inflated(&self) -> bool {
         self.owner.is_none() && self.file.is_some()
@@ -136,8 +158,17 @@ impl Release {
 
     /// Whether an object's labels or annotations name this release.
     pub fn marks(&self, object: &DesiredObject) -> bool {
+        self.is_marked_by(object.applier(), || installed_as(object).is_some_and(|it| self.is_named(&it)))
+    }
+
+    /// Whether a deleted object, of which only the applier is known, may have been part of it.
+    pub fn may_be_of(&self, applier: &ApplierOwner) -> bool {
+        self.is_marked_by(Some(applier), || self.owner.is_none())
+    }
+
+    fn is_marked_by(&self, applier: Option<&ApplierOwner>, is_named: impl Fn() -> bool) -> bool {
         use ApplierOwner::{ArgoCd, HelmRelease, Manager};
-        match (&self.owner, object.applier()) {
+        match (&self.owner, applier) {
             _ if self.is_inflated() => false,
             (
                 Some(HelmRelease { namespace, name }),
@@ -156,9 +187,7 @@ impl Release {
             }
             (None, Some(ArgoCd { instance })) => *instance == self.name.name,
             (None | Some(HelmRelease { .. }), None | Some(Manager { .. }))
-            | (None, Some(HelmRelease { .. })) => {
-                installed_as(object).is_some_and(|it| self.is_named(&it))
-            }
+            | (None, Some(HelmRelease { .. })) => is_named(),
             _ => false,
         }
     }
@@ -222,6 +251,7 @@ impl Release {
         name: &ReleaseName,
         written: Option<usize>,
     ) -> Result<Arc<Chart>, Failure> {
+        program.select(self, name);
         let place = written
             .and_then(|at| self.layers.get(at))
             .map(|it| &it.place);
@@ -305,6 +335,7 @@ pub(super) fn known(namespace: &str) -> String {
 pub(super) fn not_writable(message: String, remedy: &str) -> Failure {
     Failure {
         issue: IssueKind::HelmValuesNotWritable,
+        is_passing: false,
         message,
         remedy: remedy.to_owned(),
         output: None,

@@ -1,7 +1,8 @@
 //! Reads the objects that describe releases: as the folder builds them, as they are written elsewhere, and live.
 
 use std::cell::OnceCell;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use manifests::folder::helm::resolve;
 use manifests::kustomize::FILE_NAMES;
@@ -58,7 +59,18 @@ impl Object {
     }
 }
 
+/// The documents about releases in a whole repository. Clones share them, so that only changed files are read again.
+#[derive(Default, Clone)]
+pub struct Index(Arc<Mutex<Indexed>>);
+
+#[derive(Default)]
+struct Indexed {
+    files: Files,
+    objects: BTreeMap<RepoPath, Vec<Arc<Object>>>,
+}
+
 pub(super) struct Repository<'a> {
+    index: Index,
     pub(super) tree: FileTree<'a>,
     pub(super) own: Vec<Arc<Object>>,
     pub(super) live: Vec<Arc<Object>>,
@@ -87,24 +99,30 @@ impl<'a> Repository<'a> {
             own,
             live: live.collect(),
             everywhere: OnceCell::new(),
+            index: settings.index.clone(),
         })
     }
 
-    /// Returns the documents of the whole repository, without building them. The first call reads every YAML file.
+    /// Returns the documents of the whole repository, without building them.
     pub(super) fn everywhere(&self) -> Result<&[Arc<Object>], ReadError> {
         if let Some(known) = self.everywhere.get() {
             return Ok(known);
         }
-        let mut found = Vec::new();
-        for path in self.tree.files.paths().iter().filter(|it| is_yaml(it)) {
+        let mut index = self.index.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // A failed read leaves the index empty.
+        let Indexed { files, mut objects } = std::mem::take(&mut *index);
+        for path in self.tree.files.changes_since(&files).iter().map(|it| &it.path).filter(|it| is_yaml(it)) {
             let content =
                 read(self.tree, path)?.filter(|it| KINDS.iter().any(|kind| it.contains(kind)));
             let all = yaml::values(&content.unwrap_or_default())
                 .unwrap_or_default()
                 .into_iter();
             let wanted = all.filter(|it| KINDS.contains(&text(&it["kind"])));
-            found.extend(wanted.map(|it| Object::new(it, Some(path), false)));
+            objects.insert(path.clone(), wanted.map(|it| Object::new(it, Some(path), false)).collect());
         }
+        objects.retain(|_, it| !it.is_empty());
+        let mut found = Vec::from_iter(objects.values().flatten().cloned());
+        *index = Indexed { files: self.tree.files.clone(), objects };
         found.retain(|it| !it.name().is_empty() && !it.name().contains("{{"));
         Ok(self.everywhere.get_or_init(|| found))
     }

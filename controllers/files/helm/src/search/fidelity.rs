@@ -25,6 +25,7 @@ pub(super) struct Fidelity<'a> {
     live: &'a Value,
     target: &'a Value,
     applied: Option<&'a Value>,
+    earlier: Vec<&'a Value>,
     /// The render with the old values that it does not explain.
     supplied: Value,
     has_hidden_values: bool,
@@ -66,6 +67,7 @@ impl<'a> Fidelity<'a> {
             live,
             target,
             applied,
+            earlier: request.earlier.iter().filter(|it| Key::of(it).is(object, &request.release.namespace)).collect(),
             supplied,
             has_hidden_values: request.has_hidden_values,
         }
@@ -82,6 +84,11 @@ impl<'a> Fidelity<'a> {
         self.has_hidden_values
             && field.get(self.rendered).is_none()
             && field.get(&self.supplied).is_some()
+            && !self.was_in_git(&self.supplied, field)
+    }
+
+    fn was_in_git(&self, state: &Value, field: &FieldPath) -> bool {
+        self.earlier.iter().any(|it| agree(it, state, field))
     }
 
     pub(super) fn check(
@@ -93,13 +100,17 @@ impl<'a> Fidelity<'a> {
         let copies_more = |it: &FieldPath| {
             it.starts_with(field) && copies_other_fields(self.rendered, self.live, it, changed)
         };
-        if !agree(self.rendered, &self.supplied, field)
+        let is_explained = |it: &FieldPath| {
+            let state = if agree(self.rendered, &self.supplied, it) { self.live } else { &self.supplied };
+            is_random(it) || self.was_in_git(state, it)
+        };
+        if !(agree(self.rendered, &self.supplied, field) || self.was_in_git(&self.supplied, field))
             || changed.iter().any(copies_more)
-            || self.foreign_items(field).iter().any(|it| !is_random(it))
+            || !self.foreign_items(field).iter().all(is_explained)
         {
             return Some(Reason::Supplied);
         }
-        self.undoes_git(field).then_some(Reason::GitAhead)
+        self.applied.into_iter().chain([&self.supplied]).any(|it| self.undoes_git(it, field)).then_some(Reason::GitAhead)
     }
 
     /// Returns what the applier has in the edited list, and the render lacks.
@@ -125,10 +136,7 @@ impl<'a> Fidelity<'a> {
     }
 
     /// Returns whether Git has added or removed a line or an item that the edit left alone.
-    fn undoes_git(&self, field: &FieldPath) -> bool {
-        let Some(applied) = self.applied else {
-            return false;
-        };
+    fn undoes_git(&self, applied: &Value, field: &FieldPath) -> bool {
         let [applied, rendered, target] =
             [applied, self.rendered, self.target].map(|it| match at(it, field) {
                 Value::String(text) if text.contains('\n') => {

@@ -44,6 +44,8 @@ pub struct Request<'a> {
     pub edits: &'a [DesiredObject],
     /// The manifests that the applier last applied, if they are known.
     pub applied: &'a [Value],
+    /// The manifests that earlier commits render. What one of them has came from Git.
+    pub earlier: &'a [Value],
     /// Whether the applier has values beyond `values`, such as a Secret's. Otherwise Git is taken to be ahead
     /// wherever the render differs from `applied`.
     pub has_hidden_values: bool,

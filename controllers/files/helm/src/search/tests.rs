@@ -99,6 +99,7 @@ impl Release {
         })
         .unwrap();
         let request = Request {
+            earlier: &[],
             release: &ReleaseName {
                 namespace: "shop".into(),
                 name: "web".into(),

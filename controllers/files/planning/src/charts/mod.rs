@@ -1,13 +1,17 @@
 //! Turns edits of chart output into values.
 //!
 //! `select` takes that output out of the intents, and `reduce` finds what editors changed in it. The values are written
-//! last, release by release, on top of the plan's other edits.
+//! last, release by release, on top of the plan's other edits. `live`, `earlier` and `removal` are for the operator.
 
+mod earlier;
+mod live;
 mod reduce;
+mod removal;
 mod select;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use helm::carrier::{Settings, Stop, Workspace, Written, releases};
@@ -23,8 +27,11 @@ use serde_json::Value;
 
 use crate::Planner;
 use crate::doubts::refusal;
+use earlier::Earlier;
+pub use live::{Commits, Live, is_waiting, release_key};
 use reduce::Reducer;
-pub(crate) use select::take_out;
+pub use removal::Remover;
+pub(crate) use select::{is_installed, take_out};
 use select::{ChartOutput, Group};
 
 const BY_HAND: &str = "make the change in Git";
@@ -75,28 +82,30 @@ pub(crate) fn plan(
         return Ok(reports);
     };
     outcome.decisions.extend(output.decisions);
+    let mut settings = output.settings.map_or(Cow::Borrowed(helm.settings), Cow::Owned);
     for group in &output.groups {
         let mut work = Work::new(group);
-        Reducer::new(
-            planner,
-            &mut *helm.program,
-            policy,
-            &mut outcome.differences,
-        )
-        .reduce(&mut work, helm.settings);
+        let is_open = match planner.live {
+            Some(live) => work.read_cluster(live, helm.program, planner.tree, policy, settings.to_mut())?,
+            None => true,
+        };
+        if is_open {
+            Reducer::new(planner, &mut *helm.program, policy, &mut outcome.differences).reduce(&mut work, &settings);
+        }
         if !work.edits.is_empty() {
             let overlay = Overlay::new(planner.tree, &contents(&outcome.edits));
             let (mut folder, tree) = (planner.folder.clone(), overlay.tree());
             manifests::plan(&mut folder, tree, &[], policy, Mode::Inspect, None)?;
-            let releases = releases(&folder, tree, helm.settings)?;
+            let releases = releases(&folder, tree, &settings)?;
             let workspace = Workspace {
                 folder: &folder,
                 tree,
                 policy,
-                settings: helm.settings,
+                settings: &settings,
                 releases: &releases,
             };
-            match work.search(helm.program, &workspace) {
+            let earlier = planner.live.map(|live| Earlier { live, workspace: &workspace, group });
+            match work.write(helm.program, &workspace, earlier.as_ref(), outcome) {
                 Ok(written) => add_edits(outcome, written, &workspace),
                 Err(Stop::Read(error)) => return Err(error),
                 Err(Stop::Refused(failure)) => {
@@ -107,8 +116,20 @@ pub(crate) fn plan(
             }
         }
         work.decide(outcome);
+        if planner.live.is_some() {
+            let landed = work.edits.iter().filter(|it| work.landed.contains(it.id()));
+            outcome.decided.upserts.extend(landed.map(|it| it.clone().into()));
+        }
         if !(work.edits.is_empty() && work.refusals.is_empty() && work.report.notes.is_empty()) {
             reports.push(work.report);
+        }
+    }
+    if planner.live.is_some() {
+        outcome.partly_refused.values_mut().for_each(live::name_fields);
+        for one in &mut outcome.decisions {
+            if let Decision::Refused(refusal) = &mut one.decision {
+                live::name_fields(refusal);
+            }
         }
     }
     outcome.decisions.sort_by(|a, b| a.id.cmp(&b.id));
@@ -137,11 +158,24 @@ impl<'a> Work<'a> {
         }
     }
 
+    /// Writes the edits that are not older than Git.
+    fn write(&mut self, program: &mut dyn Program, workspace: &Workspace<'_>, earlier: Option<&Earlier<'_>>, outcome: &mut Outcome) -> Result<Written, Stop> {
+        if let Some(earlier) = earlier {
+            let reports = earlier.yield_to_git(program, self)?.into_iter();
+            outcome.differences.omitted.extend(reports.filter_map(|it| Some((it.object.clone()?, it))));
+        }
+        match self.edits.is_empty() {
+            true => Ok(Written::default()),
+            false => self.search(program, workspace, earlier),
+        }
+    }
+
     /// Finds the values for the edits, and writes them.
     fn search(
         &mut self,
         program: &mut dyn Program,
         workspace: &Workspace<'_>,
+        earlier: Option<&Earlier<'_>>,
     ) -> Result<Written, Stop> {
         let release = workspace
             .releases
@@ -149,6 +183,7 @@ impl<'a> Work<'a> {
             .find(|it| it.is(&self.group.release))
             .ok_or_else(|| Failure {
                 issue: IssueKind::HelmValuesNotWritable,
+                is_passing: false,
                 message: "the same plan removes its release, or changes its name or chart"
                     .to_owned(),
                 remedy: "write that change first".to_owned(),
@@ -171,12 +206,18 @@ impl<'a> Work<'a> {
             marked: &target.marked,
             edits: &self.edits,
             applied: &self.applied,
+            earlier: &[],
             has_hidden_values: release
                 .has_hidden_values(workspace.settings.stored_values.get(&self.group.name)),
             policy: workspace.policy,
             allows_side_effects: workspace.settings.allows_side_effects,
         };
-        let found = search(program, &request)?;
+        let mut found = search(program, &request)?;
+        let is_supplied = |it: &FieldOutcome| matches!(&it.verdict, Verdict::Refused(it) if it.code == RefusalCode::SuppliedByApplier);
+        if let Some(earlier) = earlier.filter(|_| found.fields.iter().any(is_supplied)) {
+            let earlier = &Vec::from_iter(earlier.versions(program)?.into_iter().map(|it| it.value));
+            found = search(program, &Request { earlier, ..request })?;
+        }
         self.report.renders = found.renders;
         self.report.output = (!found.errors.is_empty()).then(|| found.errors.join("\n"));
         let paths = Vec::from_iter(found.changed.iter().map(|it| dotted(it)));
@@ -314,5 +355,9 @@ fn refused(id: &ResourceId, issue: IssueKind, message: &str, remedy: &str) -> Re
 }
 
 fn failed(id: &ResourceId, failure: &Failure) -> Refusal {
-    refused(id, failure.issue, &failure.message, &failure.remedy)
+    let mut refusal = refused(id, failure.issue, &failure.message, &failure.remedy);
+    if failure.is_passing {
+        refusal.remedy = format!("{}; {}", failure.remedy, live::WAITS);
+    }
+    refusal
 }

@@ -116,6 +116,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .may_differ_from(settings.stored_values.get(&group.name));
         for object in &group.objects {
             let (id, owners) = (object.id(), object.ownership().with_helm());
+            if self.planner.live.is_some_and(|it| !it.may_differ(object, self.policy)) {
+                continue;
+            }
             let is_its = |it: &&Manifest| it.is(object, &group.name.namespace);
             let fields = match (object.changed_fields(), &deployed) {
                 (Some(fields), _) => {
@@ -135,7 +138,11 @@ impl<'a, 'p> Reducer<'a, 'p> {
                                 .filter(is_its)
                                 .any(|it| self.has_live_value(&it.value, object, field))
                     };
-                    for field in fields.extract_if(.., is_leftover) {
+                    for field in Vec::from_iter(fields.extract_if(.., is_leftover)) {
+                        if self.planner.live.is_some() && !self.is_in_git(object, &field, work) {
+                            let message = format!("{} is left over from an earlier revision", shown(object, &field));
+                            self.omit(object, refusal(RefusalCode::GitMayBeAhead, id, &message, "remove it in the cluster, or set its value in Git"));
+                        }
                         work.report.notes.push(format!(
                             "{id}: {} is left over from an earlier revision, and is not written",
                             shown(object, &field)
@@ -310,6 +317,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
         let replaced = Vec::from_iter(missing.extract_if(.., |gone| {
             edits.iter().any(|it| may_replace(&old, &live, it, gone))
         }));
+        missing.retain(|it| self.planner.live.is_none() || !self.is_in_git(object, it, work));
         if let Some(field) = missing
             .first()
             .filter(|_| release.rewriter_of(object).is_none())
@@ -329,6 +337,14 @@ impl<'a, 'p> Reducer<'a, 'p> {
             );
         }
         [edits, replaced].concat()
+    }
+
+    /// Returns whether the files render a field as it is live, or lack it too.
+    fn is_in_git(&mut self, object: &DesiredObject, field: &FieldPath, work: &Work<'_>) -> bool {
+        let group = work.group;
+        let rendered = group.release.render_as(self.program, self.planner.tree, &group.name).and_then(|it| manifests(&it));
+        let mut own = rendered.iter().flatten().filter(|it| it.is(object, &group.name.namespace));
+        own.any(|it| field.get(&it.value) == field.get(&wanted_whole(&it.value, object, &self.policy.defaults)))
     }
 
     fn omit(&mut self, object: &DesiredObject, refusal: Refusal) {
@@ -393,6 +409,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .planner
             .guard
             .is_some_and(|it| !it.secrets_in(&edit).is_empty())
+            || self.planner.cluster.as_mut().is_some_and(|it| super::live::repeats_secret(*it, &edit, self.policy))
         {
             refusal(
                 RefusalCode::SubstitutedSecret,

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use helm::carrier::{Release, installed_as, releases};
+use helm::carrier::{Release, Settings, installed_as, releases};
 use helm::search::{Manifest, manifests};
 use helm::{Failure, Program, ReleaseName};
 use manifests::plan::{ObjectDecision, Omission, RenderedFolder};
@@ -13,15 +13,19 @@ use model::capture::Bar;
 use model::{ApplierOwner, DesiredObject, FileTree, IssueKind, ReadError, Refusal, ResourceId};
 
 use super::reduce::may_be_edited;
-use super::{failed, refused};
+use super::{Live, failed, refused};
 use crate::Planner;
 use crate::guard::leave_out;
+
+const TURN_OFF: &str = "turn the object off in the values";
 
 #[derive(Default)]
 pub(crate) struct ChartOutput {
     pub(super) groups: Vec<Group>,
     /// For the objects that are in no group.
     pub(super) decisions: Vec<ObjectDecision>,
+    /// The operator's settings, with what it has read from the cluster.
+    pub(super) settings: Option<Settings>,
 }
 
 /// The objects of one release.
@@ -45,6 +49,7 @@ impl From<Refusal> for Selection {
 }
 
 struct Selector<'a> {
+    live: Option<&'a Live<'a>>,
     releases: &'a [Release],
     program: &'a mut dyn Program,
     tree: FileTree<'a>,
@@ -61,33 +66,29 @@ pub(crate) fn take_out(
     let Some(helm) = &mut planner.helm else {
         return Ok(output);
     };
-    // The last intent of each object counts; a removal has no object.
-    let mut latest = BTreeMap::new();
-    for intent in intents.to_mut() {
-        latest.extend(
-            intent
-                .objects_mut()
-                .iter()
-                .map(|it| (it.id().clone(), Some(Arc::clone(it)))),
-        );
-        if let Intent::Remove { id } = intent {
-            latest.insert(id.clone(), None);
-        }
-    }
+    let live = planner.live;
+    let mut latest = latest(intents.to_mut(), live);
     latest.retain(|id, _| !policy.capture.exclude.excludes_object(id));
     let mut policy = policy.clone();
-    policy.source_namespaces.extend(
-        latest
-            .keys()
-            .filter_map(|it| it.namespace.clone())
-            .map(Some),
-    );
+    if live.is_none() {
+        policy.source_namespaces.extend(latest.keys().filter_map(|it| it.namespace.clone()).map(Some));
+    }
     let Some(folder) = RenderedFolder::read(planner.folder, planner.tree, &policy)? else {
         return Ok(output);
     };
-    let documented = BTreeSet::from_iter(latest.keys().filter(|it| folder.contains(it)));
-    let releases = releases(planner.folder, planner.tree, helm.settings)?;
+    let documented = BTreeSet::from_iter(latest.keys().filter(|it| folder.contains(it)).cloned());
+    let mut failure = None;
+    if let Some(live) = live {
+        let owners = keep_candidates(&mut latest, live, &documented, &policy);
+        if latest.is_empty() {
+            return Ok(output);
+        }
+        let cluster_objects = helm.program.cluster_objects(&owners).map_err(|it| failure = Some(it)).unwrap_or_default();
+        output.settings = Some(Settings { cluster_objects, ..helm.settings.clone() });
+    }
+    let releases = releases(planner.folder, planner.tree, output.settings.as_ref().unwrap_or(helm.settings))?;
     let mut selector = Selector {
+        live,
         releases: &releases,
         program: &mut *helm.program,
         tree: planner.tree,
@@ -97,14 +98,15 @@ pub(crate) fn take_out(
     let (mut groups, mut taken) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
     for (id, object) in &latest {
         let has_document = documented.contains(id);
-        let selection = match object {
-            Some(object) => {
+        let selection = match (object, &failure) {
+            (Some(object), Some(failure)) if object.applier().is_some() => failed(id, failure).into(),
+            (Some(object), _) => {
                 let is_foreign = object.other_applier().is_some()
                     || planner.guard.is_some_and(|it| it.is_of_other(object));
                 selector.object(object, has_document, is_foreign)
             }
-            None if has_document => Selection::Other,
-            None => selector.removal(id),
+            (None, _) if has_document && live.is_none() => Selection::Other,
+            (None, _) => selector.removal(id),
         };
         match (selection, object) {
             (Selection::Release(at), Some(object)) => groups
@@ -147,6 +149,59 @@ pub(crate) fn take_out(
     Ok(output)
 }
 
+/// The last intent of each object. A removal has no object.
+type Latest = BTreeMap<ResourceId, Option<Arc<DesiredObject>>>;
+
+fn latest(intents: &mut [Intent], live: Option<&Live<'_>>) -> Latest {
+    let entry = |it: &Arc<DesiredObject>| (it.id().clone(), Some(Arc::clone(it)));
+    let mut latest = Latest::new();
+    for intent in intents {
+        latest.extend(intent.objects_mut().iter().map(entry));
+        match intent {
+            Intent::Remove { id } => drop(latest.insert(id.clone(), None)),
+            Intent::Replay(actions) if live.is_some() => latest.extend(actions.upserts.iter().map(entry)),
+            _ => {}
+        }
+    }
+    latest.extend(live.iter().flat_map(|it| it.listed).map(entry));
+    latest
+}
+
+/// Keeps what may be chart output, so that other edits cost nothing. Returns the appliers of what may be edited.
+fn keep_candidates(latest: &mut Latest, live: &Live<'_>, documented: &BTreeSet<ResourceId>, policy: &Policy) -> BTreeSet<ApplierOwner> {
+    let mut owners = BTreeSet::new();
+    latest.retain(|id, object| {
+        let owner = object.as_ref().map_or(live.deleted.get(id), |it| it.applier());
+        // Flux's Kustomizations render no charts.
+        let may_be_rendered = !documented.contains(id) && !matches!(owner, Some(ApplierOwner::Flux { .. }));
+        let is_candidate = match &*object {
+            Some(object) => object.other_applier().is_none() && (may_be_rendered || is_installed(object)),
+            None => owner.is_some_and(|it| may_be_rendered || is_helms(it)),
+        };
+        if is_candidate && object.as_ref().is_none_or(|it| live.may_differ(it, policy)) {
+            owners.extend(owner.cloned());
+        }
+        is_candidate
+    });
+    owners
+}
+
+/// Returns whether Helm has installed an object, as a program or within Flux.
+pub(crate) fn is_installed(object: &DesiredObject) -> bool {
+    match object.applier() {
+        Some(ApplierOwner::HelmRelease { .. }) => true,
+        Some(ApplierOwner::Flux { .. } | ApplierOwner::ArgoCd { .. }) => false,
+        Some(ApplierOwner::Manager { .. }) | None => installed_as(object).is_some(),
+    }
+}
+
+pub(super) fn is_helms(owner: &ApplierOwner) -> bool {
+    match owner {
+        ApplierOwner::Manager { name } => name.starts_with("helm"),
+        other => other.kind().is_none(),
+    }
+}
+
 impl Selector<'_> {
     fn object(
         &mut self,
@@ -154,17 +209,15 @@ impl Selector<'_> {
         has_document: bool,
         is_foreign: bool,
     ) -> Selection {
-        let is_installed = match object.applier() {
-            Some(ApplierOwner::HelmRelease { .. }) => true,
-            Some(ApplierOwner::Flux { .. } | ApplierOwner::ArgoCd { .. }) => false,
-            Some(ApplierOwner::Manager { .. }) | None => installed_as(object).is_some(),
-        };
+        let is_installed = is_installed(object);
+        let is_reported = self.live.is_some_and(|it| it.reported.contains(object.id()));
         // Helm never reads a rendered copy, but an Application may have plain sources too.
         let marked = self.indexes(|it| (is_installed || !has_document) && it.marks(object));
         let is_edited = || may_be_edited(object, self.policy);
         match marked[..] {
             [only] => Selection::Release(only),
-            [] if has_document => Selection::Other,
+            [] if has_document && self.live.is_none() => Selection::Other,
+            [] if is_installed && is_reported && is_edited() => unknown(object).into(),
             [] if is_installed && object.changed_fields().is_some_and(|it| !it.is_empty()) => {
                 unknown(object).into()
             }
@@ -185,7 +238,16 @@ impl Selector<'_> {
                 .as_ref()
                 .is_none_or(|own| ["", own.as_str()].contains(&it.name.namespace.as_str()))
         });
-        match self.by_render(id, &near) {
+        let selection = match self.live.and_then(|it| it.deleted.get(id)) {
+            None => self.by_render(id, &near),
+            Some(owner) => match self.indexes(|it| it.may_be_of(owner))[..] {
+                [] if is_helms(owner) => Selection::Decided(left_out()),
+                [] => self.by_render(id, &self.indexes(Release::is_inflated)),
+                [only] => Selection::Release(only),
+                _ => return refused(id, IssueKind::HelmUnsupportedEdit, "a deletion of chart output never becomes a value", TURN_OFF).into(),
+            },
+        };
+        match selection {
             Selection::Release(at) => {
                 let message = format!(
                     "release {} renders it, and a deletion never becomes a value",
@@ -195,7 +257,7 @@ impl Selector<'_> {
                     id,
                     IssueKind::HelmUnsupportedEdit,
                     &message,
-                    "turn the object off in the values",
+                    TURN_OFF,
                 )
                 .into()
             }
@@ -235,7 +297,7 @@ impl Selector<'_> {
     }
 }
 
-fn is_object(release: &Release, manifest: &Manifest, id: &ResourceId, policy: &Policy) -> bool {
+pub(super) fn is_object(release: &Release, manifest: &Manifest, id: &ResourceId, policy: &Policy) -> bool {
     let text = |pointer| {
         manifest
             .value

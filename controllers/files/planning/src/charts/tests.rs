@@ -75,6 +75,10 @@ fn outcome_of(
     intent: Intent,
     deployed: Option<Deployed>,
 ) -> (usize, Option<RefusalCode>, bool) {
+    outcome_with(file, intent, deployed, None)
+}
+
+fn outcome_with(file: &str, intent: Intent, deployed: Option<Deployed>, live: Option<&Live<'_>>) -> (usize, Option<RefusalCode>, bool) {
     let files =
         FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.as_bytes().to_vec())]);
     let mut policy = Policy::new(
@@ -97,6 +101,7 @@ fn outcome_of(
             program: &mut program,
             settings: &settings,
         }),
+        live,
         ..Planner::new(&mut folder, files.tree())
     };
     let outcome = planner.plan(&[intent], &policy).unwrap().outcome;
@@ -174,4 +179,48 @@ fn a_deletion_is_refused() {
         outcome_of(RELEASE, Intent::Remove { id }, None),
         (0, Some(RefusalCode::HelmValues), true)
     );
+}
+
+/// One earlier commit, with this replica count.
+struct Before(&'static str);
+
+impl Commits for Before {
+    fn tip(&self) -> Option<model::CommitId> {
+        model::CommitId::new("1".repeat(40)).ok()
+    }
+
+    fn parent(&self, _: &model::CommitId) -> Option<model::CommitId> {
+        None
+    }
+
+    fn read(&self, _: &model::CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
+        let file = RELEASE.replace("replicas: 2", &format!("replicas: {}", self.0));
+        visit(FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.into_bytes())]).tree());
+    }
+}
+
+#[test]
+fn an_earlier_commit_explains_the_replaced_value_also_in_a_replay() {
+    let field = model::FieldPath::of_keys(&["spec", "replicas"]);
+    let replaced = model::fields::Replaced { field: field.clone(), value: Some(3.into()) };
+    let edit = Intent::Upsert(scaled_by("kubectl").only(vec![field]).with_replaced(vec![replaced]).into());
+    let replay = Intent::Replay(manifests::DecidedActions::capturing(std::slice::from_ref(&edit)));
+    for intent in [edit, replay] {
+        let after = |count| outcome_with(RELEASE, intent.clone(), None, Some(&Live::new(&Before(count))));
+        assert_eq!(after("3"), (1, None, true));
+        assert_eq!(after("4"), (0, Some(RefusalCode::SuppliedByApplier), true));
+    }
+}
+
+#[test]
+fn a_snapshot_does_not_undo_a_revert() {
+    let after = |count| outcome_with(RELEASE, Intent::Upsert(scaled_by("kubectl")), None, Some(&Live::new(&Before(count)))).0;
+    assert_eq!((after("4"), after("5")), (1, 0));
+}
+
+#[test]
+fn an_edit_does_not_overtake_one_of_its_release() {
+    let (object, mut live) = (scaled_by("kubectl"), Live::new(&Before("2")));
+    live.waiting.insert(release_key(&object), refused(object.id(), IssueKind::HelmChartUnavailable, "", ""));
+    assert_eq!(outcome_with(RELEASE, Intent::Upsert(object), None, Some(&live)), (0, Some(RefusalCode::HelmValues), false));
 }

@@ -58,7 +58,7 @@ pub fn reduced_objects(
 }
 
 /// Returns whether applying a rendered object has the effect of the change: it leaves the selection, or loses fields.
-fn explains(rendered: &Value, delivery: &Delivery) -> bool {
+pub(crate) fn explains(rendered: &Value, delivery: &Delivery) -> bool {
     match &delivery.change {
         Change::Remove { .. } => {
             let labels = &rendered["metadata"]["labels"];

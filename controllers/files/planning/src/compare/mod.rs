@@ -14,6 +14,7 @@ mod tip;
 mod unapplied;
 
 pub use base::{Findings, SnapshotBase};
+pub(crate) use history::explains;
 pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
 pub use snapshot::{InCommit, Reduction, distrust_lists};

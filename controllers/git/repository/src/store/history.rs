@@ -55,7 +55,7 @@ pub struct CommitHeader {
     pub time_ms: Millis,
 }
 
-pub(super) fn header(objects: &Objects, id: &CommitId) -> Result<CommitHeader, StoreError> {
+pub(crate) fn header(objects: &Objects, id: &CommitId) -> Result<CommitHeader, StoreError> {
     let parents = objects.commit(id)?.parents;
     let bytes = objects.encoded_commit(&object_id(id)?)?;
     let commit = CommitRefIter::from_bytes(&bytes, objects.hash_kind());

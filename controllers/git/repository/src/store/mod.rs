@@ -42,6 +42,7 @@ pub use commit::CommitText;
 pub use divergence::Divergence;
 pub use history::{CommitHeader, History, HistoryEnd};
 pub use merge::{Merge, MergedTree};
+pub(crate) use history::header;
 use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;

@@ -28,6 +28,7 @@ mod targets;
 mod tests;
 mod unpublished;
 mod unwritten;
+mod waiting;
 mod window;
 mod writes;
 
@@ -138,6 +139,7 @@ pub struct BranchState {
     saves: saves::Saves,
     removals: Removals,
     deferred: deferred::DeferredEdits,
+    waiting: waiting::WaitingEdits,
     changes: changes::Changes,
     evictions: eviction::Evictions,
     pub(crate) unpublished: unpublished::Unpublished,
@@ -186,6 +188,7 @@ impl BranchState {
             saves: saves::Saves::default(),
             removals: Removals::default(),
             deferred: deferred::DeferredEdits::default(),
+            waiting: waiting::WaitingEdits::default(),
             changes: changes::Changes::default(),
             evictions: eviction::Evictions::default(),
             unpublished: unpublished::Unpublished::default(),
@@ -228,6 +231,7 @@ impl BranchState {
             Event::ShutDown => self.shut_down(now),
         }
         self.resume_edits();
+        self.retry_waiting(now);
         self.resume_removals(now);
         self.close_window_if_due(now);
         self.close_window_if_full(now);
@@ -276,6 +280,7 @@ impl BranchState {
             window,
             cycle,
             self.give_up_at(),
+            self.next_retry_at(),
             waiting,
             self.applies_resume_at(),
             self.saves.next_deadline(),
@@ -491,7 +496,7 @@ impl BranchState {
             drafts: self.writes.drafts.iter().cloned().collect(),
             saves: self.saves.writes(),
             history: self.applies.history_queries(&self.targets),
-            shared: self.applies.shared_folders(&self.writes),
+            shared: self.shared_folders(),
             unobserved: self.document_queries(),
             prune_limits: self.prune_limits(),
             watched: self.targets.watched(),

@@ -299,8 +299,10 @@ impl BranchState {
             note_retained(now, draft, verdict.retained, target);
         }
         let has_refusals = !verdict.refused.is_empty();
+        let draft = &self.hold_waiting(now, draft, verdict.refused.values());
         match verdict.write {
-            Some(write) => {
+            Some(mut write) => {
+                write.numbers.clone_from(&draft.numbers);
                 if write.source == WriteSource::Live {
                     self.deferred.windows.insert(write.id, Arc::clone(draft));
                 }
@@ -360,15 +362,22 @@ impl BranchState {
                 prune.is_none_or(|it| it == manifests::PruneMode::Never),
             );
             self.record_replay(now, &before, &replay.refusals);
+            let mut numbers = before.numbers.clone();
+            if let Some(window) = self.deferred.windows.remove(&before.id) {
+                let rest = self.hold_waiting(now, &window, &replay.refusals);
+                numbers.clone_from(&rest.numbers);
+                self.deferred.windows.insert(before.id, rest);
+            }
             effects.extend(reported(key, replay.refusals));
-            if let Some(write) = replay.write {
+            if let Some(mut write) = replay.write {
+                write.numbers = numbers;
                 self.writes.pending[position] = Arc::new(write);
                 return;
             }
             self.settle_write(
                 before.id,
                 key,
-                before.numbers.clone(),
+                numbers,
                 &Outcome::NoCommit { has_refusals },
             );
         }

@@ -137,9 +137,10 @@ impl BranchState {
         self.let_go(target, numbers, DropReason::TargetGone);
     }
 
-    /// Counts the changes that wait for the target's folder to be accepted.
+    /// Counts the changes that wait for the target's folder to be accepted, or for a chart.
     pub(crate) fn deferred_changes(&self, target: &TargetKey) -> usize {
         self.removals.deferred.get(target).map_or(0, BTreeSet::len)
             + self.deferred.count(Some(target))
+            + self.waiting.count(Some(target))
     }
 }

@@ -179,6 +179,7 @@ impl BranchState {
             let unpublished = unpublished
                 + self.removals.deferred_count()
                 + self.deferred.count(None)
+                + self.waiting.count(None)
                 + self.applies.parked_count(None);
             effects.push(Effect::Stopped { unpublished });
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use manifests::object_diff::DiffBase;
 use manifests::{Decision, FileContent, FileEdit, FolderVerdict, Intent, Outcome, Policy};
 use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
-use planning::Doubt;
+use planning::{Doubt, HelmReport};
 use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
 use writer_state::applier::Findings;
@@ -72,10 +72,10 @@ impl Cycle<'_> {
         let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
         let files = &snapshot.files;
-        let mut outcome = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
+        let (mut outcome, mut values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
         let withheld = self.withhold_removals(draft, &target, &outcome, &mut intents);
         if !withheld.is_empty() {
-            outcome = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
+            (outcome, values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
         }
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
@@ -113,7 +113,7 @@ impl Cycle<'_> {
         let proposals = self
             .find_overwritten_proposals(draft, &target, &policy, files, &outcome)
             .unwrap_or_default();
-        let made = self.make_write(draft, target, outcome, overwritten, proposals);
+        let made = self.make_write(draft, target, outcome, &values, overwritten, proposals);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
@@ -139,17 +139,18 @@ impl Cycle<'_> {
         intents: &mut [Intent],
         doubts: &[Doubt],
         policy: &Policy,
-    ) -> Result<Outcome, CycleError> {
+    ) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
         let (key, at) = (draft.target_key(), draft.closed_at);
+        let task = super::plan::Task { files, doubts, policy, target: key, at, draft: Some(draft) };
         if policy.sharing.is_some() {
             let edits = SharedEdits::new(key, policy, &self.request, &self.outcome);
             edits.recall_refusals(intents);
-            let outcome = self.plan(files, intents, doubts, policy, key, at)?;
-            if !edits.clear_refusals(&mut self.history(), intents, &outcome)? {
-                return Ok(outcome);
+            let planned = self.plan(task, intents)?;
+            if !edits.clear_refusals(&mut self.history(), intents, &planned.0)? {
+                return Ok(planned);
             }
         }
-        self.plan(files, intents, doubts, policy, key, at)
+        self.plan(task, intents)
     }
 
     /// Returns the target's current settings, unless the name now belongs to a different target: a draft must never be
@@ -172,12 +173,14 @@ impl Cycle<'_> {
         draft: &Draft,
         target: Arc<TargetConfig>,
         outcome: Outcome,
+        values: &[HelmReport],
         mut overwritten: Vec<OverwrittenCommit>,
         proposals: Vec<OverwrittenCommit>,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
         let requested = self.saves.message(draft.id);
         let mut message = message(draft, &target, &objects, requested);
+        super::charts::note_in_message(&mut message.text, values);
         super::overwrite::note_in_message(&mut message.text, &proposals);
         super::overwrite::merge(&mut overwritten, proposals);
         let author = draft.author();
@@ -200,12 +203,12 @@ impl Cycle<'_> {
             author,
             message: message.text,
             message_fell_back: message.fell_back.is_some(),
+            numbers: super::charts::sent_numbers(&draft.numbers, &outcome),
             actions: outcome.decided,
             objects,
             source: draft.source(),
             collections: draft.collections(),
             types: draft.types(),
-            numbers: draft.numbers.clone(),
             commit,
             overwritten,
             bytes,

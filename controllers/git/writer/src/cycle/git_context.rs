@@ -80,6 +80,11 @@ pub trait Catalogs: Send + Sync {
         Ok(model::applier::SubstitutedSecrets::default())
     }
 
+    /// Returns Helm for one plan, if the administrator allows it.
+    fn helm(&self, _target: &TargetKey) -> Option<Box<dyn helm::Program>> {
+        None
+    }
+
     /// Returns whether a namespace is gone or being deleted, or may be. May block.
     fn is_terminating(&self, _target: &TargetKey, _namespace: &model::Namespace) -> bool {
         false
@@ -140,6 +145,8 @@ pub struct GitContext {
     /// Set if the branch is proposed in pull requests.
     pub(crate) proposal: Option<Arc<Proposal>>,
     pub(super) branch_cache: BranchCache,
+    /// The chart output whose values this process has proposed.
+    pub(super) proposed_output: std::collections::BTreeSet<ResourceId>,
     /// State published for the views.
     pub(super) inspection: Arc<Inspection>,
 }
@@ -238,6 +245,7 @@ impl GitContext {
             ledger: None,
             fence: None,
             proposal: None,
+            proposed_output: std::collections::BTreeSet::new(),
             branch_cache: BranchCache::default(),
             foreign_changes: super::overwrite::ForeignChanges::default(),
             inspection: Arc::default(),
@@ -407,6 +415,7 @@ pub fn policy_of(
     policy.kustomize = target.kustomize;
     policy.sharing = target.coordination.as_ref().map(|it| it.sharing.clone());
     policy.capture = Arc::clone(&target.capture);
+    policy.edits_helm_values = target.capture.helm.is_some();
     policy.bootstrap = true;
     policy
 }

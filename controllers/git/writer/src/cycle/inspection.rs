@@ -31,6 +31,7 @@ const MAX_DIFF: usize = 32 << 10;
 pub struct Inspection {
     /// What the checkpoints store about commits that the cluster may lack.
     pub baselines: super::Baselines,
+    pub(super) releases: helm::carrier::Index,
     base: Mutex<Option<Arc<Base>>>,
     default_branch: Mutex<Option<BranchName>>,
     /// How often the remote's branches were listed, and the last list.
@@ -42,7 +43,7 @@ pub struct Inspection {
 pub struct Base {
     /// The tip of the branch, or of its parent while the branch does not exist; `None` in an empty repository.
     pub commit: Option<CommitId>,
-    reader: Mutex<Attempt>,
+    pub(super) reader: Mutex<Attempt>,
 }
 
 /// Why a folder of a commit cannot be read.
@@ -249,6 +250,6 @@ fn text_of(value: &ShownValue) -> Option<String> {
     Some(format!("{start}... ({} bytes)", text.len()))
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

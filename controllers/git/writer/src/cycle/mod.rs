@@ -6,6 +6,7 @@
 
 mod agreement;
 mod batch;
+mod charts;
 mod cycle_error;
 mod decide;
 mod details;
@@ -26,6 +27,7 @@ mod saves;
 mod shared;
 pub(crate) mod tally;
 
+pub use charts::{Charts, Past};
 pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed, policy_of};
 pub use inspection::{Base, Inspection, Unreadable, explain};
 pub use overwrite::Baselines;

@@ -121,9 +121,11 @@ impl Cycle<'_> {
             self.settle_unanswered()?;
             self.prepare_branch()?;
         }
-        let queries = std::mem::take(&mut self.request.history);
+        let mut queries = std::mem::take(&mut self.request.history);
+        let of_releases = self.answer_for_releases(&mut queries.removals)?;
         let catalogs = Arc::clone(&self.git.catalogs);
         self.outcome.history = Queries::new(self.history(), &*catalogs).answer(queries)?;
+        self.outcome.history.removals.extend(of_releases);
         let mut losses = 0;
         while losses < ATTEMPTS {
             if self.outcome.lost_races > 0 && Instant::now() >= deadline {

@@ -8,25 +8,44 @@ use model::applier::SubstitutedSecrets;
 use model::{
     ApplierOwner, DesiredObject, FileTree, Files, Namespace, Now, ServedType, TargetKey, TypeId,
 };
-use planning::{Doubt, Planner};
+use planning::{Doubt, HelmReport, Live, Planner};
 use rand::Rng as _;
 
 use super::cycle_error::from_plan;
 use super::order::Cycle;
 use super::projection::no_projection;
-use super::{Catalogs, CycleError};
+use super::{Catalogs, Charts, CycleError};
+use crate::state::Draft;
+
+/// What to plan.
+#[derive(Clone, Copy)]
+pub(super) struct Task<'a> {
+    pub(super) files: &'a Files,
+    pub(super) doubts: &'a [Doubt],
+    pub(super) policy: &'a Policy,
+    pub(super) target: &'a TargetKey,
+    /// Encrypted files record it as their last modification.
+    pub(super) at: Now,
+    /// A replay has none.
+    pub(super) draft: Option<&'a Draft>,
+}
 
 impl Cycle<'_> {
-    /// Plans a write on the attempt's last commit. Encrypted files record `at` as their last modification.
-    pub(super) fn plan(
-        &mut self,
-        files: &Files,
-        intents: &[Intent],
-        doubts: &[Doubt],
-        policy: &Policy,
-        target: &TargetKey,
-        at: Now,
-    ) -> Result<Outcome, CycleError> {
+    /// Plans a write on the attempt's last commit.
+    pub(super) fn plan(&mut self, task: Task<'_>, intents: &[Intent]) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
+        let Some(mut charts) = Charts::new(&*self.git.catalogs, task.target, task.policy, &self.git.inspection) else {
+            return self.plan_once(task, intents, None, None);
+        };
+        let planned = self.with_past(|cycle, past| {
+            let live = cycle.live(past, task.target, task.draft)?;
+            cycle.plan_once(task, intents, Some(&mut charts), Some(&live))
+        })?;
+        self.note_releases(task.target, intents, &planned.0);
+        Ok(planned)
+    }
+
+    fn plan_once(&mut self, task: Task<'_>, intents: &[Intent], charts: Option<&mut Charts>, live: Option<&Live<'_>>) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
+        let Task { files, doubts, policy, target, at, .. } = task;
         let git = &mut *self.git;
         let projection = git.projection.as_ref().ok_or_else(no_projection)?;
         let tree = FileTree {
@@ -52,6 +71,8 @@ impl Cycle<'_> {
             }),
             cluster: Some(&mut lookups),
             doubts: doubts.to_vec(),
+            helm: charts.map(Charts::helm),
+            live,
             ..Planner::new(folder, tree)
         };
         let plan = planner.plan(intents, policy).map_err(from_plan)?;
@@ -62,7 +83,7 @@ impl Cycle<'_> {
         };
         git.inspection
             .record(target, projection.root.as_ref(), &plan.outcome, base);
-        Ok(plan.outcome)
+        Ok((plan.outcome, plan.helm))
     }
 }
 

@@ -107,14 +107,8 @@ impl Cycle<'_> {
             Err(error) => return self.replay_nowhere(write, &error),
         };
         let intents = [Intent::Replay(write.actions.clone())];
-        let outcome = self.plan(
-            &snapshot.files,
-            &intents,
-            &[],
-            &policy,
-            &write.target.key,
-            write.closed_at,
-        )?;
+        let task = super::plan::Task { files: &snapshot.files, doubts: &[], policy: &policy, target: &write.target.key, at: write.closed_at, draft: None };
+        let (outcome, _) = self.plan(task, &intents)?;
         let refusals = if outcome.folder.is_accepted() {
             let left_out = outcome
                 .decisions
@@ -155,6 +149,7 @@ impl Cycle<'_> {
         let made = commit.map(|commit| PendingWrite {
             overwritten,
             objects: super::decide::changed(&outcome),
+            numbers: super::charts::sent_numbers(&write.numbers, &outcome),
             actions: outcome.decided,
             commit,
             ..write.clone()

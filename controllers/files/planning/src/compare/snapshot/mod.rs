@@ -251,6 +251,10 @@ enum Write {
 
 impl Comparison<'_> {
     fn write_of(&mut self, object: &DesiredObject) -> Result<Write, ReadError> {
+        // The planner compares it with its release.
+        if self.tip.policy().capture.helm.is_some() && object.other_applier().is_none() && crate::charts::is_installed(object) {
+            return Ok(Write::Nothing);
+        }
         let (id, owners) = (object.id(), object.ownership());
         let at_tip = self.tip.value(id)?;
         let at_base = match &mut self.earlier {

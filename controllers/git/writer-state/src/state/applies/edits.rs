@@ -27,6 +27,8 @@ impl Applies {
         };
         if let Some(observed) = applier.observed.get_mut(&delivery.target)
             && observed.is_applied()
+            // Helm deploys a commit some time after the applier of the folder.
+            && (observed.capture.helm.is_none() || delivery.applier().is_none_or(|it| observed.is_applied_by(it)))
         {
             observed.round_trips.note_edit(delivery, write);
         }

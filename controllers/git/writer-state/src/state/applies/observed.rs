@@ -169,6 +169,10 @@ impl Observed {
         }
     }
 
+    pub(super) fn is_applied_by(&self, owner: &ApplierOwner) -> bool {
+        self.applying().any(|(it, _)| it == owner)
+    }
+
     fn applying(&self) -> impl Iterator<Item = (&ApplierOwner, &Seen)> {
         let all = self.appliers.iter();
         all.filter(|(_, seen)| seen.reading.state == ApplierState::Applying)

@@ -90,6 +90,8 @@ impl Applies {
             let earlier = earlier.chain(observed.clone().flat_map(Observed::earlier_commits));
             let mut known = BTreeSet::new();
             let folder = SharedFolder {
+                waiting: BTreeMap::new(),
+                reported: BTreeSet::new(),
                 applied: applied
                     .filter(|commit| known.insert(*commit))
                     .cloned()

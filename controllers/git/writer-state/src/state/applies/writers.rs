@@ -69,10 +69,13 @@ impl Applier {
             (None, _) => parked.evidence.facts.as_ref().map(|facts| (facts, 0)),
         };
         let is_withheld = parked.evidence.objection.is_some();
-        if operation.is_none() && !is_withheld {
+        // No reading shows when Helm runs.
+        let may_be_helms = !matches!(delivery.writer, Writer::User | Writer::UnknownMigration)
+            && self.observed.get(&delivery.target).is_some_and(|it| it.capture.helm.is_some());
+        if operation.is_none() && !is_withheld && !may_be_helms {
             return Some(Writer::User);
         }
-        if delivery.writer == Writer::UnknownHook {
+        if delivery.writer == Writer::UnknownHook && (operation.is_some() || is_withheld) {
             return Some(Writer::Applier);
         }
         let is_deletion = matches!(delivery.change, Change::Remove { .. });
@@ -98,7 +101,7 @@ impl Applier {
             }
         }
         let attempted = operation.map(|(facts, _)| &facts.attempted);
-        let attempted = attempted.or(parked.evidence.facts.as_ref().map(|facts| &facts.attempted));
+        let attempted = attempted.or(parked.evidence.facts.as_ref().filter(|_| is_withheld).map(|facts| &facts.attempted));
         parked
             .attempted
             .get_or_insert_with(|| attempted.cloned().unwrap_or_default());
@@ -111,6 +114,13 @@ impl Applier {
             && parked.evidence.since.is_empty()
             && !self.edits.contains_key(&key);
         Some(match parked.answer? {
+            RemovalAnswer::EditOfRelease => Writer::User,
+            RemovalAnswer::UnreadRelease => {
+                parked.evidence.objection = Some("what its Helm release has deployed cannot be read".to_owned());
+                parked.answer = Some(RemovalAnswer::Unexplained);
+                Writer::Applier
+            }
+            _ if operation.is_none() && !is_withheld && parked.answer == Some(RemovalAnswer::NotInGit) => Writer::User,
             RemovalAnswer::Unexplained if !is_withheld => Writer::User,
             RemovalAnswer::NotInGit if !is_withheld && is_supplied => Writer::User,
             RemovalAnswer::Unexplained | RemovalAnswer::NotInGit | RemovalAnswer::Applied => {

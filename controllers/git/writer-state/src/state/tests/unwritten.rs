@@ -267,3 +267,25 @@ fn a_written_edit_does_not_inherit_an_earlier_omission_of_its_object() {
         (&author("alice"), "Pushed")
     );
 }
+
+#[test]
+fn an_edit_waits_for_its_chart_alone_and_keeps_its_author() {
+    let mut sim = listed();
+    let waits = |verdict: &mut Verdict| {
+        let mut refusal = refusal(RefusalCode::HelmValues, &id("web"));
+        refusal.remedy = "the edit waits and is tried again".to_owned();
+        verdict.refused.insert(id("web"), refusal);
+    };
+    sim.send(delivery("a", "web", 1, "alice"));
+    sim.send(delivery("a", "plain", 2, "alice"));
+    sim.plan(waits);
+    assert_eq!(sim.unsettled.len(), 1);
+    sim.plan(waits);
+    sim.advance(9_000);
+    assert!(sim.running.is_none(), "the delay doubles");
+    sim.advance(1_000);
+    let draft = &sim.running.as_ref().unwrap().drafts[0];
+    assert_eq!((draft.len(), draft.author()), (1, author("alice")));
+    sim.drain();
+    assert!(sim.unsettled.is_empty());
+}

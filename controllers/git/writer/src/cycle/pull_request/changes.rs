@@ -87,6 +87,8 @@ impl Cycle<'_> {
             }
             if !authors.is_empty() {
                 let policy = self.git.policy(target, target.prune, &[]);
+                let output = authors.extract_if(.., |id, _| self.git.proposed_output.contains(id));
+                changes.extend(output.map(|(id, authors)| (id, (model::Operation::Update, authors))));
                 self.history().compare_at(&policy, &base, tip, |old, new| {
                     for (id, authors) in authors {
                         changes.extend(operation(old, new, &id)?.map(|it| (id, (it, authors))));

@@ -55,7 +55,9 @@ impl<'a> SharedEdits<'a> {
     pub(in crate::cycle) fn recall_refusals(&self, intents: &mut [Intent]) {
         let known = &self.folder.refused_fields;
         if !known.is_empty() {
-            upserts(intents).for_each(|object| recall_refused_fields(object, known));
+            // Chart output was refused before its values could be edited.
+            let is_output = |it: &DesiredObject| self.policy.edits_helm_values && helm::carrier::installed_as(it).is_some();
+            upserts(intents).filter(|it| !is_output(it)).for_each(|object| recall_refused_fields(object, known));
         }
     }
 

@@ -1,0 +1,76 @@
+//! Finds out who removed chart output, or fields of it. A removal names no field manager.
+
+use helm::carrier::releases;
+use helm::search::{Manifest, manifests};
+use manifests::Policy;
+use manifests::plan::{RenderedFolder, wanted_whole};
+use model::{Change, Delivery, ReadError, Writer};
+
+use super::select::{is_helms, is_object};
+use crate::Planner;
+use crate::compare::explains;
+
+/// Who made a removal from chart output.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Remover {
+    /// An upgrade, a rollback, a hook or an uninstall. Also anybody, for a release that the folder lacks.
+    Applier,
+    User,
+    /// What was deployed cannot be read.
+    Unknown,
+}
+
+impl Planner<'_> {
+    /// Compares a removal with what its release has deployed. Returns `None` unless the object is chart output.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn remover(self, delivery: &Delivery, policy: &Policy) -> Result<Option<Remover>, ReadError> {
+        let (Some(helm), Some(live), Some(owner)) = (self.helm, self.live, delivery.applier()) else {
+            return Ok(None);
+        };
+        let (id, object) = match &delivery.change {
+            Change::Upsert { object, .. } => (object.id(), Some(object)),
+            Change::Remove { id, .. } => (id, None),
+        };
+        let Some(folder) = RenderedFolder::read(self.folder, self.tree, policy)? else {
+            return Ok(is_helms(owner).then_some(Remover::Unknown));
+        };
+        if object.is_some_and(|it| it.other_applier().is_some()) || !(is_helms(owner) || (matches!(owner, model::ApplierOwner::ArgoCd { .. }) && !folder.contains(id))) {
+            return Ok(None);
+        }
+        let mut settings = helm.settings.clone();
+        match helm.program.cluster_objects(&[owner.clone()].into()) {
+            Ok(objects) => settings.cluster_objects = objects,
+            Err(_) => return Ok(Some(Remover::Unknown)),
+        }
+        let mut all = releases(self.folder, self.tree, &settings)?;
+        all.retain(|release| object.map_or(release.may_be_of(owner), |it| release.marks(it)));
+        let mut remover = (is_helms(owner) || !all.is_empty()).then_some(Remover::Applier);
+        for release in all {
+            let mut name = object.map_or(release.name.clone(), |it| release.name_for(it));
+            if name.namespace.is_empty() {
+                name.namespace.extend(id.namespace.as_ref().map(model::Namespace::as_str));
+            }
+            // An applier that had put the field back would have left a later time.
+            let since = object.and_then(|it| it.applied_at());
+            let revisions = helm.program.deployed_since(&release, &name, since, self.tree, &mut |commit, visit| live.commits.read(commit, visit));
+            let has_effect = |all: &Vec<Manifest>| {
+                let own = all.iter().find(|it| !it.is_hook() && is_object(&release, it, id, policy));
+                own.is_none_or(|Manifest { value, .. }| match object.filter(|_| delivery.writer == Writer::UnknownMigration) {
+                    Some(object) => {
+                        let live = wanted_whole(value, object, &policy.defaults);
+                        object.changed_fields().unwrap_or_default().iter().all(|it| it.get(&live) == it.get(value))
+                    }
+                    None => explains(value, delivery),
+                })
+            };
+            match revisions.and_then(|all| all.iter().map(|it| manifests(it)).collect::<Result<Vec<_>, _>>()) {
+                Ok(revisions) if revisions.iter().any(has_effect) => {}
+                Ok(revisions) if !revisions.is_empty() => return Ok(Some(Remover::User)),
+                _ => remover = Some(Remover::Unknown),
+            }
+        }
+        Ok(remover)
+    }
+}

@@ -1,0 +1,138 @@
+//! Edits of chart output that wait for their chart.
+//!
+//! Like [`deferred`](super::deferred) edits they stay unsettled, and so keep their authors. But only later edits of the
+//! same release queue up behind them, and a timer plans them again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::{Change, Millis, Now, Refusal, TargetKey};
+use planning::{is_waiting, release_key};
+use status_store::{Cause, UnwrittenKind};
+
+use super::changes::Outcome;
+use super::{BranchState, CycleState, Draft, DraftKind};
+use crate::applier::SharedFolder;
+use crate::effect::DropReason;
+
+const FIRST_DELAY: Millis = 5_000;
+const LONGEST_DELAY: Millis = 300_000;
+/// A failure this long after a retry is a new one.
+const FORGOTTEN_AFTER: Millis = 120_000;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct WaitingEdits(BTreeMap<TargetKey, Queue>);
+
+#[derive(Debug, Clone, Default)]
+struct Queue {
+    drafts: Vec<Draft>,
+    bytes: usize,
+    releases: BTreeMap<String, Refusal>,
+    /// Also set for a snapshot, which is taken again.
+    due: Option<Millis>,
+    attempts: u32,
+    retried_at: Millis,
+}
+
+impl WaitingEdits {
+    /// Counts the waiting objects of one target, or of all.
+    pub(super) fn count(&self, target: Option<&TargetKey>) -> usize {
+        let queues = self.0.iter().filter(|(key, _)| target.is_none_or(|it| it == *key));
+        queues.flat_map(|(_, it)| &it.drafts).map(Draft::len).sum()
+    }
+}
+
+impl BranchState {
+    /// Takes the edits that wait out of a planned draft, and returns the rest.
+    pub(super) fn hold_waiting<'a>(&mut self, now: Now, draft: &Arc<Draft>, refusals: impl IntoIterator<Item = &'a Refusal>) -> Arc<Draft> {
+        let waiting = refusals.into_iter().filter(|it| is_waiting(it));
+        let waiting = BTreeMap::from_iter(waiting.filter_map(|it| Some((it.object.as_ref()?, it))));
+        let Some(first) = waiting.values().next() else {
+            return Arc::clone(draft);
+        };
+        let used: usize = self.waiting.0.values().map(|it| it.bytes).sum();
+        let queue = self.waiting.0.entry(draft.target_key().clone()).or_default();
+        if queue.due.is_none() && queue.retried_at + FORGOTTEN_AFTER < now.monotonic {
+            queue.attempts = 0;
+        }
+        queue.due.get_or_insert(now.monotonic + model::time::backoff_millis(FIRST_DELAY, LONGEST_DELAY, queue.attempts));
+        let mut rest = Draft::clone(draft);
+        let DraftKind::Window { author, entries } = &mut rest.kind else {
+            return Arc::clone(draft);
+        };
+        let entries = Vec::from_iter(entries.extract_if(.., |entry| {
+            let (Change::Upsert { object, .. }, Some(refusal)) = (&entry.change, waiting.get(entry.object_id())) else {
+                return false;
+            };
+            queue.releases.insert(release_key(object), Refusal::clone(refusal));
+            true
+        }));
+        let (numbers, others) = self.changes.split(&draft.numbers, &entries);
+        let bytes: usize = entries.iter().map(|it| it.size() + self.settings.item_charge).sum();
+        // A target takes at most half of what the others leave.
+        if used + queue.bytes + 2 * bytes > self.settings.buffer_limit {
+            let remedy = "too many edits wait already; repeat this one when the chart is available".to_owned();
+            self.settle(numbers, &Outcome::Refused(Arc::new(Cause { remedy, ..Cause::from(*first) })));
+        } else if !entries.is_empty() {
+            queue.bytes += bytes;
+            let kind = DraftKind::Window { author: author.clone(), entries };
+            queue.drafts.push(Draft { kind, numbers, bytes, ..Draft::clone(draft) });
+        }
+        rest.numbers = others;
+        Arc::new(rest)
+    }
+
+    /// Returns when a target's edits are planned again. Its newer drafts go first, so that they join the queue.
+    fn retry_at(&self, key: &TargetKey) -> Option<Millis> {
+        self.waiting.0.get(key)?.due.filter(|_| {
+            self.cycle != CycleState::Runs
+                && !self.is_winding_down()
+                && self.deferred.count(Some(key)) == 0
+                && self.writes.drafts.iter().all(|it| it.target_key() != key)
+        })
+    }
+
+    pub(super) fn next_retry_at(&self) -> Option<Millis> {
+        self.waiting.0.keys().filter_map(|it| self.retry_at(it)).min()
+    }
+
+    /// Queues the edits that are due, and drops those of targets that have left.
+    pub(super) fn retry_waiting(&mut self, now: Now) {
+        for key in Vec::from_iter(self.waiting.0.keys().cloned()) {
+            let config = self.targets.config(&key);
+            if config.is_some() && self.retry_at(&key).is_none_or(|at| now.monotonic < at) {
+                continue;
+            }
+            let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
+            queue.drafts.sort_by_key(|it| it.id);
+            for mut draft in queue.drafts {
+                match &config {
+                    None => self.let_go(&key, draft.numbers, DropReason::TargetGone),
+                    Some(it) if it.folder != draft.target.folder => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
+                    Some(_) => {
+                        draft.id = self.writes.new_id();
+                        self.applies.record_deferred(&draft);
+                        self.writes.drafts.push_back(Arc::new(draft));
+                    }
+                }
+            }
+            if let Some(target) = self.targets.get_mut(&key) {
+                target.reconsider(UnwrittenKind::Refused);
+                self.waiting.0.insert(key, Queue { attempts: queue.attempts + 1, retried_at: now.monotonic, ..Queue::default() });
+            }
+        }
+    }
+
+    /// Returns what the edits of each shared folder are checked against.
+    pub(super) fn shared_folders(&self) -> BTreeMap<TargetKey, SharedFolder> {
+        let mut folders = self.applies.shared_folders(&self.writes);
+        for (key, folder) in &mut folders {
+            if let Some(target) = self.targets.get(key).filter(|it| it.config.capture.helm.is_some()) {
+                let entries = target.record.of_kind(UnwrittenKind::Refused).chain(target.record.of_kind(UnwrittenKind::Omitted));
+                folder.reported.extend(entries.filter_map(|it| it.refusal.object.clone()));
+                folder.waiting.extend(self.waiting.0.get(key).into_iter().flat_map(|it| it.releases.clone()));
+            }
+        }
+        folders
+    }
+}

@@ -1,0 +1,195 @@
+//! Gives a plan its Helm, and the earlier commits that chart output is compared with.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use helm::carrier::Settings;
+use manifests::{DecidedActions, Intent, Outcome, Policy};
+use model::{Change, CommitId, FileTree, Operation, TargetKey};
+use planning::{Commits, Helm, HelmReport, Live, Planner, Remover, is_waiting, release_key};
+use repository::Attempt;
+use writer_state::applier::{RemovalAnswer, RemovalQuery};
+
+use super::cycle_error::{from_read, from_store};
+use super::inspection::lock;
+use super::order::Cycle;
+use super::{Base, Catalogs, CycleError, Inspection};
+use crate::journal::{DeliveryNumber, Numbers};
+use crate::state::{Draft, DraftKind};
+
+/// How many commits are fetched when a plan lacks one.
+const FETCHED_COMMITS: usize = 100;
+
+/// Helm and the settings for one plan.
+pub struct Charts {
+    program: Box<dyn helm::Program>,
+    settings: Settings,
+}
+
+impl Charts {
+    /// Returns `None` unless the target edits values.
+    pub fn new(catalogs: &dyn Catalogs, target: &TargetKey, policy: &Policy, branch: &Inspection) -> Option<Self> {
+        let mut settings = Settings::from(policy.capture.helm.as_ref()?);
+        settings.index = branch.releases.clone();
+        Some(Self { program: catalogs.helm(target)?, settings })
+    }
+
+    /// Returns the planner's option.
+    pub fn helm(&mut self) -> Helm<'_> {
+        Helm { program: &mut *self.program, settings: &self.settings }
+    }
+}
+
+/// The commits of the local store.
+pub struct Past<'a> {
+    base: &'a Base,
+    missing: RefCell<BTreeSet<CommitId>>,
+}
+
+impl<'a> Past<'a> {
+    /// Returns the history of a commit.
+    pub fn new(base: &'a Base) -> Self {
+        Self { base, missing: RefCell::default() }
+    }
+}
+
+impl Commits for Past<'_> {
+    fn tip(&self) -> Option<CommitId> {
+        self.base.commit.clone()
+    }
+
+    fn parent(&self, commit: &CommitId) -> Option<CommitId> {
+        lock(&self.base.reader).parent_of(commit)
+    }
+
+    fn read(&self, commit: &CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
+        let snapshot = lock(&self.base.reader).snapshot_of(commit);
+        match snapshot {
+            Ok(snapshot) => visit(FileTree { files: &snapshot.files, contents: self.base }),
+            Err(_) => self.missing.borrow_mut().extend([commit.clone()]),
+        }
+    }
+}
+
+impl Cycle<'_> {
+    /// Runs `work`, and once more if it has asked for commits that had to be fetched.
+    pub(super) fn with_past<T>(&mut self, mut work: impl FnMut(&mut Self, &Past<'_>) -> Result<T, CycleError>) -> Result<T, CycleError> {
+        let root = self.history().root().cloned();
+        let mut run = |cycle: &mut Self| {
+            let reader = Attempt::new(cycle.git.opened_store()?, root.as_ref()).map_err(|error| from_store(&error))?;
+            let base = Base { commit: root.clone(), reader: reader.into() };
+            let past = Past::new(&base);
+            Ok::<_, CycleError>((work(cycle, &past)?, past.missing.take()))
+        };
+        let (result, missing) = run(self)?;
+        let mut is_fetched = false;
+        for (commit, root) in missing.iter().zip(root.iter().cycle()) {
+            self.history().search(root, None, |it| it.commits.len() >= FETCHED_COMMITS)?;
+            is_fetched |= self.history().fetch_if_there(commit)?;
+        }
+        Ok(if is_fetched { run(self)?.0 } else { result })
+    }
+
+    /// Collects what a draft, and the state machine, know about chart output.
+    pub(super) fn live<'a>(&mut self, past: &'a Past<'_>, target: &TargetKey, draft: Option<&'a Draft>) -> Result<Live<'a>, CycleError> {
+        let mut live = Live::new(past);
+        if let Some(folder) = self.request.shared.get(target) {
+            (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
+        }
+        match draft.map(|it| &it.kind) {
+            Some(DraftKind::Resync(snapshot)) => live.listed = &snapshot.objects,
+            Some(DraftKind::Window { entries, .. }) => {
+                for entry in entries {
+                    let id = entry.object_id().clone();
+                    if entry.change.operation() == Operation::Delete {
+                        live.deleted.extend(entry.applier().map(|it| (id, it.clone())));
+                    } else if let (Some(recovered), Some(root)) = (&entry.recovered, past.tip()) {
+                        let commits = self.history().unmirrored_commits(&root, recovered.since.as_ref())?;
+                        live.recovered.insert(id, commits.unwrap_or_default());
+                    }
+                }
+            }
+            None => {}
+        }
+        Ok(live)
+    }
+
+    /// Remembers the releases whose edits wait, and the chart output that a pull request is to name.
+    pub(super) fn note_releases(&mut self, target: &TargetKey, intents: &[Intent], outcome: &Outcome) {
+        for refusal in outcome.refusals().filter(|it| is_waiting(it)) {
+            let edits = DecidedActions::capturing(intents).upserts;
+            let edit = edits.iter().find(|it| Some(it.id()) == refusal.object.as_ref());
+            let folder = self.request.shared.entry(target.clone()).or_default();
+            folder.waiting.extend(edit.map(|it| (release_key(it), refusal.clone())));
+        }
+        if self.git.proposal.is_some() {
+            // The other decided objects have lost their marks.
+            let output = outcome.decided.upserts.iter().filter(|it| it.applier().is_some());
+            self.git.proposed_output.extend(output.map(|it| it.id().clone()));
+        }
+    }
+
+    /// Takes out the queries about chart output, and answers them.
+    pub(super) fn answer_for_releases(&mut self, queries: &mut Vec<RemovalQuery>) -> Result<BTreeMap<DeliveryNumber, RemovalAnswer>, CycleError> {
+        let mut answers = BTreeMap::new();
+        for query in queries.iter().filter(|it| it.target.capture.helm.is_some()) {
+            answers.extend(self.answer_for_release(query)?.map(|it| (query.number, it)));
+        }
+        queries.retain(|it| !answers.contains_key(&it.number));
+        Ok(answers)
+    }
+
+    fn answer_for_release(&mut self, query: &RemovalQuery) -> Result<Option<RemovalAnswer>, CycleError> {
+        let (target, delivery) = (&query.target, &query.delivery);
+        let policy = self.git.policy(target, target.prune, std::slice::from_ref(delivery.change.served()));
+        let Some(mut charts) = Charts::new(&*self.git.catalogs, &target.key, &policy, &self.git.inspection) else {
+            return Ok(None);
+        };
+        let remover = self.with_past(|cycle, past| {
+            let (files, live) = (past.base.files(&policy.folder).unwrap_or_default(), Live::new(past));
+            let planner = Planner {
+                helm: Some(charts.helm()),
+                live: Some(&live),
+                ..Planner::new(cycle.git.earlier_folders.known(&policy.folder), FileTree { files: &files, contents: past.base })
+            };
+            planner.remover(delivery, &policy).map_err(|error| from_read(&error))
+        })?;
+        // People also run the `helm` program.
+        let is_persons = delivery.author.is_person() && !matches!(delivery.applier(), Some(model::ApplierOwner::Manager { .. }));
+        // As after an uninstall and a new install.
+        let is_back = || match &delivery.change {
+            Change::Remove { id, served, .. } => self.git.catalogs.list(&target.key, served, id.namespace.as_ref(), Some(id.name.as_str())).is_ok_and(|it| !it.is_empty()),
+            Change::Upsert { .. } => false,
+        };
+        Ok(remover.map(|remover| match remover {
+            Remover::Applier => RemovalAnswer::Applied,
+            _ if is_persons => RemovalAnswer::EditOfRelease,
+            _ if is_back() => RemovalAnswer::Applied,
+            Remover::User => RemovalAnswer::EditOfRelease,
+            Remover::Unknown => RemovalAnswer::UnreadRelease,
+        }))
+    }
+}
+
+/// Returns the changes that the ledger may record with a push. Only the state machine can tell those that wait from the others.
+pub(super) fn sent_numbers(numbers: &Numbers, outcome: &Outcome) -> Numbers {
+    match outcome.refusals().any(is_waiting) {
+        true => Numbers::default(),
+        false => numbers.clone(),
+    }
+}
+
+/// Adds the paths of the written values, and their side effects, below the subject of a commit message.
+pub(super) fn note_in_message(message: &mut String, reports: &[HelmReport]) {
+    let mut text = String::new();
+    for report in reports.iter().filter(|it| !it.values.is_empty()) {
+        let _ = write!(text, "\n\nValues of release {}/{}:", report.release.namespace, report.release.name);
+        let values = report.values.iter().map(|(path, file)| format!("{path} in {file}"));
+        let effects = report.side_effects.iter().map(|it| format!("side effect: {} {} {}", it.kind, it.name, it.field));
+        for line in values.chain(effects) {
+            let _ = write!(text, "\n- {}", line.trim_end().replace(char::is_control, " "));
+        }
+    }
+    message.insert_str(message.find("\n\n").unwrap_or(message.trim_end().len()), &text);
+}
