@@ -428,6 +428,98 @@ spec:
                 description: 'Always refused: the provider is named by the GitBranch in gitBranchRef.'
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              helm:
+                description: How edits of a Helm chart's output are written.
+                properties:
+                  releases:
+                    description: Releases that are installed with the helm command. Those of Flux, Argo CD and kustomize need no entry.
+                    items:
+                      description: A release that no document describes.
+                      properties:
+                        chart:
+                          description: The chart's directory, relative to the root of the Git repository. With repository, the chart's name.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        name:
+                          description: The name of the release.
+                          maxLength: 53
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: Its namespace in the source cluster.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        repository:
+                          description: The URL of a chart repository or OCI registry, without a login. The operator's helmValues.chartSources must allow it.
+                          maxLength: 2048
+                          pattern: ^(https?|oci)://[^@?#\s]+$
+                          type: string
+                        valuesFiles:
+                          description: Values files in the order of helm -f, relative to the root of the Git repository. The last one in the target's folder is written.
+                          items:
+                            maxLength: 4096
+                            minLength: 1
+                            type: string
+                          maxItems: 32
+                          type: array
+                        version:
+                          description: The chart's version in that repository.
+                          maxLength: 128
+                          minLength: 1
+                          type: string
+                      required:
+                      - chart
+                      - name
+                      - namespace
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set both repository and version, or neither for a chart in Git
+                        rule: has(self.repository) == has(self.version)
+                    maxItems: 256
+                    type: array
+                  secretRef:
+                    description: A Secret in this namespace with the keys url, username and password. The login is used for charts below that URL.
+                    properties:
+                      group:
+                        default: ''
+                        description: 'API group of the referenced object; always the core group. Default: "".'
+                        enum:
+                        - ''
+                        type: string
+                      kind:
+                        default: Secret
+                        description: 'Kind of the referenced object. Default: "Secret".'
+                        enum:
+                        - Secret
+                        type: string
+                      name:
+                        description: Name of the Secret, in this object's own namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  sideEffects:
+                    default: Refuse
+                    description: 'Allow also writes a value that changes more than the edited field. Default: "Refuse".'
+                    enum:
+                    - Refuse
+                    - Allow
+                    type: string
+                  values:
+                    default: Ignore
+                    description: 'Edit writes an edit of a chart''s output to the values of its release, and gives that output no documents. The operator must be installed with helmValues.enabled. Default: "Ignore".'
+                    enum:
+                    - Ignore
+                    - Edit
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'sideEffects, secretRef and releases need values: Edit'
+                  rule: self.values == 'Edit' || (self.sideEffects == 'Refuse' && !has(self.secretRef) && !has(self.releases))
               kubeProviderRef:
                 description: The KubeProvider to mirror from. Its allowedGitTargets must allow this namespace.
                 properties:
