@@ -129,7 +129,12 @@ impl<C: Cluster> TestEnv<C> {
             name: OPERATOR_NAMESPACE.to_owned(),
             namespace: OPERATOR_NAMESPACE.to_owned(),
         };
-        let chart = chart::render(&Helm::new()?, &release, &values)?;
+        let mut chart = chart::render(&Helm::new()?, &release, &values)?;
+        if values["helmValues"]["enabled"] == true {
+            // The chart names the Helm of the image.
+            let helm = testkit::tools::helm::program()?;
+            chart.args.push(format!("--helm-program={}", helm.display()));
+        }
         installation::install(&admin, &chart)?;
         let operator_kubeconfig =
             control_plane.service_account_user(OPERATOR_NAMESPACE, &chart.service_account)?;

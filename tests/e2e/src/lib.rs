@@ -2,7 +2,7 @@
 //!
 //! [`env::TestEnv`] is the entry point. [`chart`] renders the chart with [`helm`], and [`operator`] starts the binary
 //! with the rendered ServiceAccount and arguments. [`mirror`] builds the configuration objects, [`api`] makes bulk
-//! changes, and [`oracle`] checks the resulting Git history.
+//! changes, and [`oracle`] checks the resulting Git history. [`releases`] has charts whose output is edited.
 
 pub mod api;
 pub mod attribution;
@@ -16,3 +16,4 @@ pub mod metrics;
 pub mod mirror;
 pub mod operator;
 pub mod oracle;
+pub mod releases;

@@ -15,6 +15,7 @@
 pub mod admission;
 pub mod appliers;
 pub mod control_plane;
+pub mod file_server;
 pub mod forwarder;
 pub mod git;
 pub mod https;

@@ -1,4 +1,4 @@
-//! Flux's source-controller and kustomize-controller.
+//! Flux's source-controller, kustomize-controller and helm-controller.
 
 use std::path::Path;
 
@@ -6,13 +6,15 @@ use anyhow::Result;
 
 use super::{command, identity, install_crds, wait_healthy};
 use crate::tools::module_folder;
-use crate::{ControlPlane, Process, Tool, Tools, Workbench, ports};
+use crate::{ControlPlane, Forwarder, Process, Tool, Tools, Workbench, ports};
 
-const CONTROLLERS: [Tool; 2] = [Tool::SourceController, Tool::KustomizeController];
+const CONTROLLERS: [Tool; 3] = [Tool::SourceController, Tool::KustomizeController, Tool::HelmController];
 
-/// Both controllers, which watch every namespace until this value is dropped.
+/// The controllers, which watch every namespace until this value is dropped.
 #[derive(Debug)]
 pub struct Flux {
+    /// The way to the artifacts for everybody but Flux itself.
+    pub artifact_route: Forwarder,
     _controllers: Vec<Process>,
     workbench: Workbench,
 }
@@ -31,29 +33,33 @@ impl Flux {
 
         let workbench = Workbench::new("flux")?;
         let kubeconfig = identity(control_plane)?;
+        let (advertised, storage) = (ports::free()?, ports::free()?);
+        let artifact_route = Forwarder::between(advertised, storage)?;
+        let address = format!("127.0.0.1:{storage}");
         let mut controllers = Vec::new();
         for tool in CONTROLLERS {
             let health = ports::free()?;
             let mut command = command(tools.path(tool)?, &workbench, &kubeconfig);
             command
                 .env("RUNTIME_NAMESPACE", Self::NAMESPACE)
+                .env("SOURCE_CONTROLLER_LOCALHOST", &address)
                 .arg(format!("--health-addr=127.0.0.1:{health}"))
                 // A paused apply keeps a worker busy.
                 .args(["--metrics-addr=0", "--concurrent=10"]);
             if tool == Tool::SourceController {
                 let artifacts = workbench.path("artifacts");
                 std::fs::create_dir(&artifacts)?;
-                let address = format!("127.0.0.1:{}", ports::free()?);
                 command
                     .arg(format!("--storage-path={}", artifacts.display()))
                     .arg(format!("--storage-addr={address}"))
-                    .arg(format!("--storage-adv-addr={address}"));
+                    .arg(format!("--storage-adv-addr=127.0.0.1:{advertised}"));
             }
             let process = workbench.start(tool.name(), &mut command)?;
             wait_healthy(&process, health)?;
             controllers.push(process);
         }
         Ok(Self {
+            artifact_route,
             _controllers: controllers,
             workbench,
         })

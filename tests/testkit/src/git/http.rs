@@ -330,6 +330,14 @@ impl GitServer {
         GitClone::create(&git, &url, &path, &configuration, person)
     }
 
+    /// Clones a repository without the server in between.
+    pub fn clone_directly(&self, repository: &str) -> Result<GitClone> {
+        let directory = self.repository(repository)?.path().display().to_string();
+        let git = self.repositories.git_for_clone(repository);
+        let path = self.repositories.new_clone_path(repository);
+        GitClone::create(&git, &directory, &path, &[], "Second Person")
+    }
+
     pub(super) fn repositories(&self) -> &Arc<Repositories> {
         &self.repositories
     }

@@ -45,7 +45,7 @@ type Variables = &'static [(&'static str, &'static str)];
 
 use Step::{Call, Program, Tests, Tools, UnitTests, UnitTestsOf};
 
-const FLUX: Step = Tools(&[Tool::SourceController, Tool::KustomizeController]);
+const FLUX: Step = Tools(&[Tool::SourceController, Tool::KustomizeController, Tool::HelmController]);
 const GITEA: Step = Tools(&[Tool::Gitea]);
 const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NEW_SEED)]);
 const KUSTOMIZE: Variables = &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)];
@@ -65,7 +65,7 @@ pub(super) static ALL: &[Suite] = &[
     ] },
     Suite { name: "helm", about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
         Tests("e2e", "helm::", &[("HELM_MAJOR", "3"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
-        Tests("e2e", "helm::", &[("HELM_MAJOR", "4"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
+        Tests("e2e", "helm::", &[("HELM_MAJOR", "4"), ("HELM_RELEASES", "100"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
         UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", "4")]),
     ] },
     Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services; prints API requests", steps: &[

@@ -1,8 +1,8 @@
 //! A folder that is shared with real Flux or real Argo CD.
 //!
 //! The scenarios are written against [`Applier`], and `suite_flux` and `suite_argocd` run them. Those in `drift`,
-//! `removals`, `backups` and `transformations` have no claim. The tests of a suite share one control plane, applier and
-//! operator (`suite`); each has its own namespace and repository (`folder`).
+//! `removals`, `backups`, `releases` and `transformations` have no claim. The tests of a suite share one control plane,
+//! applier and operator (`suite`); each has its own namespace and repository (`folder`).
 
 mod backups;
 mod client;
@@ -14,6 +14,7 @@ mod lifecycle;
 mod measured;
 mod overwrites;
 mod pull;
+mod releases;
 mod removals;
 mod report;
 mod restarts;
@@ -32,9 +33,11 @@ mod unclaimed;
 use std::path::Path;
 
 use serde_json::Value;
+use testkit::Forwarder;
 
 use self::client::Resource;
 use self::folder::Folder;
+use self::releases::Release;
 
 /// The operations that differ between Flux and Argo CD. A folder's applier is its Kustomization or Application.
 trait Applier: Send + Sync {
@@ -76,6 +79,14 @@ trait Applier: Send + Sync {
 
     /// Lets the applier delete and recreate the object of this document when it cannot be patched.
     fn allow_replacement(&self, folder: &Folder, document: &mut Value);
+
+    /// Returns the HelmRelease or Application of a release in the folder's namespace, and creates what else it needs.
+    fn release(&self, folder: &Folder, release: &Release) -> Value;
+
+    /// Returns the operator's way to the applier's own copies of charts, if it offers them.
+    fn artifact_route(&self) -> Option<&Forwarder> {
+        None
+    }
 }
 
 /// What a person deploys. The applier stays there until the next request.
@@ -189,6 +200,20 @@ macro_rules! common_tests {
                 removals::changing_the_path_of_the_applier_removes_no_document,
                 measured::minutes_of_edits_pushes_and_drift_correction_lose_nothing,
                 measured::benchmark_from_reverted_to_restored,
+            }
+        }
+
+        mod values {
+            use super::super::releases;
+            use super::SUITE;
+
+            super::super::tests! { $ignored;
+                releases::an_edit_is_committed_and_upgrades_rollbacks_and_uninstalls_are_not,
+                releases::a_target_that_ignores_values_writes_none,
+                // The rest run alone.
+                releases::three_variables_survive_a_lost_push_and_a_restart,
+                releases::an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_not_return,
+                releases::a_reverted_edit_waits_for_its_chart_and_keeps_its_author,
             }
         }
 

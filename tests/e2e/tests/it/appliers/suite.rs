@@ -69,6 +69,7 @@ impl Suite {
             control_plane: ControlPlane::builder().controllers(controllers),
             values: json!({
                 "applierAccess": {access: true},
+                "helmValues": {"enabled": true},
                 "kubeProvider": {"allowedApplierClaims": [grant], "allowedGitTargets": [sources]},
                 "servers": {"receiver": {"enabled": true, "bindAddress": address, "port": receiver_port}},
             }),

@@ -16,6 +16,7 @@ use testkit::{Controllers, Person, Tool, Tools, network, wait};
 use super::client::{Resource, SECRET, USER};
 use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
+use super::releases::Release;
 use super::suite::Suite;
 use super::tree::PATH;
 use super::{Applier, Deploy, Kinds, Override, pull, tracking};
@@ -207,6 +208,20 @@ impl Applier for &'static ArgoCd {
     fn allow_replacement(&self, _: &Folder, document: &mut Value) {
         let options = json!({"argocd.argoproj.io/sync-options": "Force=true,Replace=true"});
         document["metadata"]["annotations"] = options;
+    }
+
+    fn release(&self, folder: &Folder, release: &Release) -> Value {
+        let mut spec = application(folder);
+        spec["source"] = match release.repository {
+            Some(url) => json!({"repoURL": url, "targetRevision": "1.0.0", "chart": release.chart}),
+            None => json!({"repoURL": folder.url, "targetRevision": "main", "path": release.chart}),
+        };
+        spec["source"]["helm"] = json!({"releaseName": release.name, "valuesObject": release.values});
+        spec["syncPolicy"]["automated"]["selfHeal"] = json!(release.corrects_drift);
+        spec["syncPolicy"]["syncOptions"] = json!(["Validate=false"]);
+        let metadata = json!({"finalizers": ["resources-finalizer.argocd.argoproj.io"]});
+        let name = format!("{}-{}", folder.name, release.name);
+        APPLICATION.object(NAMESPACE, &name, json!({"metadata": metadata, "spec": spec}))
     }
 }
 

@@ -88,6 +88,7 @@ fn beside(suite: &'static Suite, spec: &Value) {
     let folder = |(seed, capture): (u64, Capture)| {
         let options = Options::default()
             .window("2s")
+            .editing_values()
             .target("capture", capture.field());
         (Folder::committed(suite, options), seed, capture)
     };
@@ -106,6 +107,7 @@ fn beside(suite: &'static Suite, spec: &Value) {
             clone: suite.env().git.clone(&folder.name).unwrap(),
             applied: Some(folder),
         };
+        folder.push_release(&shop::release());
         site.open_shop();
         teams.push(Team::new(site, *seed, *capture));
         folder.add_applier(&folder.name, PATH, &[]);
@@ -115,6 +117,7 @@ fn beside(suite: &'static Suite, spec: &Value) {
     }
     for (folder, ..) in &folders {
         folder.wait_applied();
+        folder.wait_live(shop::PANEL, "color", "blue");
         folder.observe_with(shop::rules());
     }
     let pace = Pace {

@@ -176,7 +176,7 @@ pub(super) fn substituted_values_and_chart_output_stay_out_of_git(suite: &'stati
         client.patch(&kinds.applier.path(kinds.namespace, applier), patch);
         folder.wait_live(object, "url", &format!("postgres://shop:{PASSWORD}@db"));
     }
-    // The suite has no helm-controller, so this is written as that would write it.
+    // The output of a HelmRelease that no longer exists.
     let labels =
         json!({"helm.toolkit.fluxcd.io/name": "redis", "helm.toolkit.fluxcd.io/namespace": name});
     let fields = json!({"metadata": {"labels": labels}, "data": {"size": "small"}});

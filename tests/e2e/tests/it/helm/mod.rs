@@ -1,6 +1,9 @@
 //! Edits of a chart's output through `plan`, with real Helm. `case` describes the format of the cases.
+//! `operator` and `limits` run the operator instead.
 
 mod case;
+pub(crate) mod limits;
+mod operator;
 mod property;
 
 #[test]

@@ -7,7 +7,7 @@ use testkit::GitClone;
 
 use super::oracle::{Outcome, outcome};
 use super::record::{Action, Changes, FILE, Fields, Key, Role, changes, fields, is_header};
-use super::shop::{self, IMAGE, LINES, NOTE, SETTINGS};
+use super::shop::{self, IMAGE, LINES, NOTE, PANEL, SETTINGS};
 use super::site::{ROBOT, Writer};
 use super::{Capture, Team};
 use crate::appliers::Deploy;
@@ -153,6 +153,7 @@ impl Team<'_> {
     fn draw_key(&self, rng: &mut Rng) -> Key {
         let is_shared = |key: &&Key| {
             key.field == IMAGE
+                || key.object == PANEL
                 || (SETTINGS.contains(&key.object.as_str()) && key.field != "data.tuned")
         };
         let last = self
@@ -161,12 +162,14 @@ impl Team<'_> {
             .map(|(_, key)| key)
             .filter(is_shared)
             .last();
-        match (rng.below(12), last) {
+        let choices = if self.site.applied.is_some() { 15 } else { 12 };
+        match (rng.below(choices), last) {
             (0..3, Some(last)) if !self.is_calm => last.clone(),
             (3..5, _) => Key::new("server", IMAGE),
             (5..8, _) => Key::new("flags", pick(rng, &LINES)),
             (8..10, _) => Key::new(pick(rng, &SETTINGS), pick(rng, &OPTIONAL)),
             (10, _) => Key::new(&self.draw_note(rng), "data.color"),
+            (12.., _) => Key::new(PANEL, pick(rng, &["data.color", "data.size"])),
             _ => Key::new(
                 pick(rng, &SETTINGS),
                 pick(rng, &["data.color", "data.size"]),
@@ -350,7 +353,7 @@ impl Team<'_> {
         {
             self.push("pushes", |clone| {
                 let mut document = serde_yaml::from_str(&clone.read(&path)?)?;
-                shop::set(&mut document, &key.field, value.as_deref());
+                shop::set(shop::source(&mut document), &key.field, value.as_deref());
                 clone.write(&path, &shop::file(&document))
             });
         }

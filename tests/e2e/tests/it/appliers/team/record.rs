@@ -6,6 +6,7 @@ use std::fmt;
 use jiff::Timestamp;
 use serde_json::Value;
 
+use super::shop;
 use crate::appliers::folder::COLLEAGUE;
 
 /// The field that stands for an object's existence.
@@ -103,7 +104,7 @@ impl Record {
     ) {
         let mut all = Fields::new();
         for (path, text) in &files {
-            let document: Value = serde_yaml::from_str(text).unwrap_or_default();
+            let document = shop::rendered(serde_yaml::from_str(text).unwrap_or_default());
             // A second document of an object, like any other file, goes by its path.
             let name = document["metadata"]["name"].as_str();
             let name = name.filter(|name| !all.contains_key(&Key::new(name, FILE)));

@@ -3,12 +3,15 @@
 use serde_json::{Value, json};
 
 use crate::appliers::client::{CONFIG_MAP, DEPLOYMENT, Resource};
+use crate::appliers::releases::{Release, values_pointer};
 
 const SERVICE: Resource = Resource::new("v1", "Service", "services");
 const STATEFUL_SET: Resource = Resource::new("apps/v1", "StatefulSet", "statefulsets");
 
 /// The ConfigMaps that nobody deletes.
 pub(super) const SETTINGS: [&str; 3] = ["web", "db", "flags"];
+/// The ConfigMap that a chart renders, where there is an applier. Its values have the same `data`.
+pub(crate) const PANEL: &str = "panel";
 /// The start of the names of the ConfigMaps that come and go.
 pub(super) const NOTE: &str = "note-";
 pub(super) const IMAGE: &str = "spec.template.spec.containers.main.image";
@@ -63,6 +66,29 @@ pub(crate) fn documents(namespace: &str) -> Vec<Value> {
     .chain(notes)
     .map(|(name, fields)| resource(name).object(namespace, name, fields))
     .collect()
+}
+
+pub(in crate::appliers) fn release() -> Release<'static> {
+    Release {
+        name: PANEL,
+        chart: e2e::releases::PANEL,
+        values: json!({"data": {"color": "blue", "size": "small"}}),
+        ..Release::default()
+    }
+}
+
+/// Returns the object that people edit to change a document: for that of the release, the chart's output.
+pub(super) fn rendered(document: Value) -> Value {
+    match values_pointer(&document).and_then(|pointer| document.pointer(pointer)) {
+        Some(values) => CONFIG_MAP.object("", PANEL, values.clone()),
+        None => document,
+    }
+}
+
+/// Returns the part of a document that has the fields of that object.
+pub(super) fn source(document: &mut Value) -> &mut Value {
+    let pointer = values_pointer(document).unwrap_or_default();
+    document.pointer_mut(pointer).unwrap()
 }
 
 /// Returns a document as people write it, with a comment that must survive.
