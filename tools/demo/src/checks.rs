@@ -24,6 +24,10 @@ pub(super) fn check<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()>
         "bob's save has another message: {subject}"
     );
     say("his edit has the message of his CommitRequest");
+    if let Some(commit) = &edits.scaled_by_alice {
+        super::release::check(env, commit)?;
+        say("alice's `kubectl scale` changes one line of a values file");
+    }
     history(env, edits)?;
     say("the history is linear: one commit for each edit, every push a fast-forward");
     if is_attributed(env) {
@@ -87,8 +91,8 @@ fn history<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()> {
         &edits.deleted_by_bob,
     ];
     ensure!(
-        commits.lines().eq(wanted),
-        "the branch should have one commit for each of the four edits and has: {commits}"
+        commits.lines().eq(wanted.into_iter().chain(&edits.scaled_by_alice)),
+        "the branch should have one commit for each edit and has: {commits}"
     );
     let merges = git(&["rev-list", "--min-parents=2", "main"])?;
     ensure!(merges.is_empty(), "the history has merges: {merges}");

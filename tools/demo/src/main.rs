@@ -14,6 +14,7 @@ mod existing;
 mod interrupt;
 mod playground;
 mod preflight;
+mod release;
 mod save;
 mod scenario;
 mod terminal;
@@ -156,7 +157,10 @@ fn options(arguments: &Arguments) -> Result<EnvOptions> {
     let mut options = EnvOptions {
         ports: preflight::ports(arguments)?,
         // The API server of an existing cluster cannot reach this machine.
-        values: json!({"attribution": {"admission": {"enabled": arguments.kubeconfig.is_none()}}}),
+        values: json!({
+            "attribution": {"admission": {"enabled": arguments.kubeconfig.is_none()}},
+            "helmValues": {"enabled": arguments.kubeconfig.is_none()},
+        }),
         program: arguments.program.as_ref().map(path::absolute).transpose()?,
         ..EnvOptions::default()
     };
@@ -210,7 +214,14 @@ fn run_demo<C: Cluster>(
     if views {
         views::show(env, interrupt)?;
     }
-    let edits = scenario::run(env, &editors, interrupt)?;
+    let has_release = arguments.kubeconfig.is_none();
+    if has_release {
+        release::install(env)?;
+    }
+    let mut edits = scenario::run(env, &editors, interrupt)?;
+    if has_release {
+        edits.scaled_by_alice = Some(release::scale(env, &editors[0], interrupt)?);
+    }
     scenario::show_status(env, views, interrupt)?;
     if !checks::is_attributed(env) {
         heading("Why the commits name neither alice nor bob");

@@ -68,7 +68,7 @@ impl Editor {
         Ok(())
     }
 
-    fn run(&self, arguments: &[&str]) -> Result<()> {
+    pub(super) fn run(&self, arguments: &[&str]) -> Result<()> {
         command(self.name, &format!("kubectl {}", arguments.join(" ")));
         self.kubectl.run(arguments).map(drop)
     }
@@ -82,6 +82,8 @@ pub(super) struct Commits {
     pub(super) created_by_bob: String,
     pub(super) edited_by_bob: String,
     pub(super) deleted_by_bob: String,
+    /// Absent in an existing cluster, where a Deployment would start Pods.
+    pub(super) scaled_by_alice: Option<String>,
 }
 
 /// Makes the edits, one after the other, and shows what each becomes.
@@ -117,6 +119,7 @@ pub(super) fn run<C: Cluster>(
         created_by_bob,
         edited_by_bob,
         deleted_by_bob,
+        scaled_by_alice: None,
     })
 }
 
@@ -195,7 +198,7 @@ pub(super) fn tip<C: Cluster>(env: &TestEnv<C>) -> Result<String> {
 }
 
 /// Makes an edit, waits for the commit, shows it, and returns it.
-fn one_commit<C: Cluster>(
+pub(super) fn one_commit<C: Cluster>(
     env: &mut TestEnv<C>,
     interrupt: &Interrupt,
     edit: &dyn Fn() -> Result<()>,

@@ -52,6 +52,7 @@ fn the_demo_passes_its_checks_and_removes_its_files() {
     let shown = [
         "-  logLevel: info",
         "+  logLevel: debug",
+        "+replicaCount: 3   # one for each zone",
         "Author: alice",
         "Author: bob",
         "kubectl get branchstatuses",
