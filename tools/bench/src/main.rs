@@ -16,7 +16,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result};
 use clap::{Parser, value_parser};
 
-use running::{admission, diff, folder, helm, load, operator, program_or_build, scale};
+use running::{admission, diff, folder, helm, load, operator, program_or_build, scale, values};
 use toolchain::{Tool, Tools};
 
 /// Measure what planning costs in folders of growing size.
@@ -42,7 +42,8 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "admission", "part", "in_process"])]
     diff: bool,
     /// Measure `diff --helm` of 100 releases instead, or as many as `--documents` says, of which one is edited.
-    #[arg(long, conflicts_with_all = ["git", "operator", "load", "scale", "admission", "diff", "part", "in_process"])]
+    /// With `--operator`, measure the operator's edits of their values.
+    #[arg(long, conflicts_with_all = ["git", "layout", "load", "scale", "admission", "diff", "part", "in_process"])]
     helm: bool,
     /// The rate of edits in the large installation.
     #[arg(long, requires = "scale", default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
@@ -82,7 +83,9 @@ fn run(arguments: &Arguments) -> Result<()> {
     {
         Tools::announce(&[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl])?;
     }
-    if arguments.operator {
+    if arguments.operator && arguments.helm {
+        values::run(documents, program)
+    } else if arguments.operator {
         operator::run(documents, &arguments.layout, program)
     } else if arguments.scale {
         let edits = scale::Edits {

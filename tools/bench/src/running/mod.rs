@@ -1,5 +1,6 @@
 //! Benchmarks of the running operator: `operator` measures one edit at a time, `load` many at once, `scale` a large
-//! installation, and `admission` the webhook. `folder` generates what it mirrors. `diff` and `helm` measure that command.
+//! installation, `admission` the webhook, and `values` edits of Helm releases. `folder` generates what it mirrors.
+//! `diff` and `helm` measure that command.
 
 pub(crate) mod admission;
 pub(crate) mod diff;
@@ -8,6 +9,7 @@ pub(crate) mod helm;
 pub(crate) mod load;
 pub(crate) mod operator;
 pub(crate) mod scale;
+pub(crate) mod values;
 
 use std::fs;
 use std::path::{Path, PathBuf};
