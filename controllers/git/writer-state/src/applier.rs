@@ -169,7 +169,7 @@ pub enum RemovalAnswer {
     Unexplained,
     /// It is chart output, and its release still has what was removed.
     EditOfRelease,
-    /// It is chart output, and what its release has deployed cannot be read.
+    /// It is chart output, and the revisions of its release do not tell.
     UnreadRelease,
 }
 

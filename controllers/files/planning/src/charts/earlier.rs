@@ -51,6 +51,7 @@ impl Earlier<'_> {
                 let is_in_chart = |path| matches!(&newer.chart, ChartSource::Git(chart) if chart.contains(path));
                 if changed.iter().any(|it| newer.reads(&it.path))
                     && let Some(release) = self.release_in(&mut folder, tree)
+                    && release.files().iter().all(|it| tree.files.get(it).is_some())
                     && (!release.has_inputs_of(&newer) || changed.iter().any(|it| is_in_chart(&it.path)))
                 {
                     count += 1;
@@ -64,8 +65,8 @@ impl Earlier<'_> {
                 break;
             }
         }
-        // Nobody has deployed a version that Helm rejects.
-        found.retain(|it| !it.as_ref().is_err_and(|it| it.output.is_some()));
+        // Nobody has deployed a version that cannot be rendered.
+        found.retain(|it| it.as_ref().err().is_none_or(|it| it.is_passing));
         Ok(found.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
     }
 

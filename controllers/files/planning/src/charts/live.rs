@@ -75,7 +75,7 @@ impl Work<'_> {
         });
         let refusal = if let Some(earlier) = live.waiting.get(&release_key(first)) {
             earlier.clone()
-        } else if application.map_or(Ok(false), |it| is_other_environment(it, release, tree))? {
+        } else if application.filter(|it| !is_applied_from_folder(it, policy)).map_or(Ok(false), |it| is_other_environment(it, release, tree))? {
             refused(first.id(), IssueKind::HelmValuesNotWritable, "the live Application has another environment's values", "use the folder of its values")
         } else {
             match program.installed(release, name, tree, &mut |commit, visit| live.commits.read(commit, visit)) {
@@ -90,6 +90,16 @@ impl Work<'_> {
         self.refusals.extend(edited.iter().map(|it| Refusal { object: Some(it.id().clone()), ..refusal.clone() }));
         Ok(false)
     }
+}
+
+/// Returns whether an Application has the mark of an applier of the folder, which proves its environment.
+fn is_applied_from_folder(application: &serde_json::Value, policy: &Policy) -> bool {
+    let read = |map: &str, key: &str| application["metadata"][map][key].as_str().unwrap_or_default();
+    policy.sharing.iter().flat_map(|it| &it.builds).any(|build| match &build.owner {
+        ApplierOwner::ArgoCd { instance } => read("annotations", "argocd.argoproj.io/tracking-id").starts_with(&format!("{instance}:")),
+        ApplierOwner::Flux { namespace, name } => read("labels", "kustomize.toolkit.fluxcd.io/namespace") == namespace && read("labels", "kustomize.toolkit.fluxcd.io/name") == name,
+        ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. } => false,
+    })
 }
 
 /// Returns whether a refused edit is to be planned again.

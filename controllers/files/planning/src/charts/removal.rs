@@ -21,11 +21,12 @@ pub enum Remover {
 }
 
 impl Planner<'_> {
-    /// Compares a removal with what its release has deployed. Returns `None` unless the object is chart output.
+    /// Compares a removal with the newest revision of its release, and with those created `since`.
+    /// Returns `None` unless the object is chart output.
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn remover(self, delivery: &Delivery, policy: &Policy) -> Result<Option<Remover>, ReadError> {
+    pub fn remover(self, delivery: &Delivery, since: Option<&str>, policy: &Policy) -> Result<Option<Remover>, ReadError> {
         let (Some(helm), Some(live), Some(owner)) = (self.helm, self.live, delivery.applier()) else {
             return Ok(None);
         };
@@ -52,8 +53,6 @@ impl Planner<'_> {
             if name.namespace.is_empty() {
                 name.namespace.extend(id.namespace.as_ref().map(model::Namespace::as_str));
             }
-            // An applier that had put the field back would have left a later time.
-            let since = object.and_then(|it| it.applied_at());
             let revisions = helm.program.deployed_since(&release, &name, since, self.tree, &mut |commit, visit| live.commits.read(commit, visit));
             let has_effect = |all: &Vec<Manifest>| {
                 let own = all.iter().find(|it| !it.is_hook() && is_object(&release, it, id, policy));

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use helm::carrier::Settings;
 use manifests::{DecidedActions, Intent, Outcome, Policy};
-use model::{Change, CommitId, FileTree, Operation, TargetKey};
+use model::{Change, CommitId, Delivery, FileTree, Operation, TargetKey};
 use planning::{Commits, Helm, HelmReport, Live, Planner, Remover, is_waiting, release_key};
 use repository::Attempt;
 use writer_state::applier::{RemovalAnswer, RemovalQuery};
@@ -98,7 +98,13 @@ impl Cycle<'_> {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
         }
         match draft.map(|it| &it.kind) {
-            Some(DraftKind::Resync(snapshot)) => live.listed = &snapshot.objects,
+            Some(DraftKind::Resync(snapshot)) => {
+                live.listed = &snapshot.objects;
+                // The status keeps these across a restart.
+                let refused = draft.iter().flat_map(|it| &it.base).flat_map(|it| &it.refused);
+                let refused = BTreeSet::from_iter(refused.map(|it| &it.object));
+                live.reported.extend(live.listed.iter().map(|it| it.id()).filter(|id| refused.contains(&id.to_string())).cloned());
+            }
             Some(DraftKind::Window { entries, .. }) => {
                 for entry in entries {
                     let id = entry.object_id().clone();
@@ -146,29 +152,46 @@ impl Cycle<'_> {
         let Some(mut charts) = Charts::new(&*self.git.catalogs, &target.key, &policy, &self.git.inspection) else {
             return Ok(None);
         };
-        let remover = self.with_past(|cycle, past| {
+        let mut remover = |cycle: &mut Self, since| cycle.with_past(|cycle, past| {
             let (files, live) = (past.base.files(&policy.folder).unwrap_or_default(), Live::new(past));
             let planner = Planner {
                 helm: Some(charts.helm()),
                 live: Some(&live),
                 ..Planner::new(cycle.git.earlier_folders.known(&policy.folder), FileTree { files: &files, contents: past.base })
             };
-            planner.remover(delivery, &policy).map_err(|error| from_read(&error))
-        })?;
-        // People also run the `helm` program.
-        let is_persons = delivery.author.is_person() && !matches!(delivery.applier(), Some(model::ApplierOwner::Manager { .. }));
-        // As after an uninstall and a new install.
-        let is_back = || match &delivery.change {
-            Change::Remove { id, served, .. } => self.git.catalogs.list(&target.key, served, id.namespace.as_ref(), Some(id.name.as_str())).is_ok_and(|it| !it.is_empty()),
-            Change::Upsert { .. } => false,
-        };
-        Ok(remover.map(|remover| match remover {
-            Remover::Applier => RemovalAnswer::Applied,
-            _ if is_persons => RemovalAnswer::EditOfRelease,
-            _ if is_back() => RemovalAnswer::Applied,
-            Remover::User => RemovalAnswer::EditOfRelease,
-            Remover::Unknown => RemovalAnswer::UnreadRelease,
+            planner.remover(delivery, since, &policy).map_err(|error| from_read(&error))
+        });
+        // People also run the `helm` program, and it corrects no drift.
+        let is_plain = matches!(delivery.applier(), Some(model::ApplierOwner::Manager { .. }));
+        let is_during_apply = is_plain || !query.since.is_empty();
+        Ok(Some(match (remover(self, None)?, &delivery.change) {
+            (None, _) => return Ok(None),
+            (Some(Remover::Applier), _) => RemovalAnswer::Applied,
+            _ if delivery.author.is_person() && !is_plain => RemovalAnswer::EditOfRelease,
+            // As after an uninstall and a new install.
+            (_, Change::Remove { .. }) if self.is_undone(delivery) => RemovalAnswer::Applied,
+            (Some(Remover::Unknown), _) => RemovalAnswer::UnreadRelease,
+            // One revision may have removed what the next has put back.
+            (_, Change::Upsert { object, .. }) if (is_during_apply || delivery.recovered.is_some()) && self.is_undone(delivery) => {
+                match remover(self, object.applied_at().or(Some("")))? {
+                    Some(Remover::User) => RemovalAnswer::EditOfRelease,
+                    Some(Remover::Applier) if is_during_apply => RemovalAnswer::Applied,
+                    _ => RemovalAnswer::UnreadRelease,
+                }
+            }
+            (Some(Remover::User), _) => RemovalAnswer::EditOfRelease,
         }))
+    }
+
+    /// Returns whether the cluster has what was removed again.
+    fn is_undone(&self, delivery: &Delivery) -> bool {
+        let id = delivery.object_id();
+        let found = self.git.catalogs.list(&delivery.target, delivery.change.served(), id.namespace.as_ref(), Some(id.name.as_str()));
+        let Change::Upsert { object, .. } = &delivery.change else {
+            return found.is_ok_and(|it| !it.is_empty());
+        };
+        let (then, now) = (object.value().into(), found.iter().flatten().next().map(|it| it.value().into()));
+        now.is_none_or(|now| object.changed_fields().unwrap_or_default().iter().any(|it| it.get(&then) != it.get(&now)))
     }
 }
 

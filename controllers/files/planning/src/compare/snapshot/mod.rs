@@ -279,7 +279,10 @@ impl Comparison<'_> {
             .other_applier()
             .or(object.applier().filter(|_| has_no_document))
         {
-            self.left_out.push((id.clone(), owner.clone()));
+            let may_have_values = self.tip.policy().capture.helm.is_some() && !matches!(owner, ApplierOwner::Flux { .. });
+            if !may_have_values || object.other_applier().is_some() {
+                self.left_out.push((id.clone(), owner.clone()));
+            }
             // Controllers own fields too, so only an edit that was seen is refused again.
             let refused: Vec<_> = self
                 .base

@@ -116,7 +116,7 @@ impl Applier {
         Some(match parked.answer? {
             RemovalAnswer::EditOfRelease => Writer::User,
             RemovalAnswer::UnreadRelease => {
-                parked.evidence.objection = Some("what its Helm release has deployed cannot be read".to_owned());
+                parked.evidence.objection = Some("the revisions of its Helm release cannot be read, or one of them may have removed it".to_owned());
                 parked.answer = Some(RemovalAnswer::Unexplained);
                 Writer::Applier
             }

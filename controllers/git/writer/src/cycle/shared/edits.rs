@@ -91,6 +91,9 @@ impl<'a> SharedEdits<'a> {
         outcome: &Outcome,
     ) -> Vec<Leftover> {
         let mut fields = outcome.supplied.clone();
+        // Without values, no later snapshot can tell such an edit from a controller's write.
+        let without_release = outcome.refusals().filter(|it| it.issue == Some(model::IssueKind::HelmValuesNotWritable) && it.at.is_none());
+        fields.extend(without_release.filter_map(|it| Some((it.object.clone()?, model::FieldPath::default()))));
         for object in upserts(intents)
             .filter(|it| refusal_code(it, outcome) == Some(RefusalCode::AppliedElsewhere))
         {
