@@ -11,6 +11,7 @@ use model::{Content, FileEntry, FileTree, Files, FolderPath};
 use serde_json::Value;
 
 pub(crate) const MAX_BYTES: u64 = 100 << 20;
+const MAX_METADATA_NODES: usize = 50_000;
 const MAX_DEPTH: usize = 10;
 /// Added to the size of each file, which limits their number.
 const FILE_OVERHEAD: u64 = 1024;
@@ -232,8 +233,11 @@ pub(crate) fn check_limits(size: u64, depth: usize) -> io::Result<()> {
 
 /// Reads a YAML map. Anything else gives null, and is left for Helm to report.
 fn document(bytes: &[u8]) -> Value {
-    let documents = yaml::values(&String::from_utf8_lossy(&yaml::encoding::as_utf8(bytes)));
-    documents
+    let text = String::from_utf8_lossy(&yaml::encoding::as_utf8(bytes)).into_owned();
+    if yaml::has_more_nodes(&text, MAX_METADATA_NODES) {
+        return Value::Null;
+    }
+    yaml::values(&text)
         .into_iter()
         .flatten()
         .find(Value::is_object)

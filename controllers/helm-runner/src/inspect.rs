@@ -8,6 +8,8 @@ use serde_json::Value;
 use crate::dependencies;
 use crate::files::{ChartFiles, check_limits, text};
 
+/// A larger schema is skipped, because checking it would take too much memory.
+const MAX_SCHEMA_BYTES: usize = 2 << 20;
 /// The meta-schemas that are built into Helm.
 const DRAFTS: [&str; 6] = [
     "",
@@ -87,7 +89,7 @@ impl Inspection {
 
 fn is_self_contained(schema: &[u8]) -> bool {
     let schema = schema.strip_prefix("\u{feff}".as_bytes()).unwrap_or(schema);
-    serde_json::from_slice(schema).is_ok_and(|schema| !points_outside(&schema))
+    schema.len() <= MAX_SCHEMA_BYTES && serde_json::from_slice(schema).is_ok_and(|schema| !points_outside(&schema))
 }
 
 fn points_outside(schema: &Value) -> bool {

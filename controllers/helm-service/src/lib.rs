@@ -33,6 +33,8 @@ const CACHE_BYTES: usize = 32 << 20;
 const CACHE_ENTRIES: usize = 256;
 /// A version can be published again, and a login revoked.
 const CACHE_AGE: Duration = Duration::from_secs(600);
+/// Parsed YAML can take 200 times the size of its text, and a search holds several renders.
+const MAX_NODES: usize = 200_000;
 
 /// What the administrator allows.
 #[derive(Debug, Clone)]
@@ -118,6 +120,17 @@ fn lasting(message: impl Into<String>, remedy: &str) -> Failure {
 
 fn passing(message: impl Into<String>, remedy: &str) -> Failure {
     Failure { is_passing: true, ..lasting(message, remedy) }
+}
+
+/// Passes on a text that the operator can afford to parse.
+fn affordable(subject: &str, text: String) -> Result<String, Failure> {
+    if !yaml::has_more_nodes(&text, MAX_NODES) {
+        return Ok(text);
+    }
+    Err(Failure {
+        issue: IssueKind::HelmRenderFailed,
+        ..lasting(format!("{subject} has more than {MAX_NODES} keys and values"), "use `kubectl reverser pull --helm`")
+    })
 }
 
 /// Turns a lasting failure into an answer.

@@ -9,7 +9,7 @@ use helm_runner::{StoredRelease, decode_release, revision_of};
 use serde_json::Value;
 
 use crate::cluster::failure;
-use crate::{Cluster, block_on, lasting, passing, text};
+use crate::{Cluster, affordable, block_on, lasting, passing, text};
 
 /// Helm's default for `--history-max`.
 const MAX_REVISIONS: usize = 10;
@@ -48,7 +48,7 @@ impl<'a> Revisions<'a> {
         let current = self.take_current()?;
         self.secrets.truncate(MAX_REVISIONS);
         Ok(Installed {
-            deployed: Some(Deployed::Known { current: current.manifest, older: self.manifests(&self.secrets)? }),
+            deployed: Some(Deployed::Known { current: affordable("the deployed manifest", current.manifest)?, older: self.manifests(&self.secrets)? }),
             values: Some(current.values),
         })
     }
@@ -67,7 +67,7 @@ impl<'a> Revisions<'a> {
     fn manifests(&self, secrets: &[Value]) -> Result<Vec<String>, Failure> {
         let mut all = Vec::new();
         for secret in secrets {
-            all.push(self.read(secret)?.manifest);
+            all.push(affordable("a deployed manifest", self.read(secret)?.manifest)?);
             if all.iter().map(String::len).sum::<usize>() > MAX_BYTES {
                 return Err(lasting("the release's history is too large", "lower its maximum history"));
             }

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::http::{self, ARCHIVE_MIB, CHECK_SERVER, shown};
 use crate::sources::http_url;
-use crate::{ChartLogin, ChartPrefix, lasting, text};
+use crate::{ChartLogin, ChartPrefix, affordable, lasting, text};
 
 const INDEX_MIB: u64 = 128;
 /// For what is parsed: a manifest, a token, or the part of an index that may be about the chart.
@@ -57,7 +57,7 @@ impl Download<'_> {
         if body.limit() == 0 {
             return Err(http::too_large(url, INDEX_MIB));
         }
-        let index = yaml::values(&index).unwrap_or_default().pop().unwrap_or_default();
+        let index = yaml::values(&affordable("its index", index)?).unwrap_or_default().pop().unwrap_or_default();
         let mut entries = index["entries"][name].as_array().into_iter().flatten();
         let entry = entries.find(|it| text(&it["version"]).trim_start_matches('v') == version);
         let entry = entry.ok_or_else(|| lasting("the index does not list it", CHECK_CHART))?;

@@ -119,3 +119,10 @@ fn release_secrets_outside_the_grant_are_not_requested() {
     let failure = releases::Revisions::list(&cluster, "", &name).err().unwrap();
     assert!(failure.message.contains("may not mirror"));
 }
+
+#[test]
+fn aliases_and_all_documents_count_towards_the_size_of_a_render() {
+    let document = format!("---\na: &a [{}]\nb: [{}]\n", "0,".repeat(400), "*a,".repeat(300));
+    assert!(affordable("it", document.repeat(2)).is_err());
+    assert!(affordable("it", document).is_ok());
+}

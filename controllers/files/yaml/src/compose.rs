@@ -21,6 +21,7 @@ use super::tree::{Document, Entry, Kind, Node, Problem, ProblemKind, merge_into}
 const MAX_DEPTH: usize = 200;
 /// The maximum number of nodes, including expanded aliases and anchored copies. It bounds memory use.
 const MAX_NODES: usize = 2_000_000;
+const TOO_MANY_NODES: &str = "it contains too many values once aliases are expanded";
 /// Aliases may expand the input to this multiple of its size...
 const MAX_EXPANSION: usize = 8;
 /// ...or this many bytes, whichever is more.
@@ -36,8 +37,18 @@ pub(crate) fn parse(text: &str, padded: bool) -> Result<Vec<Document>, SyntaxErr
 pub(crate) fn parse_as<T>(
     text: &str,
     padded: bool,
-    mut convert: impl FnMut(Document) -> T,
+    convert: impl FnMut(Document) -> T,
 ) -> Result<Vec<T>, SyntaxError> {
+    parse_within(text, padded, MAX_NODES, convert)
+}
+
+/// Returns whether a text has more keys and values than this, with its aliases expanded. It reads no further.
+pub fn has_more_nodes(text: &str, limit: usize) -> bool {
+    let prepared = crate::text::Prepared::new(text);
+    parse_within(&prepared.body, prepared.padded, limit, drop).is_err_and(|it| it.problem == TOO_MANY_NODES)
+}
+
+fn parse_within<T>(text: &str, padded: bool, nodes: usize, mut convert: impl FnMut(Document) -> T) -> Result<Vec<T>, SyntaxError> {
     if let Some(offset) = text.find(BYTE_ORDER_MARK) {
         // Readers disagree whether it is part of a key, a separator or nothing.
         return Err(SyntaxError {
@@ -52,7 +63,7 @@ pub(crate) fn parse_as<T>(
         lines: Lines::new(text),
         anchors: HashMap::new(),
         problem: None,
-        size: Size::default(),
+        size: Size { nodes: MAX_NODES.saturating_sub(nodes), bytes: 0 },
     };
     let mut documents = Vec::new();
     loop {
@@ -152,7 +163,7 @@ impl<E: Events> Builder<'_, E> {
         if self.size.nodes > MAX_NODES {
             return Err(self.error(
                 offset,
-                "it contains too many values once aliases are expanded",
+                TOO_MANY_NODES,
             ));
         }
         Ok(())

@@ -37,6 +37,7 @@ mod text;
 mod tree;
 
 pub use align::{counterparts, is_similar, pairs};
+pub use compose::has_more_nodes;
 pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub use event::Style;

@@ -1,6 +1,7 @@
-//! Serves one plan: chooses where a chart comes from, and keeps each release within its time.
+//! Serves one plan, and keeps each release within its time.
 
-use std::cell::Cell;
+mod charts;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,14 +9,12 @@ use std::time::{Duration, Instant};
 use applier_api::describe::is_terminating;
 use helm::carrier::{Deployed, Release};
 use helm::{Chart, ChartSource, Failure, Installed, Past, Program, ReleaseName, RenderRequest};
-use helm_runner::{Capabilities, Remote, Renderer, application, is_pinned};
-use model::{ApplierOwner, FileTree, FolderPath, IssueKind, TargetKey};
+use helm_runner::{Capabilities, Renderer, application};
+use model::{ApplierOwner, FileTree, IssueKind, TargetKey};
 use serde_json::Value;
 
-use crate::artifact::Artifact;
 use crate::releases::Revisions;
-use crate::repository::Download;
-use crate::{Archive, ChartLogin, Cluster, Service, lasting, passing, unless_passing};
+use crate::{ChartLogin, Cluster, Service, affordable, lasting, passing, unless_passing};
 
 /// For the downloads and renders of one release. Waiting for a turn does not count.
 const RELEASE_TIME: Duration = Duration::from_secs(30);
@@ -76,26 +75,6 @@ impl Session {
         })
     }
 
-    fn download(&mut self, name: &ReleaseName, key: String, get: impl FnOnce(Download<'_>) -> Result<Vec<u8>, Failure>) -> Result<Archive, Failure> {
-        if let Some(failure) = self.failed_downloads.get(&key) {
-            return Err(failure.clone());
-        }
-        let started = Instant::now();
-        let download = Download {
-            deadline: self.deadline()?.min(started + self.time_left(name)?.min(DOWNLOAD_TIME)),
-            sources: &self.service.sources,
-            login: self.login.as_ref(),
-        };
-        let archive = self.service.archive((self.target.clone(), self.login.clone(), key.clone()), || get(download));
-        *self.spent.entry(name.clone()).or_default() += started.elapsed();
-        archive.inspect_err(|it| drop(self.failed_downloads.insert(key, it.clone())))
-    }
-
-    fn pull(&mut self, name: &ReleaseName, remote: &Remote<'_>) -> Result<Archive, Failure> {
-        let key = format!("{:?}", (remote.repository, remote.name, remote.version));
-        self.download(name, key, |it| it.pull(remote))
-    }
-
     /// Returns a release's applier. The files may lack its namespace, which the mark of an edited object has.
     fn owner(&self, release: &Release, name: &ReleaseName) -> Option<ApplierOwner> {
         let mut owner = release.owner.clone()?;
@@ -124,64 +103,6 @@ impl Session {
             (None, None) => History::None,
         })
     }
-
-    fn deployed_version(&mut self, name: &ReleaseName, chart: &str) -> Result<Option<String>, Failure> {
-        let Some(release) = self.selected.clone() else {
-            return Ok(None);
-        };
-        Ok(match self.history(&release, name)? {
-            History::Secrets(mut all) => Some(all.take_current()?.version_of(&release).to_owned()),
-            History::Application(live) => application::chart_version(&live, chart).map(str::to_owned),
-            History::None => None,
-        })
-    }
-
-    /// Returns `None` unless Flux installs the release in the operator's cluster.
-    fn artifact(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Option<Archive>, Failure> {
-        let owner = self.selected.as_ref().and_then(|it| self.owner(it, release));
-        let Some(ApplierOwner::HelmRelease { namespace, name }) = owner.filter(|_| self.cluster.is_own) else {
-            return Ok(None);
-        };
-        let artifact = Artifact::of(&self.cluster.chart_of(&namespace, &name)?, source, tree)?;
-        self.download(release, artifact.digest.clone(), |it| artifact.download(it.deadline)).map(Some)
-    }
-
-    fn load_source(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
-        match source {
-            ChartSource::Git(folder) => self.load_folder(release, tree, folder, false),
-            ChartSource::GitTemplates(folder) => self.load_folder(release, tree, folder, true),
-            ChartSource::Remote { repository, name, version } => {
-                let version = match version {
-                    Some(pinned) if is_pinned(pinned) => version.clone(),
-                    _ => self.deployed_version(release, name)?,
-                };
-                let archive = self.pull(release, &Remote { repository, name, version: version.as_deref() })?;
-                self.in_turn(release, |it| it.load_archive(&archive, false))
-            }
-            ChartSource::Unknown(reason) => Err(lasting(format!("the chart of release {} is not known: {reason}", release.name), BY_HAND)),
-        }
-    }
-
-    /// Leaves its turn for each dependency that has to be downloaded.
-    fn load_folder(&mut self, release: &ReleaseName, tree: FileTree<'_>, folder: &FolderPath, lacks_defaults: bool) -> Result<Arc<Chart>, Failure> {
-        let mut pulled = BTreeMap::<_, Archive>::new();
-        loop {
-            let missing = Cell::new(None);
-            let pull = |repository: &str, name: &str, version: Option<&str>| {
-                let key = (repository.to_owned(), name.to_owned(), version.map(str::to_owned));
-                pulled.get(&key).map(|it| it.to_vec()).ok_or_else(|| {
-                    missing.set(Some(key));
-                    busy()
-                })
-            };
-            let chart = self.in_turn(release, |it| it.load_folder(tree, folder, &pull, lacks_defaults));
-            let Some(key) = missing.take() else {
-                return chart;
-            };
-            let archive = self.pull(release, &Remote { repository: &key.0, name: &key.1, version: key.2.as_deref() })?;
-            pulled.insert(key, archive);
-        }
-    }
 }
 
 /// Where the deployed revisions of a release are.
@@ -200,20 +121,12 @@ impl Program for Session {
 
     fn load(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
         self.deadline()?;
-        match self.artifact(release, source, tree) {
-            Ok(Some(archive)) => self.in_turn(release, |it| it.load_archive(&archive, matches!(source, ChartSource::GitTemplates(_)))),
-            Ok(None) => self.load_source(release, source, tree),
-            Err(first) => self.load_source(release, source, tree).map_err(|second| Failure {
-                message: format!("{}; {}", first.message, second.message),
-                is_passing: first.is_passing || second.is_passing,
-                ..first
-            }),
-        }
+        self.chart(release, source, tree)
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
         let capabilities = self.capabilities.take().map_or_else(|| self.cluster.capabilities(), Ok)?;
-        let output = self.in_turn(request.release, |it| it.render(chart, request, &capabilities));
+        let output = self.in_turn(request.release, |it| affordable("the chart's output", it.render(chart, request, &capabilities)?));
         self.capabilities = Some(capabilities);
         output
     }
