@@ -58,7 +58,7 @@ pub(crate) fn check(installation: &Installation) -> Result<()> {
     for (name, words) in [
         ("endless", ["helm-render-failed", "seconds"]),
         ("hungry", ["helm-render-failed", "memory"]),
-        ("unlisted", ["helm-chart-unavailable", "helm-chart-sources"]),
+        ("unlisted", ["helm-chart-unavailable", "chartSources"]),
     ] {
         paint(name)?;
         wait_file(&format!("{FOLDER}/{TEAM}/configmaps/{name}.yaml"), &format!("color: {name}"))?;
