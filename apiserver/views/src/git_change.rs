@@ -84,6 +84,9 @@ struct Status {
     /// The full id of the commit that the operator pushed. With NotWritten, it has the part that could be written.
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
+    /// For an edit of a chart's output, the file in which the commit changes the Helm values.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    values_file: Option<String>,
     /// The pull request that has the commit, once the Git host has confirmed that.
     #[serde(rename = "pullRequestURL", skip_serializing_if = "Option::is_none")]
     pull_request_url: Option<String>,
@@ -227,7 +230,8 @@ fn status(row: &Row) -> Status {
     Status {
         state,
         commit: row.commit().map(ToString::to_string),
-        pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
+        values_file: row.commit().and(row.report.values_file.as_ref()).map(ToString::to_string),
+pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
         reason: cause.map(|it| it.reason.clone()),
         message: cause.map(|it| it.message.clone()),
         remedy: cause.map(|it| it.remedy.clone()),

@@ -40,7 +40,8 @@ fn report(target: &str, id: u64, state: ChangeState) -> ChangeReport {
         }),
         resource_version: id.to_string(),
         author: Author::Operator,
-        fields: Vec::new(),
+        values_file: None,
+fields: Vec::new(),
         at: 0,
         state,
     }

@@ -49,7 +49,9 @@ pub struct HelmReport {
     pub chart: String,
     /// The path and file of each written value.
     pub values: Vec<(String, RepoPath)>,
-    pub side_effects: Vec<SideEffect>,
+    /// Each object with a written field, and the file of its first value.
+pub objects: Vec<(ResourceId, RepoPath)>,
+pub side_effects: Vec<SideEffect>,
     pub renders: usize,
     pub notes: Vec<String>,
     /// Helm's own error, which may repeat a password.
@@ -142,7 +144,7 @@ impl<'a> Work<'a> {
             release: group.name.clone(),
             chart: String::new(),
             values: Vec::new(),
-            side_effects: Vec::new(),
+            objects: Vec::new(),side_effects: Vec::new(),
             renders: 0,
             notes: Vec::new(),
             output: None,
@@ -303,7 +305,8 @@ impl<'a> Work<'a> {
                     outcome
                         .partly_refused
                         .extend(refusal.map(|it| (id.clone(), it)));
-                    Decision::Edited { path: path.clone() }
+                    self.report.objects.push((id.clone(), path.clone()));
+Decision::Edited { path: path.clone() }
                 }
                 (None, Some(refusal)) => Decision::Refused(Box::new(refusal)),
                 (None, None) => Decision::NoChange,

@@ -125,7 +125,8 @@ impl Changes {
             served: Arc::clone(change.served()),
             resource_version: change.resource_version().to_owned(),
             author: delivery.author.clone(),
-            fields: entries::field_names(change),
+            values_file: None,
+fields: entries::field_names(change),
             at,
             state: ChangeState::Pending,
         };
@@ -160,6 +161,7 @@ impl Changes {
                 served: Arc::clone(&snapshot.served),
                 resource_version: snapshot.resource_version.clone(),
                 author: Author::Operator,
+values_file: None,
                 fields: Vec::new(),
                 at: draft.closed_at.wall,
                 state: ChangeState::Pending,
@@ -189,7 +191,8 @@ impl Changes {
                 cause: cause.map(Arc::new),
                 is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
             };
-            if report.fields.is_empty() {
+            report.values_file = details.values_files.get(id).cloned();
+if report.fields.is_empty() {
                 let fields = opaque
                     .map(|it| &it.fields)
                     .into_iter()

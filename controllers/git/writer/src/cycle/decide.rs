@@ -89,6 +89,7 @@ impl Cycle<'_> {
         let mut details = super::details::details(draft, &mut outcome, &kept);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts);
+details.values_files.extend(values.iter().flat_map(|it| it.objects.iter().cloned()));
         withheld.report(&mut details, &mut retained);
         retained.extend(kept);
         retained.extend(findings.unswept.iter().cloned());

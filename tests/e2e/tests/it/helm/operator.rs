@@ -49,6 +49,11 @@ fn edits_become_values_and_helms_own_writes_reach_only_a_mirror() -> Result<()> 
     ensure!(fs::read_to_string(&calls)?.contains("template"));
     wait_refusal(&env.admin, "web-0", &["helm-no-value", "templates/deployment.yaml"])?;
     env.wait_ready(TARGET)?;
+wait::until_ok("a GitChange with the values' file", wait::GENEROUS, || {
+ let files = kubectl(&env.admin, "get gitchanges -o jsonpath={.items[*].status.valuesFile}")?;
+ ensure!(files.trim() == "releases/web-0.yaml", "{files}");
+ Ok(())
+})?;
     kubectl(&env.admin, r#"patch deployment web-0 -p {"spec":{"revisionHistoryLimit":4}}"#)?;
     wait::until_ok("the refusal to end", wait::GENEROUS, || {
         let refusals = env.admin.json(&["get", "refusalexplanations", "-n", TEAM])?;
