@@ -15,8 +15,8 @@ pub struct Manifest {
     /// The file that Helm names as its source.
     pub template: String,
     pub value: Value,
-    /// Helm accepts this, but Flux and kustomize do not.
-    pub(super) has_duplicate_key: bool,
+    /// Counts what `value` hides: a duplicate key, which Flux and kustomize reject, and null entries of maps.
+    pub(super) defects: usize,
 }
 
 impl Manifest {
@@ -66,17 +66,43 @@ pub fn manifests(output: &str) -> Result<Vec<Manifest>, Failure> {
             _ => vec![document.value],
         };
         for mut value in values.into_iter().filter(Value::is_object) {
+            let defects = usize::from(has_duplicate_key) + null_entries(&value);
             if value.get("kind").is_some() {
                 drop_nulls(&mut value);
             }
             found.push(Manifest {
                 template: template.to_owned(),
                 value,
-                has_duplicate_key,
+                defects,
             });
         }
     }
     Ok(found)
+}
+
+/// Counts the nulls that the API server reads as zero or as empty text. A null field of a struct is just absent.
+fn null_entries(value: &Value) -> usize {
+    const MAPS: [&str; 8] = [
+        "annotations",
+        "data",
+        "labels",
+        "limits",
+        "matchLabels",
+        "nodeSelector",
+        "requests",
+        "selector",
+    ];
+    let count = |(key, child): (&String, &Value)| match child {
+        Value::Object(map) if MAPS.contains(&key.as_str()) => {
+            map.values().filter(|it| it.is_null()).count()
+        }
+        _ => null_entries(child),
+    };
+    match value {
+        Value::Object(map) => map.iter().map(count).sum(),
+        Value::Array(items) => items.iter().map(null_entries).sum(),
+        _ => 0,
+    }
 }
 
 fn drop_nulls(value: &mut Value) {

@@ -176,18 +176,13 @@ impl Search<'_> {
         if goal.is_met(&self.current) {
             return Ok(None);
         }
-        let duplicates = |it: &Render| {
-            it.objects
-                .values()
-                .filter(|it| it.has_duplicate_key)
-                .count()
-        };
+        let defects = |it: &Render| it.objects.values().map(|it| it.defects).sum::<usize>();
         let (mut tried, mut with_effects, mut rejected) = (Vec::new(), Vec::new(), None);
         for change in self.changes(goal) {
             let name = change.name();
             match self.attempt(&change.values)? {
                 Ok(render)
-                    if goal.is_met(&render) && duplicates(&render) <= duplicates(&self.current) =>
+                    if goal.is_met(&render) && defects(&render) <= defects(&self.current) =>
                 {
                     if self.effects(&render).list.is_empty() {
                         return Ok(self.accept(goal, change, render));

@@ -76,6 +76,8 @@ fn check(rng: &mut Rng, home: &Path) {
     }
     let refusals = plan(home, &before, &live);
     let after = render(home);
+    let common: Value =
+        serde_yaml::from_slice(&std::fs::read(home.join("common.yaml")).unwrap()).unwrap();
     for (at, name) in WORKLOADS.into_iter().enumerate() {
         for (key, parent, _) in fields() {
             let [before, live, after] =
@@ -87,12 +89,21 @@ fn check(rng: &mut Rng, home: &Path) {
                 format!("{key} of {name}: {before} to {live} gives {after}, {refusals:?}");
             assert_eq!(after != live, is_refused, "{context}");
             assert!(is_mixture(after, before, live), "{context}");
+            // A null removes a chart's default, but may not remove the key of a lower file.
+            let is_stuck = loses_key(&common[name][key], live);
             assert!(
-                !(is_refused && independent.contains(&(name, key))),
+                !is_refused || is_stuck || !independent.contains(&(name, key)),
                 "{context}"
             );
         }
     }
+}
+
+fn loses_key(old: &Value, new: &Value) -> bool {
+    old.as_object()
+        .into_iter()
+        .flatten()
+        .any(|(key, it)| new.get(key).is_none_or(|new| loses_key(it, new)))
 }
 
 /// Returns whether every part of a value comes from one of two others.

@@ -57,3 +57,19 @@ a template in a value is not replaced with its result:
       banner: "{{ .Values.site }}-a"
   edit: {login/data/banner: web-b}
   refused: [helm-unsupported-edit]
+
+a rendered null limit is zero, and no removal:
+  files:
+    charts/web/templates/quota.yaml: |
+      apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: quota}
+      spec:
+        resources:
+          limits:
+            storage: {{ .Values.storage }}
+            other: 1Gi
+    apps/values.yaml: |
+      storage: 2Gi
+  edit: {quota/spec/resources/limits/storage: null}
+  refused: [helm-no-value]
