@@ -9,7 +9,9 @@
 //! [`plan`](mod@plan) matches intents with documents and computes the edits; [`preview`]
 //! prints them as diffs.
 
+pub mod field_changes;
 pub mod folder;
+mod merge;
 pub mod object_diff;
 pub mod placement;
 pub mod plan;
@@ -18,6 +20,7 @@ pub mod redacted_diff;
 
 pub use folder::{Folder, TypeCatalog};
 pub use kustomize::fidelity::{has_reference, has_token_at};
+pub use merge::merge_fields;
 pub use placement::Placement;
 pub use plan::{
     DecidedActions, Decision, Encryption, EncryptionContext, FileContent, FileEdit, FolderVerdict,

@@ -83,7 +83,7 @@ pub(crate) fn is_reordered(sources: &[Option<usize>]) -> bool {
 }
 
 /// Returns a merge key that is present and unique in all items of both lists.
-pub(crate) fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
+pub fn merge_key(old: &[Value], new: &[Value]) -> Option<&'static str> {
     let is_unique = |items: &[Value], key: &str| {
         let mut seen = HashSet::new();
         items.iter().all(|item| {

@@ -36,7 +36,7 @@ mod splice;
 mod text;
 mod tree;
 
-pub use align::{counterparts, is_similar, pairs};
+pub use align::{counterparts, is_similar, merge_key, pairs};
 pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub use event::Style;

@@ -111,8 +111,8 @@ impl Attempt {
     }
 
     /// Merges the changes from `base` to `theirs` into the tree of the tip, without committing. `base` need not be
-    /// an ancestor. Different changes to the content of one file conflict if they touch the same or adjacent lines,
-    /// or if any version is atomic, binary or very large.
+    /// an ancestor. Different changes to the content of one file conflict if they touch the same or adjacent lines
+    /// and `resolve` fails, or if any version is atomic, binary or very large.
     ///
     /// # Errors
     /// Fails when one of the commits is not in the store or the store is damaged.
@@ -121,9 +121,10 @@ impl Attempt {
         base: &CommitId,
         theirs: &CommitId,
         is_atomic: &dyn Fn(&[u8]) -> bool,
+        resolve: crate::Resolver,
     ) -> Result<Merge, StoreError> {
         let commits = [Some(base), self.tip.as_ref(), Some(theirs)];
-        Merge::of(&self.objects, commits, is_atomic)
+        Merge::of(&self.objects, commits, is_atomic, resolve)
     }
 
     /// Commits the result of [`merge`](Self::merge), even if it changes nothing. It is signed if there is a key.

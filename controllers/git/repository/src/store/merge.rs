@@ -21,6 +21,9 @@ use crate::sign::SigningKey;
 /// Longer files conflict, because the text merge is quadratic in the number of hunks.
 const MAX_LINES: usize = 100_000;
 
+/// Merges the versions of a file whose lines conflict, if it can.
+pub type Resolver = fn(&RepoPath, [&str; 3]) -> Option<String>;
+
 /// The result of a three-way merge.
 #[derive(Debug)]
 pub enum Merge {
@@ -52,12 +55,14 @@ impl Merge {
         objects: &Objects,
         commits: [Option<&CommitId>; 3],
         is_atomic: &dyn Fn(&[u8]) -> bool,
+        resolve: Resolver,
     ) -> Result<Self, StoreError> {
         let [base, ours, theirs] = commits.map(|commit| objects.root(commit));
         let ours = ours?;
         let mut merger = Merger {
             objects,
             is_atomic,
+            resolve,
             rewrite: Rewrite::new(objects),
             changed: BTreeSet::new(),
             conflicts: BTreeSet::new(),
@@ -107,6 +112,7 @@ impl MergedTree {
 struct Merger<'a> {
     objects: &'a Objects,
     is_atomic: &'a dyn Fn(&[u8]) -> bool,
+    resolve: Resolver,
     rewrite: Rewrite<'a>,
     changed: BTreeSet<RepoPath>,
     conflicts: BTreeSet<RepoPath>,
@@ -182,7 +188,7 @@ impl Merger<'_> {
         if let [Some(base), Some(ours), Some(theirs)] = slots
             && slots.iter().flatten().all(|(mode, _)| mode.is_blob())
             && let Some(mode) = trivial([base.0, ours.0, theirs.0])
-            && let Some(id) = self.content([base.1, ours.1, theirs.1])?
+            && let Some(id) = self.content([base.1, ours.1, theirs.1], at)?
         {
             return Ok(Some((mode, id)));
         }
@@ -191,7 +197,7 @@ impl Merger<'_> {
     }
 
     /// Merges the content of a file; `None` is a conflict.
-    fn content(&mut self, blobs: [ObjectId; 3]) -> Result<Option<ObjectId>, StoreError> {
+    fn content(&mut self, blobs: [ObjectId; 3], at: &Location) -> Result<Option<ObjectId>, StoreError> {
         if let Some(merged) = trivial(blobs) {
             return Ok(Some(merged));
         }
@@ -200,11 +206,11 @@ impl Merger<'_> {
             return Ok(None);
         };
         let merged = TextMerge::from_lines(base.as_str(), ours.as_str(), theirs.as_str());
-        if merged.is_conflicted() {
-            return Ok(None);
-        }
-        let merged = merged.to_string();
-        self.rewrite.stage_blob(merged.as_bytes()).map(Some)
+        let merged = match merged.is_conflicted() {
+            true => (self.resolve)(&at.path(), [&base, &ours, &theirs]),
+            false => Some(merged.to_string()),
+        };
+        merged.map(|text| self.rewrite.stage_blob(text.as_bytes())).transpose()
     }
 
     /// Reads a file, if it can be merged line by line.

@@ -41,7 +41,7 @@ use crate::text;
 pub use commit::CommitText;
 pub use divergence::Divergence;
 pub use history::{CommitHeader, History, HistoryEnd};
-pub use merge::{Merge, MergedTree};
+pub use merge::{Merge, MergedTree, Resolver};
 use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;

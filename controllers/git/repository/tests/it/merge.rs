@@ -44,9 +44,14 @@ fn is_atomic(content: &[u8]) -> bool {
     content.ends_with(b"sops")
 }
 
+fn resolve(_: &RepoPath, texts: [&str; 3]) -> Option<String> {
+    assert!(!texts.iter().any(|text| is_atomic(text.as_bytes())));
+    None
+}
+
 fn conflicts(store: &Store, ids: &[CommitId]) -> Vec<RepoPath> {
     let mut attempt = Attempt::new(store, Some(&ids[1])).unwrap();
-    match attempt.merge(&ids[0], &ids[2], &is_atomic).unwrap() {
+    match attempt.merge(&ids[0], &ids[2], &is_atomic, resolve).unwrap() {
         Merge::Conflict(paths) => paths,
         Merge::Clean(tree) => panic!("{tree:?}"),
     }
@@ -64,7 +69,7 @@ fn check_clean(cases: &[[String; 3]]) {
     git(&["prune"]);
 
     let mut attempt = Attempt::new(&store, Some(&ids[1])).unwrap();
-    let tree = match attempt.merge(&ids[0], &ids[2], &is_atomic).unwrap() {
+    let tree = match attempt.merge(&ids[0], &ids[2], &is_atomic, resolve).unwrap() {
         Merge::Clean(tree) => tree,
         Merge::Conflict(paths) => panic!("{paths:?}"),
     };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
+use manifests::merge_fields;
 use model::{CommitId, RepoPath, ResourceId, TargetKey};
 use repository::{Attempt, CommitText, Merge};
 use writer_state::pull_request::{Commits, MergeBase, Trial};
@@ -22,7 +23,8 @@ const DEPTHS: [u32; 4] = [10, 100, 1000, 10_000];
 pub(super) struct Summary {
     /// `None` for a merge commit.
     pub(super) parent: Option<CommitId>,
-    pub(super) author: String,
+    pub(super) author: model::Signature,
+    pub(super) message: String,
     pub(super) files: Vec<RepoPath>,
     follows: Option<CommitId>,
     /// Whether it is our commit of changes in the cluster.
@@ -64,7 +66,8 @@ impl Cycle<'_> {
             follows,
             author: header
                 .author
-                .map_or_else(|| "unknown".to_owned(), |it| it.name),
+                .unwrap_or_else(|| model::Signature::cleaned("", "")),
+            message: header.message,
             files,
             objects: BTreeMap::new(),
         })
@@ -82,7 +85,7 @@ impl Cycle<'_> {
             MergeBase::Commit(base) => base.clone(),
             MergeBase::Virtual { head, other, base } => {
                 attempt.reset(head);
-                let merged = match attempt.merge(base, other, &is_encrypted)? {
+                let merged = match attempt.merge(base, other, &is_encrypted, merge_fields)? {
                     Merge::Clean(tree) => {
                         let text = self.commit_text("Virtual merge base".to_owned());
                         attempt.commit_merged(tree, Some(other), &text, None)?
@@ -93,7 +96,7 @@ impl Cycle<'_> {
                 merged
             }
         };
-        let merge = attempt.merge(&base, theirs, &is_encrypted)?;
+        let merge = attempt.merge(&base, theirs, &is_encrypted, merge_fields)?;
         Ok((attempt, merge))
     }
 
