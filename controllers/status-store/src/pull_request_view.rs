@@ -31,6 +31,41 @@ pub struct BranchRecord {
     pub is_created: bool,
     /// Its last known tip. It outlasts the branch until its commits are known to be merged or closed.
     pub tip: Option<CommitId>,
+    /// Whether it was ours until somebody rewrote it, and the host has not answered since.
+    pub is_rewritten: bool,
+    /// Newest first. They outlast the branch.
+    pub overruled: Vec<Overruled>,
+}
+
+impl BranchRecord {
+    /// Forgets the branch, but not the decisions about it.
+    pub fn forget(&mut self) {
+        (self.is_created, self.is_rewritten, self.tip) = (false, false, None);
+    }
+}
+
+/// A reviewer's close or correction: one commit took the place of another.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Overruled {
+    pub proposed: CommitId,
+    pub decided: CommitId,
+}
+
+impl Overruled {
+    /// Reads the display form.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (proposed, decided) = text.split_once("..")?;
+        Some(Self {
+            proposed: CommitId::new(proposed).ok()?,
+            decided: CommitId::new(decided).ok()?,
+        })
+    }
+}
+
+impl std::fmt::Display for Overruled {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}..{}", self.proposed, self.decided)
+    }
 }
 
 /// Whether the commits of a branch are proposed.

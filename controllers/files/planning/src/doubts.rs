@@ -27,6 +27,8 @@ pub(crate) enum Reason {
     GitMayBeAhead,
     /// Somebody has changed the field in Git too.
     Conflict,
+    /// A reviewer has closed or corrected this edit.
+    Overruled,
 }
 
 impl Doubt {
@@ -44,6 +46,12 @@ impl Doubt {
                 id,
                 "somebody changed the same fields in Git, and it is not known which change is the later one",
                 "apply the folder, or put the live values into Git yourself",
+            ),
+            Reason::Overruled => refusal(
+                RefusalCode::DocumentChanged,
+                id,
+                "a reviewer closed or corrected this change in a pull request, so it is not proposed again",
+                "apply the folder or undo the change in the cluster; after that, repeat the edit if it is still wanted",
             ),
             Reason::Unlisted(entry) => unknown_editor(id, entry),
             Reason::GitMayBeAhead => refusal(
@@ -76,7 +84,7 @@ pub(crate) fn report(doubts: &[Doubt], mut trial: Outcome, outcome: &mut Outcome
         }
         if same.contains(id)
             || refused.contains(id)
-            || (unproven.contains(id) && doubt.reason != Reason::Missing)
+            || (unproven.contains(id) && !matches!(doubt.reason, Reason::Missing | Reason::Overruled))
         {
             continue;
         }

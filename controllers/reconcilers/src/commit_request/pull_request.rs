@@ -103,7 +103,8 @@ mod tests {
                 branch: BranchRecord {
                     is_created: true,
                     tip: tip.map(commit),
-                },
+                ..BranchRecord::default()
+},
                 ..PullRequestView::default()
             };
             search_step(&mut tips, &view)

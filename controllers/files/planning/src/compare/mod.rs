@@ -16,6 +16,6 @@ mod unapplied;
 pub use base::{Findings, SnapshotBase};
 pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
-pub use snapshot::{InCommit, Reduction, distrust_lists};
+pub use snapshot::{Difference, InCommit, Reduction, distrust_lists};
 pub(crate) use tip::keep_edits;
 pub use tip::{History, VisitCommit};

@@ -352,3 +352,25 @@ fn a_snapshot_keeps_the_lines_that_wait_for_an_apply() {
     });
     assert_eq!(planned, (None, None));
 }
+
+#[test]
+fn a_snapshot_reports_a_closed_edit_and_writes_any_other() {
+    for (git, closed, live, is_written) in [
+        ("git", "closed", "closed", false),
+        ("git", "closed", "new", true),
+        ("a\nb\n", "A\nb\n", "A\nB\n", false),
+        ("a\nb\n", "A\nb\n", "a\nB\n", true),
+    ] {
+        let [git, closed] = [git, closed].map(|it| commit(&json!({"a": it})));
+        let case = Case::of(&[("a", live, "kubectl-edit")]);
+        let planned = case.resync_with(&git, &git, |reduction| {
+            case.read(&git, |git| {
+                let mut open = reduction.differences(git)?;
+                case.read(&closed, |it| reduction.yield_to_review(&mut open, it, git));
+                Ok(())
+            });
+        });
+        let reported = (!is_written).then_some(RefusalCode::DocumentChanged);
+        assert_eq!(planned, (is_written.then(|| json!({"a": live})), reported));
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use model::{CommitId, PullRequest, PullRequestState, RepoPath};
-use status_store::{BranchRecord, PullRequestProgress as Progress};
+use status_store::PullRequestProgress as Progress;
 
 use super::{
     BranchUpdate, Commits, HostCall, MergeBase, Situation, Step, Trial, Waiting, description,
@@ -38,46 +38,6 @@ pub fn next<C: Commits>(situation: Situation<'_>, commits: &mut C) -> Result<Ste
     branch.next()
 }
 
-/// Returns the record of a branch that was found at `tip`. It stays ours only if it grew from the recorded tip: somebody
-/// may have deleted it and created another of the same name.
-///
-/// # Errors
-/// Fails if commits cannot be read.
-pub fn follow_tip<C: Commits>(
-    record: &BranchRecord,
-    (tip, parent): (&CommitId, &CommitId),
-    commits: &mut C,
-) -> Result<BranchRecord, C::Error> {
-    let is_created = match record.tip.as_ref().filter(|_| record.is_created) {
-        None => false,
-        Some(last) if last == tip => true,
-        Some(last) => match commits.divergence(tip, parent)?.1 {
-            ahead if ahead.is_empty() => continues(tip, last, commits)?,
-            ahead => ahead.contains(last),
-        },
-    };
-    Ok(BranchRecord {
-        is_created,
-        tip: Some(tip.clone()),
-    })
-}
-
-/// Whether a merged `tip` was committed on top of `last`. The parent has that only through a second parent.
-fn continues<C: Commits>(
-    tip: &CommitId,
-    last: &CommitId,
-    commits: &mut C,
-) -> Result<bool, C::Error> {
-    if !commits.has(last)? {
-        return Ok(false);
-    }
-    let (later, mut at) = (commits.divergence(tip, last)?.1, Some(tip.clone()));
-    while let Some(commit) = at.take_if(|it| later.contains(it)) {
-        at = commits.first_parent(&commit)?;
-    }
-    Ok(at.as_ref() == Some(last))
-}
-
 impl<'a> Situation<'a> {
     /// Whether the host has answered since the branch last moved.
     fn is_tip_read(&self) -> bool {
@@ -90,7 +50,7 @@ impl<'a> Situation<'a> {
         found.filter(|it| it.state == PullRequestState::Open)
     }
 
-    fn merged_head(&self) -> Option<&'a CommitId> {
+    pub(super) fn merged_head(&self) -> Option<&'a CommitId> {
         match &self.reading.pull_request.as_ref()?.state {
             PullRequestState::Merged(head) => Some(head),
             _ => None,
@@ -137,7 +97,16 @@ fn after_deletion<C: Commits>(
             Ok(Step::Update(BranchUpdate::GiveUp))
         };
     }
-    let (_, ahead) = commits.divergence(last, parent)?;
+    let (fork, ahead) = commits.divergence(last, parent)?;
+    // A rebased pull request has our changes without our commits.
+    if ahead.len() <= MAX_SEARCHED && merged_head::has_changes(parent, [&fork].into_iter().chain(&ahead), last, commits)? {
+        return forget;
+    }
+    if let Some(closed) = situation.closed_head().and(head.as_ref())
+        && commits.try_merge(&MergeBase::Commit(fork), closed, last)? == Trial::Unchanged
+    {
+        return forget;
+    }
     let unmerged = match head {
         Some(head) => after(&head, (last, &ahead), commits)?,
         None => ahead.clone(),
@@ -179,11 +148,10 @@ impl<C: Commits> Branch<'_, C> {
         let is_current = self.is_reading_current()?;
         let is_rejected = self.is_rejected()?;
         let merged = match self.unhandled(situation.merged_head())? {
-            Some(head) => Some(merged_head::verify(
-                &head,
-                &situation.refs.parent,
-                self.commits,
-            )?),
+            Some(head) => {
+                let head = merged_head::verify(&head, &situation.refs.parent, self.commits)?;
+                Some(self.last_in(&head)?.unwrap_or(head))
+            }
             None => None,
         };
         let is_done = merged.as_ref() == Some(self.tip)
@@ -261,8 +229,8 @@ impl<C: Commits> Branch<'_, C> {
         let Some(head) = self.situation.closed_head() else {
             return Ok(false);
         };
-        if self.ahead.contains(head) {
-            let later = after(head, (self.tip, &self.ahead), self.commits)?;
+        if let Some(last) = self.last_in(head)?.filter(|it| self.ahead.contains(it)) {
+            let later = after(&last, (self.tip, &self.ahead), self.commits)?;
             return Ok(touched(&later, self.commits)?.is_empty());
         }
         // The branch was deleted, and a resync may have written the same changes again.
@@ -273,9 +241,22 @@ impl<C: Commits> Branch<'_, C> {
         Ok(!overlaps(&differing, &self.proposed))
     }
 
-    /// Returns the head of an ended pull request if it is on the branch, and no later commit has dealt with it.
+    /// Returns the branch's last commit that an ended pull request had. A restored branch lacks those that a reviewer added.
+    fn last_in(&mut self, head: &CommitId) -> Result<Option<CommitId>, C::Error> {
+        if head == self.tip || self.ahead.contains(head) {
+            return Ok(Some(head.clone()));
+        }
+        if !self.commits.has(head)? {
+            return Ok(None);
+        }
+        // An old pull request may be from before the repository's history was replaced.
+        let shared = self.commits.divergence(self.tip, head).ok();
+        Ok(shared.map(|(base, _)| base).filter(|it| self.ahead.contains(it)))
+    }
+
+    /// Returns the head of an ended pull request if it had commits of the branch, and no later one has dealt with it.
     fn unhandled(&mut self, head: Option<&CommitId>) -> Result<Option<CommitId>, C::Error> {
-        let Some(head) = head.filter(|head| *head == self.tip || self.ahead.contains(head)) else {
+        let Some(head) = head else {
             return Ok(None);
         };
         for commit in &self.ahead {
@@ -283,12 +264,13 @@ impl<C: Commits> Branch<'_, C> {
                 return Ok(None);
             }
         }
-        Ok(Some(head.clone()))
+        Ok(self.last_in(head)?.map(|_| head.clone()))
     }
 
     /// Takes closed changes out from under later commits. If those build on them, all of them are proposed again.
     fn revert_closed(&mut self) -> Result<Option<BranchUpdate>, C::Error> {
-        let Some(head) = self.unhandled(self.situation.closed_head())? else {
+        let closed = self.situation.closed_head().map(|head| self.last_in(head));
+        let Some(head) = self.unhandled(closed.transpose()?.flatten().as_ref())? else {
             return Ok(None);
         };
         let (base, _) = self.commits.divergence(&head, &self.base)?;

@@ -65,7 +65,7 @@ pub fn verify<C: Commits>(
 }
 
 /// Returns whether a commit has the changes from each of the bases to `head`.
-fn has_changes<'a, C: Commits>(
+pub(super) fn has_changes<'a, C: Commits>(
     commit: &CommitId,
     bases: impl Iterator<Item = &'a CommitId>,
     head: &CommitId,

@@ -2,17 +2,20 @@
 //!
 //! The host's API is never on the path of a push, so [`next`] works with a [`Reading`] that may be missing or stale.
 
+mod changes;
 pub mod description;
 mod life_cycle;
 mod merged_head;
+mod record;
 #[cfg(test)]
 mod simulation;
 
 use model::{CommitId, PullRequest, RepoPath};
 use status_store::BranchRecord;
 
-pub use life_cycle::{follow_tip, next};
+pub use life_cycle::next;
 pub use merged_head::verify as verify_merged_head;
+pub use record::{before_update, follow_tip};
 
 /// Where the branch and its parent are.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,6 +9,8 @@ use status_store::{BranchRecord, PullRequestProgress};
 
 use super::*;
 
+mod reviews;
+
 /// Edits set one value per file. Few values make edits undo each other.
 const FILES: usize = 3;
 /// The last value is a second line of the first file.
@@ -220,21 +222,15 @@ impl World {
             (self.refs.exists, self.refs.parent) = (self.tip.is_some(), self.parent.clone());
             if let Some(tip) = &self.tip {
                 self.refs.branch =
-                    follow_tip(&self.refs.branch, (tip, &self.parent), &mut self.git).unwrap();
+                    follow_tip(&self.refs.branch, (tip, &self.parent), &self.reading, &mut self.git).unwrap();
             }
             let (refs, reading, was_edited) = (&self.refs, &self.reading, self.was_edited);
-            match next(
-                Situation {
-                    refs,
-                    reading,
-                    waiting,
-                    was_edited,
-                },
-                &mut self.git,
-            )
-            .unwrap()
-            {
-                Step::Update(update) => self.update(update),
+            let situation = Situation { refs, reading, waiting, was_edited };
+            match next(situation, &mut self.git).unwrap() {
+                Step::Update(update) => {
+                    self.refs.branch = before_update(situation, &update);
+                    self.update(update);
+                }
                 Step::Rest(progress, call) => {
                     self.progress = progress;
                     self.call = call.map(|call| (call, self.reading.pull_request.clone()));
@@ -266,7 +262,8 @@ impl World {
             BranchUpdate::Restore(_) => Some(tip),
             BranchUpdate::Delete | BranchUpdate::Forget => {
                 assert!(!self.is_foreign && !self.is_open(), "deleted: {self:?}");
-                (self.refs.branch, self.was_edited) = Default::default();
+                self.refs.branch.forget();
+                self.was_edited = false;
                 None
             }
             BranchUpdate::GiveUp => panic!("no commit is gone"),
@@ -303,8 +300,9 @@ impl World {
                 self.latest = Some(PullRequest {
                     number: self.latest.as_ref().map_or(1, |it| it.number + 1),
                     url: String::new(),
+                    title: String::new(),
                     state: PullRequestState::Open,
-                    description: description::new(&description::Changes::new(), 4000),
+                    description: description::new(&description::Changes::default(), 4000),
                 });
             }
             Some((HostCall::Close, _)) => {
@@ -448,8 +446,9 @@ fn a_branch_stays_ours_under_a_reviewers_commit_but_not_when_it_is_created_again
     let record = BranchRecord {
         is_created: true,
         tip: Some(ours),
+        ..BranchRecord::default()
     };
-    let mut is_ours = |refs| follow_tip(&record, refs, &mut git).unwrap().is_created;
+    let mut is_ours = |refs| follow_tip(&record, refs, &Reading::default(), &mut git).unwrap().is_created;
     assert!(is_ours((&reviewed, &merged)));
     assert!(!is_ours((&merged, &merged)));
 }

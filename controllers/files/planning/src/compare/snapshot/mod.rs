@@ -4,6 +4,7 @@
 //! live objects are compared with that commit, so that commits which are not applied yet stay as they are.
 
 mod other_commits;
+mod overruled;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use super::{Findings, SnapshotBase};
 use crate::Doubt;
 pub use other_commits::InCommit;
 use other_commits::Text;
+pub use overruled::Difference;
 
 /// What to write of a snapshot.
 pub struct Reduction<'s> {

@@ -123,7 +123,7 @@ impl Reduction<'_> {
             }
             self.skip(object.id(), &field);
             if !changes.any(|[before, _]| before[at] == InCommit::LiveValue) {
-                self.doubt(object, field);
+                self.doubt(object, field, Reason::Conflict);
                 continue;
             }
             self.findings.unapplied.push(object.id().clone());
@@ -136,8 +136,8 @@ impl Reduction<'_> {
         }
     }
 
-    fn doubt(&mut self, object: &DesiredObject, field: FieldPath) {
-        let (mut fields, mut reason) = (vec![field], Reason::Conflict);
+    pub(super) fn doubt(&mut self, object: &DesiredObject, field: FieldPath, mut reason: Reason) {
+        let mut fields = vec![field];
         for known in self
             .doubts
             .extract_if(.., |it| it.object.id() == object.id())

@@ -56,6 +56,12 @@ impl<'a> History<'a> {
         self.git.branch_cache.reviewers_commits()
     }
 
+    /// Returns the last closes and corrections of pull requests.
+    pub(super) fn overruled(&self) -> Vec<status_store::Overruled> {
+        let proposal = self.git.proposal.as_ref();
+        proposal.map(|it| it.state().record.overruled.clone()).unwrap_or_default()
+    }
+
     /// Returns the tip of the branch, or that of a pull request's base while the branch does not exist.
     pub(super) fn tip(&self) -> Option<CommitId> {
         let tip = self.git.base_commit.as_ref()?.tip.clone();

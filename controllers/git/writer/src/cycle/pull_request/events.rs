@@ -33,7 +33,7 @@ impl Cycle<'_> {
         let is_tip_read = reading
             .refs
             .as_ref()
-            .is_some_and(|it| it.branch == refs.branch);
+            .is_some_and(|it| it.branch.tip == refs.branch.tip);
         let event = match &found.state {
             PullRequestState::Open => is_tip_read.then_some(ProposalEvent::Open(url)),
             PullRequestState::Merged(head) => is_new.then(|| ProposalEvent::Ended {
@@ -58,13 +58,15 @@ impl Cycle<'_> {
         update: BranchUpdate,
     ) -> Result<(), Error> {
         let gone = |state| Some(ProposalEvent::BranchGone(state));
+        let found = self.pull_request.reading.pull_request.as_ref();
+        let is_closed = found.is_some_and(|it| matches!(it.state, PullRequestState::Closed(_)));
         let event = match &update {
             BranchUpdate::Merge { .. } | BranchUpdate::Restore(_) => None,
             BranchUpdate::Revert { .. } => Some(ProposalEvent::Reverted),
             // The parent has everything that was not closed.
-            BranchUpdate::Forget => gone(ProposalState::Merged),
-            BranchUpdate::Delete if self.is_in_parent(refs) => gone(ProposalState::Merged),
-            BranchUpdate::Delete | BranchUpdate::GiveUp => gone(ProposalState::Withdrawn),
+            BranchUpdate::Forget if !is_closed => gone(ProposalState::Merged),
+            BranchUpdate::Delete | BranchUpdate::Forget if self.is_in_parent(refs) => gone(ProposalState::Merged),
+            BranchUpdate::Delete | BranchUpdate::Forget | BranchUpdate::GiveUp => gone(ProposalState::Withdrawn),
         };
         let result = self.update_branch(proposal, refs, update);
         let mut state = proposal.state();

@@ -19,7 +19,7 @@ use repository::Advertisement;
 use status_store::change_log::{ProposalEvent, ProposalState};
 use status_store::{BranchRecord, PublicationErrorKind, PullRequestFailure, PullRequestProgress};
 use writer_state::pull_request::{
-    HostCall, Reading, Refs, Situation, Step, Waiting, follow_tip, next,
+    HostCall, Reading, Refs, Situation, Step, Waiting, before_update, follow_tip, next,
 };
 
 use super::CycleError;
@@ -114,7 +114,7 @@ impl Cycle<'_> {
         let mut state = proposal.state();
         let before = state.record.tip.replace(tip.clone());
         if is_created {
-            state.record.is_created = true;
+            (state.record.is_created, state.record.is_rewritten) = (true, false);
             if before.is_some() {
                 state
                     .events
@@ -225,7 +225,10 @@ impl Cycle<'_> {
             match (step, &self.pull_request.failure) {
                 (Step::Rest(progress, call), _) => return Ok((progress, call)),
                 (Step::Update(_), Some(failure)) => return Err(Error::Permanent(failure.clone())),
-                (Step::Update(update), None) => self.update_and_report(proposal, &refs, update)?,
+                (Step::Update(update), None) => {
+                    proposal.state().record = before_update(situation, &update);
+                    self.update_and_report(proposal, &refs, update)?;
+                }
             }
         }
         Err(Error::Transient(super::order::contended(
@@ -252,15 +255,18 @@ impl Cycle<'_> {
             return Ok(());
         };
         let mut sent = self.request.unanswered.iter().chain(&self.request.doubtful);
+        let record = proposal.state().record.clone();
         let record = if sent.any(|sent| sent.on.is_none() && sent.commit == tip) {
             proposal.state().was_edited = true;
             BranchRecord {
                 is_created: true,
+                is_rewritten: false,
                 tip: Some(tip),
+                ..record
             }
         } else {
-            let record = proposal.state().record.clone();
-            follow_tip(&record, (&tip, parent), self)?
+            let reading = Arc::clone(&self.pull_request.reading);
+            follow_tip(&record, (&tip, parent), &reading, self)?
         };
         proposal.state().record = record;
         Ok(())

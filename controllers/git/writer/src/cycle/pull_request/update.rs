@@ -25,7 +25,8 @@ impl Cycle<'_> {
         let branch = self.git.identity.branch.clone();
         let forget = || {
             let mut state = proposal.state();
-            (state.record, state.was_edited) = Default::default();
+            state.record.forget();
+            state.was_edited = false;
         };
         if !refs.exists || update == BranchUpdate::Delete {
             proposal.state().deleted_at = Some(tokio::time::Instant::now());
@@ -67,11 +68,11 @@ impl Cycle<'_> {
                 let trailer = follows
                     .map(|head| format!("\n\n{FOLLOWS}{head}"))
                     .unwrap_or_default();
-                let message = format!("Merge {parent} into {branch}{trailer}");
+                let message = self.own_message(&format!("merge {parent} into {branch}")) + &trailer;
                 self.push_merge(proposal, (&base, tip, &theirs), Some(&theirs), message)?;
             }
             BranchUpdate::Revert { head, base } => {
-                let message = format!("Revert the closed pull request\n\n{FOLLOWS}{head}");
+                let message = self.own_message("revert the closed pull request") + &format!("\n\n{FOLLOWS}{head}");
                 self.push_merge(
                     proposal,
                     (&MergeBase::Commit(head), tip, &base),

@@ -61,6 +61,7 @@ impl<'a> SnapshotReducer<'a> {
             }
         }
         self.yield_to_others(&mut reduction)?;
+        self.yield_to_reviews(&mut reduction, files)?;
         if let Some(applied) = base.next.as_ref().filter(|_| base.finds_leftovers) {
             self.history
                 .read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
@@ -126,6 +127,26 @@ impl<'a> SnapshotReducer<'a> {
                     }
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Leaves out what reviewers have closed or corrected.
+    fn yield_to_reviews(&mut self, reduction: &mut Reduction<'_>, files: &Files) -> Result<(), CycleError> {
+        let (policy, reviews) = (self.policy, self.history.overruled());
+        if reviews.is_empty() {
+            return Ok(());
+        }
+        let open = self.history.compare_pending(policy, files, None, |mut tip, _| reduction.differences(&mut tip));
+        let mut open = open?.unwrap_or_default();
+        for review in reviews {
+            let sweeps = policy.prune == PruneMode::Always && reduction.has_doubtful_removals();
+            if open.is_empty() && !sweeps {
+                break;
+            }
+            self.history.compare_at(policy, &review.proposed, &review.decided, |proposed, decided| {
+                reduction.yield_to_review(&mut open, proposed, decided)
+            })?;
         }
         Ok(())
     }
