@@ -2,6 +2,7 @@
 //!
 //! [`plan`] decides the entries, [`origins`] reads what it needs to know about types, and [`probe`] is the check.
 
+mod exclusions;
 mod origins;
 mod plan;
 mod probe;
@@ -111,7 +112,7 @@ impl WebhookKeeper {
         let wanted: BTreeSet<Watched> = state.wanted.keys().cloned().collect();
         let coverage = &mut state.coverage;
         let status = match (
-            self.register(&wanted, &mut state.origins).await,
+            self.register(&wanted, &mut state.origins, &mut coverage.excluded).await,
             (self.provider)(),
         ) {
             (Err(RegistrationError::Api(kube::Error::Api(error))), _) if error.code == 409 => {
@@ -176,6 +177,7 @@ impl WebhookKeeper {
         &self,
         wanted: &BTreeSet<Watched>,
         origins: &mut BTreeMap<TypeId, Origin>,
+        excluded: &mut BTreeSet<String>,
     ) -> Result<(Plan, bool), RegistrationError> {
         origins::refresh(&self.client, wanted, origins).await?;
         let plan = plan::plan(&self.path, wanted, origins);
@@ -184,6 +186,7 @@ impl WebhookKeeper {
             .get_opt(&self.name)
             .await?
             .ok_or(RegistrationError::Missing)?;
+        *excluded = exclusions::take(stored.webhooks.get_or_insert_default());
         let differs = stored.webhooks.as_ref() != Some(&plan.webhooks);
         if differs {
             stored.webhooks = Some(plan.webhooks.clone());

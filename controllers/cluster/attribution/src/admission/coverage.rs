@@ -47,11 +47,19 @@ pub struct Coverage {
     pub rules: Option<BTreeMap<Watched, Rule>>,
     /// What the keeper has dealt with, successfully or not. Other watches wait.
     pub handled: BTreeSet<Watched>,
+    /// The system namespaces that the cluster's provider has taken out of the webhook.
+    pub excluded: BTreeSet<String>,
 }
 
 impl Coverage {
     pub(super) fn rule(&self, watched: &Watched) -> Option<&Rule> {
-        self.rules.as_ref()?.get(watched)
+        let is_excluded = matches!(&watched.scope, Scope::Namespace(name) if self.excludes(name.as_str()));
+        self.rules.as_ref()?.get(watched).filter(|_| !is_excluded)
+    }
+
+    /// Returns whether no write in a namespace is reviewed.
+    pub(super) fn excludes(&self, namespace: &str) -> bool {
+        UNCOVERED_NAMESPACES.contains(&namespace) || self.excluded.contains(namespace)
     }
 
     /// Names what is watched on a route and has no rule.
@@ -61,7 +69,7 @@ impl Coverage {
             .iter()
             .filter(|it| it.route == route && self.rule(it).is_none());
         let name = |watched: &Watched| match &watched.scope {
-            Scope::Namespace(namespace) if UNCOVERED_NAMESPACES.contains(&namespace.as_str()) => {
+            Scope::Namespace(namespace) if self.excludes(namespace.as_str()) => {
                 format!("{} in {namespace}", watched.type_id)
             }
             _ => watched.type_id.to_string(),

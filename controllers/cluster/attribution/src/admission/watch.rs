@@ -5,7 +5,7 @@ use std::time::Duration;
 use model::{Author, Collection, Selector, ServedType};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::coverage::{Rule, UNCOVERED_NAMESPACES, Watched};
+use super::coverage::{Rule, Watched};
 use super::digest::{Object, metadata};
 use super::matcher::Verdict;
 use super::versions::{Change, EventType, Reader, Versions};
@@ -67,7 +67,7 @@ impl AdmissionWatch {
         let rule = self.rule();
         let change = versions.observe(&self.reader(rule.as_ref()), event, object);
         let namespace = metadata(object)["namespace"].as_str().unwrap_or_default();
-        change.filter(|_| rule.is_some() && !UNCOVERED_NAMESPACES.contains(&namespace))
+        change.filter(|_| rule.is_some() && !self.source.0.coverage.borrow().excludes(namespace))
     }
 
     pub(crate) async fn resolve(
