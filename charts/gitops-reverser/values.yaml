@@ -252,6 +252,8 @@ attribution:
     enabled: auto
     # -- Pin the webhook's address, failure policy and timeout with a ValidatingAdmissionPolicy.
     guard: true
+  # -- Rules that give users a name and an email in commits. See docs/guides/attribution.md.
+  authorMapping: []
   # -- Set commit authors from audit events, with or without admission. See docs/guides/audit.md.
   enabled: false
   transport: redis

@@ -52,6 +52,9 @@
 {{- with include "gitops-reverser.admissionWebhook" . }}
 - --author-admission-webhook={{ . }}
 {{- end }}
+{{- with $attribution.authorMapping }}
+- --author-mapping={{ toRawJson . }}
+{{- end }}
 - --author-attribution={{ $attribution.enabled }}
 - --author-attribution-transport={{ $attribution.transport }}
 - --author-attribution-ttl={{ $attribution.ttl }}

@@ -20,6 +20,9 @@
 {{- if eq (toString (.Values.attribution.admission).enabled) "true" }}
 {{- include "gitops-reverser.validateAdmission" . }}
 {{- end }}
+{{- if and .Values.attribution.authorMapping (not .Values.attribution.enabled) (not (include "gitops-reverser.admissionWebhook" .)) }}
+{{- fail "attribution.authorMapping needs attribution.admission.enabled=true or attribution.enabled=true" }}
+{{- end }}
 {{- if .Values.quickstart.enabled }}
 {{- include "gitops-reverser.validateQuickstart" . }}
 {{- end }}

@@ -25,6 +25,9 @@ pub struct Identity {
     /// The authenticated user, when the request impersonated this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub impersonated_by: Option<String>,
+    /// Whether the administrator's mapping gave the name or the email.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_mapped: bool,
 }
 
 /// A name and an email that are legal in a commit header.
@@ -84,15 +87,20 @@ impl Author {
         }
     }
 
-    /// Returns the commit message with an `Impersonated-by` trailer when the author was impersonated.
+    /// Returns the commit message with trailers for a mapped author's username, and for an impersonator.
     pub fn with_trailer(&self, message: &str) -> String {
-        let Self::Actor(Identity {
-            impersonated_by: Some(impersonator),
-            ..
-        }) = self
-        else {
+        let mut trailers = Vec::new();
+        if let Self::Actor(identity) = self {
+            if identity.is_mapped {
+                trailers.push(format!("Kubernetes-user: {}", identity.printable_username()));
+            }
+            if let Some(impersonator) = &identity.impersonated_by {
+                trailers.push(format!("Impersonated-by: {}", clean(impersonator)));
+            }
+        }
+        if trailers.is_empty() {
             return message.to_owned();
-        };
+        }
         let message = message.trim_end();
         // Git reads trailers from the last paragraph only, so an existing block is extended.
         let is_trailer = |line: &str| {
@@ -102,7 +110,7 @@ impl Author {
         let last_paragraph = message.rsplit_once("\n\n");
         let has_trailers = last_paragraph.is_some_and(|(_, last)| last.lines().all(is_trailer));
         let gap = if has_trailers { "\n" } else { "\n\n" };
-        format!("{message}{gap}Impersonated-by: {}\n", clean(impersonator))
+        format!("{message}{gap}{}\n", trailers.join("\n"))
     }
 
     /// Returns whether the author is known, and is no service account or system user.
@@ -131,7 +139,19 @@ impl Identity {
             display_name: None,
             email: None,
             impersonated_by: None,
+            is_mapped: false,
         }
+    }
+
+    /// Compares usernames, and also names and emails where the mapping may tell the users of one username apart.
+    pub fn is_same_user(&self, other: &Self) -> bool {
+        let shows_same = self.display_name == other.display_name && self.email == other.email;
+        self.username == other.username && (shows_same || !self.is_mapped || !other.is_mapped)
+    }
+
+    /// Returns whether a commit would show this text as an author's email.
+    pub fn is_usable_email(text: &str) -> bool {
+        is_address(text)
     }
 
     /// Returns the username on one line, for commit messages.
@@ -220,6 +240,7 @@ mod tests {
             display_name: display_name.map(str::to_owned),
             email: email.map(str::to_owned),
             impersonated_by: None,
+            is_mapped: false,
         })
         .signature(&Signature::default())
     }
@@ -320,6 +341,18 @@ mod tests {
         assert_eq!(with("a\n\nRef: 1"), format!("a\n\nRef: 1\n{trailer}"));
         assert_eq!(Author::Unresolved.with_trailer("a"), "a");
         assert_eq!(Identity::named("a\nb: c").printable_username(), "ab: c");
+    }
+
+    #[test]
+    fn the_mapping_tells_the_users_of_one_username_apart() {
+        let session = |name: &str| Identity {
+            display_name: Some(name.to_owned()),
+            is_mapped: true,
+            ..Identity::named("admin")
+        };
+        assert!(!session("ann").is_same_user(&session("ben")));
+        assert!(session("ann").is_same_user(&session("ann")));
+        assert!(session("ann").is_same_user(&Identity::named("admin")));
     }
 
     #[test]

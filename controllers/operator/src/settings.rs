@@ -37,6 +37,8 @@ pub struct Settings {
     pub attribution: Option<AttributionSettings>,
     /// The webhook configuration for authors from admission reviews; `None` when that is off.
     pub admission_webhook: Option<String>,
+    /// Gives users their names and emails.
+    pub author_mapping: ::attribution::AuthorMapping,
     /// The waits and caps of both.
     pub attribution_limits: ::attribution::Settings,
     /// The sources of authors, once attribution has been started.
@@ -190,6 +192,7 @@ impl Settings {
         Ok(Self {
             source: source(&flags.source),
             attribution: attribution::settings(flags, environment),
+            author_mapping: flags.attribution.author_mapping.clone(),
             admission_webhook: Some(flags.attribution.author_admission_webhook.clone())
                 .filter(|name| !name.is_empty()),
             attribution_limits: attribution::limits(flags),

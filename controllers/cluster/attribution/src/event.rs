@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use model::{Identity, TypeId};
 
+use crate::AuthorMapping;
 use crate::fact::{Action, Fact, Micros, SECOND, micros, whole_second};
 use crate::json::Json;
 use crate::parameters::Parameters;
@@ -94,6 +95,7 @@ pub fn read_list<'a>(
     body: &'a str,
     routing: Routing<'a>,
     uid_cap: usize,
+    mapping: &'a AuthorMapping,
 ) -> Result<impl Iterator<Item = Extracted> + 'a, InvalidEventList> {
     let [version, kind, items] = Json(body).pick(["apiVersion", "kind", "items"]);
     let has_items = items.0.starts_with('[') || items.0 == "null";
@@ -102,7 +104,7 @@ pub fn read_list<'a>(
     }
     Ok(items
         .elements()
-        .map(move |event| extract(event, routing, uid_cap)))
+        .map(move |event| extract(event, routing, uid_cap, mapping)))
 }
 
 /// Checks that a string can be an audit route: one URL path segment.
@@ -161,13 +163,13 @@ struct Event<'a> {
     finished_at: Option<Micros>,
 }
 
-fn extract(event: Json<'_>, routing: Routing<'_>, uid_cap: usize) -> Extracted {
+fn extract(event: Json<'_>, routing: Routing<'_>, uid_cap: usize, mapping: &AuthorMapping) -> Extracted {
     let mut event = Event::read(event);
     if event.is_dry_run().is_none() {
         // Without its response, the request is weak evidence that any identified request overrules.
         event.response = Json::default();
     }
-    let fact = event.admit().and_then(|()| event.fact(routing, uid_cap));
+    let fact = event.admit().and_then(|()| event.fact(routing, uid_cap, mapping));
     let without_uids = match fact.as_ref().map(|fact| &fact.action) {
         Ok(Action::DeleteCollection { uids: None, .. }) => {
             let items = event.response.get("items");
@@ -290,7 +292,7 @@ impl<'a> Event<'a> {
         }
     }
 
-    fn fact(&self, routing: Routing<'_>, uid_cap: usize) -> Result<Fact, Dropped> {
+    fn fact(&self, routing: Routing<'_>, uid_cap: usize, mapping: &AuthorMapping) -> Result<Fact, Dropped> {
         let route = match routing {
             Routing::Named(route) => route.to_owned(),
             Routing::Annotation(key) => self.annotations.get(key).string(),
@@ -299,7 +301,7 @@ impl<'a> Event<'a> {
             return Err(Dropped::MissingRoute);
         }
         let (Some(started_at), Some(finished_at), Some(author)) =
-            (self.started_at, self.finished_at, self.author())
+            (self.started_at, self.finished_at, self.author(mapping))
         else {
             return Err(Dropped::NoFact);
         };
@@ -424,7 +426,7 @@ impl<'a> Event<'a> {
         })
     }
 
-    fn author(&self) -> Option<Identity> {
+    fn author(&self, mapping: &AuthorMapping) -> Option<Identity> {
         let authenticated = self.user.get("username").string();
         let (user, impersonated_by) = if self.impersonated.get("username").is_present() {
             (self.impersonated, Some(bounded(authenticated)?))
@@ -433,7 +435,7 @@ impl<'a> Event<'a> {
         };
         Some(Identity {
             impersonated_by,
-            ..user::identity(user)?
+            ..user::identity(user, mapping)?
         })
     }
 }

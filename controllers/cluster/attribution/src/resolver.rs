@@ -232,7 +232,7 @@ fn combine(audited: Option<Resolution>, reviewed: Option<Resolution>) -> Option<
         return audited.or(reviewed);
     };
     match (&first.author, &second.author) {
-        (Author::Actor(one), Author::Actor(other)) if one.username != other.username => {
+        (Author::Actor(one), Author::Actor(other)) if !one.is_same_user(other) => {
             Some(Resolution {
                 author: Author::Unresolved,
                 tier: "ambiguous",

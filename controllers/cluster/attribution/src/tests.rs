@@ -39,7 +39,8 @@ fn deleted() -> Value {
 
 fn read(items: &str, routing: Routing<'_>) -> Vec<Result<Fact, Dropped>> {
     let body = format!(r#"{{"kind":"EventList","apiVersion":"audit.k8s.io/v1","items":{items}}}"#);
-    let events = read_list(&body, routing, 100).unwrap();
+    let mapping = crate::AuthorMapping::default();
+    let events = read_list(&body, routing, 100, &mapping).unwrap();
     events.map(|event| event.fact).collect()
 }
 
@@ -382,7 +383,8 @@ fn an_odd_patch_body_does_not_fail_its_batch() {
     }
     let cut_off = r#"{"kind":"EventList","apiVersion":"audit.k8s.io/v1","items":[{"#;
     for body in ["", "[]", "kind: EventList", cut_off] {
-        assert!(read_list(body, Routing::Named("r"), 1).is_err());
+        let mapping = crate::AuthorMapping::default();
+        assert!(read_list(body, Routing::Named("r"), 1, &mapping).is_err());
     }
 }
 

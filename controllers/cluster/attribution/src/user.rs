@@ -2,6 +2,7 @@
 
 use model::Identity;
 
+use crate::AuthorMapping;
 use crate::json::Json;
 
 const DISPLAY_NAME_KEY: &str = "configbutler.ai/claims/display-name";
@@ -10,17 +11,15 @@ const EMAIL_KEY: &str = "configbutler.ai/claims/email";
 pub(crate) const MAX_STRING_BYTES: usize = 1024;
 
 /// Returns `None` for a user without a usable name.
-pub(crate) fn identity(user: Json<'_>) -> Option<Identity> {
+pub(crate) fn identity(user: Json<'_>, mapping: &AuthorMapping) -> Option<Identity> {
     let [username, extra] = user.pick(["username", "extra"]);
-    let [display_name, email] = extra
-        .pick([DISPLAY_NAME_KEY, EMAIL_KEY])
-        .map(|values| bounded(values.elements().next()?.string()));
-    Some(Identity {
-        username: bounded(username.string()).filter(|name| !name.is_empty())?,
-        display_name,
-        email,
-        impersonated_by: None,
-    })
+    let first = |key: &str| bounded(extra.get(key).elements().next()?.string());
+    let identity = Identity {
+        display_name: first(DISPLAY_NAME_KEY),
+        email: first(EMAIL_KEY),
+        ..Identity::named(bounded(username.string()).filter(|name| !name.is_empty())?)
+    };
+    Some(mapping.apply(identity, &first))
 }
 
 pub(crate) fn bounded(text: String) -> Option<String> {

@@ -44,6 +44,8 @@ pub struct Settings {
     pub bind_routes: bool,
     /// The most uids that the fact of a collection delete keeps.
     pub collection_uid_cap: usize,
+    /// Gives users their names and emails.
+    pub author_mapping: attribution::AuthorMapping,
 }
 
 /// Turns audit requests into facts.
@@ -225,7 +227,7 @@ impl Endpoint {
         };
         // Patches are embedded as clients sent them, so invalid UTF-8 must not fail the batch.
         let body = into_text(body);
-        let events = read_list(&body, routing, self.settings.collection_uid_cap);
+        let events = read_list(&body, routing, self.settings.collection_uid_cap, &self.settings.author_mapping);
         let mut extraction = Extraction::default();
         for event in events.map_err(|_| Rejection::Undecodable)? {
             extraction.events += 1;

@@ -4,10 +4,11 @@
 
 use std::time::Duration;
 
+use attribution::AuthorMapping;
 use clap::ArgAction::Set;
 use clap::{Args, ValueEnum};
 
-use super::value::{duration, go_bool, name_or_empty, positive_count, positive_duration, trimmed};
+use super::value::{Disallowed, duration, go_bool, name_or_empty, positive_count, positive_duration, trimmed};
 use super::{BOOL, Flags};
 
 /// Author attribution from admission reviews and audit events.
@@ -17,6 +18,10 @@ pub struct AttributionFlags {
     /// Set commit authors from admission reviews, by filling this existing ValidatingWebhookConfiguration; off if empty.
     #[arg(long, value_name = "NAME", default_value = "", value_parser = name_or_empty)]
     pub author_admission_webhook: String,
+
+    /// Rules that give users a name and an email in commits: a list of objects with username, extra, name and email.
+    #[arg(long, value_name = "JSON", default_value = "[]", value_parser = author_mapping)]
+    pub author_mapping: AuthorMapping,
 
     /// Set commit authors from audit events; off unless this flag, an audit certificate or `--audit-insecure` is given.
     #[arg(long, value_name = BOOL, default_value = "true", hide_default_value = true, value_parser = go_bool, action = Set)]
@@ -68,6 +73,10 @@ pub enum Transport {
     Redis,
     /// A queue in this process.
     Memory,
+}
+
+fn author_mapping(text: &str) -> Result<AuthorMapping, Disallowed> {
+    text.parse().map_err(|error| Disallowed { allowed: format!("a JSON list of valid rules ({error})") })
 }
 
 /// Checks whether attribution or its listener is mentioned. `given` says whether a flag is on the command line.

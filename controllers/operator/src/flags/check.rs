@@ -28,6 +28,7 @@ pub(super) fn problems(
         caps_are_ordered(flags),
         admission_needs_the_extension_api(flags),
         route_annotation_needs_attribution(flags),
+        mapping_needs_authors(flags),
         audit_needs_a_certificate(flags, given),
         route_binding_needs_tls(flags),
         timeouts_are_ordered(flags),
@@ -184,6 +185,18 @@ fn route_annotation_needs_attribution(flags: &Flags) -> Option<JointProblem> {
         ],
         key.clone(),
         "nothing while --author-attribution=false",
+    )
+}
+
+fn mapping_needs_authors(flags: &Flags) -> Option<JointProblem> {
+    let own = &flags.attribution;
+    if own.author_mapping.is_empty() || own.author_attribution || !own.author_admission_webhook.is_empty() {
+        return None;
+    }
+    problem(
+        &["--author-mapping", "--author-admission-webhook", "--author-attribution"],
+        "rules".to_owned(),
+        "no rules while neither admission reviews nor audit events name authors",
     )
 }
 

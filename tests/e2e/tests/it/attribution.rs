@@ -136,6 +136,8 @@ fn concurrent_users(edits: usize) {
     let config = files.write("config.json", authentication_config(&issuer));
     let flag = format!("--authentication-config={}", config.unwrap().display());
     let mut options = options(ControlPlane::builder().api_server_flag(&flag));
+    options.values["attribution"]["authorMapping"] =
+        json!([{"username": "sso:(?<user>.+)", "name": "{user}", "email": "{user}@example.com"}]);
     let audit = AuditSetup::new().unwrap();
     let mut env = audit.prepare(&mut options).unwrap();
     start_mirror(&mut env, &options, &more_to_mirror());
@@ -159,7 +161,7 @@ fn concurrent_users(edits: usize) {
     let robot = cluster.service_account(TEAM, "robot", None);
     let users = [
         User::named(&env, "ann"),
-        User::named(&env, "ben"),
+        User::new(&env, "ben", cluster.person(&Person::named("sso:ben"))),
         User::new(&env, "ida", cluster.impersonating(&Person::named("ida"))),
         User::new(&env, "system:serviceaccount:team-a:robot", robot),
         User::new(&env, "Olga Novak", olga),
@@ -255,6 +257,7 @@ fn concurrent_users(edits: usize) {
     let headers = git(&["log", format, "main"]);
     for line in [
         "ann|ann@noreply.cluster.local|",
+        "ben|ben@example.com|Kubernetes-user: sso:ben",
         "ida|ida@noreply.cluster.local|Impersonated-by: administrator",
         "Olga Novak|olga@example.com|",
         "oidc:xyz|oidcxyz@noreply.cluster.local|",

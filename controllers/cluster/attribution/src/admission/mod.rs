@@ -30,7 +30,7 @@ pub(crate) use versions::Change;
 pub use versions::{EventType, Versions};
 pub(crate) use watch::AdmissionWatch;
 
-use crate::{Metrics, Settings, lock};
+use crate::{AuthorMapping, Metrics, Settings, lock};
 use attempts::Limits;
 use digest::Digester;
 use matcher::Matcher;
@@ -43,6 +43,7 @@ pub struct AdmissionSource(Arc<Shared>);
 
 struct Shared {
     digester: Digester,
+    mapping: AuthorMapping,
     metrics: Metrics,
     started: Instant,
     matcher: Mutex<Matcher>,
@@ -55,7 +56,7 @@ struct Shared {
 
 impl AdmissionSource {
     /// Creates a source without attempts, with a new key for its digests.
-    pub fn new(settings: Settings, metrics: Metrics) -> Self {
+    pub fn new(settings: Settings, mapping: AuthorMapping, metrics: Metrics) -> Self {
         let limits = Limits {
             ttl: millis(settings.ttl),
             max_per_type: settings.max_facts_per_type,
@@ -63,6 +64,7 @@ impl AdmissionSource {
         };
         Self(Arc::new(Shared {
             digester: Digester::new(rand::random()),
+            mapping,
             metrics,
             started: Instant::now(),
             matcher: Mutex::new(Matcher::new(limits)),
@@ -77,7 +79,7 @@ impl AdmissionSource {
     /// # Errors
     /// Fails for a malformed body, which the caller reports to [`Self::refused`].
     pub fn receive(&self, body: &[u8]) -> Result<(String, Option<Write>), MalformedReview> {
-        let review = review::read(body, &self.0.digester)?;
+        let review = review::read(body, &self.0.digester, &self.0.mapping)?;
         let is_probe = |awaited: &mut String| review.dry_run_by.as_ref() == Some(awaited);
         let outcome = match lock(&self.0.awaited_probe).take_if(is_probe) {
             Some(_) => "probe",
@@ -137,7 +139,7 @@ impl AdmissionSource {
 
     /// Returns who created a CommitRequest; the operator if its creation is not reviewed.
     pub(crate) async fn creator(&self, namespace: &str, uid: &Uid) -> Author {
-        if self.0.coverage.borrow().rules.is_none() || UNCOVERED_NAMESPACES.contains(&namespace) {
+        if self.0.coverage.borrow().rules.is_none() || self.0.coverage.borrow().excludes(namespace) {
             return Author::Operator;
         }
         let find = || self.matcher().creator(uid.as_str()).cloned();

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::digest::{Digester, Digests, Object, metadata};
+use crate::AuthorMapping;
 use crate::json::Json;
 use crate::user::{self, bounded};
 
@@ -90,7 +91,7 @@ struct Resource {
     resource: String,
 }
 
-pub(super) fn read(body: &[u8], digester: &Digester) -> Result<Review, MalformedReview> {
+pub(super) fn read(body: &[u8], digester: &Digester, mapping: &AuthorMapping) -> Result<Review, MalformedReview> {
     // The parser's message may quote the body.
     let Envelope { request } = serde_json::from_slice(body)
         .map_err(|_| MalformedReview("its JSON and the fields of request"))?;
@@ -98,7 +99,7 @@ pub(super) fn read(body: &[u8], digester: &Digester) -> Result<Review, Malformed
     let dry_run_by = (request.dry_run == Some(true)).then(|| manager.to_owned());
     let attempts = match dry_run_by {
         Some(_) => Vec::new(),
-        None => request.attempts(digester)?,
+        None => request.attempts(digester, mapping)?,
     };
     let object = request
         .object
@@ -118,7 +119,7 @@ pub(super) fn read(body: &[u8], digester: &Digester) -> Result<Review, Malformed
 }
 
 impl Request {
-    fn attempts(&self, digester: &Digester) -> Result<Vec<Attempt>, MalformedReview> {
+    fn attempts(&self, digester: &Digester, mapping: &AuthorMapping) -> Result<Vec<Attempt>, MalformedReview> {
         let Some((operation, object)) = self.operation(digester)? else {
             return Ok(Vec::new());
         };
@@ -148,7 +149,7 @@ impl Request {
                 .as_ref()
                 .filter(|_| matches!(operation, Operation::Update { relabels: true, .. }))
                 .and_then(|new| bounded(metadata(new)["labels"].to_string())),
-            user: user::identity(Json(&self.user_info.to_string()))
+            user: user::identity(Json(&self.user_info.to_string()), mapping)
                 .ok_or(MalformedReview("request.userInfo"))?,
         };
         let is_definition =

@@ -33,7 +33,8 @@ async fn authors(capture: &Value, newest_first: bool) -> String {
     let list =
         json!({"apiVersion": "audit.k8s.io/v1", "kind": "EventList", "items": capture["audit"]});
     let list = list.to_string();
-    let events = read_list(&list, Routing::Named("r"), 100).unwrap();
+    let mapping = attribution::AuthorMapping::default();
+    let events = read_list(&list, Routing::Named("r"), 100, &mapping).unwrap();
     let mut facts: Vec<_> = events.filter_map(|event| event.fact.ok()).collect();
     let seen_at = facts.last().unwrap().finished_at;
     let served = ServedType {

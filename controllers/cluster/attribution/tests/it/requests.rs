@@ -202,7 +202,8 @@ fn fact(events: &[Value], sent: &Sent) -> Option<Result<Fact, Dropped>> {
         .find(|event| event["auditID"] == *sent.audit_id)?;
     let list =
         json!({"apiVersion": "audit.k8s.io/v1", "kind": "EventList", "items": [event]}).to_string();
-    let mut extracted = read_list(&list, Routing::Named("r"), 100).unwrap();
+    let mapping = attribution::AuthorMapping::default();
+    let mut extracted = read_list(&list, Routing::Named("r"), 100, &mapping).unwrap();
     extracted.next().map(|event| event.fact)
 }
 

@@ -33,6 +33,7 @@ fn settings() -> Settings {
         route_annotation: None,
         bind_routes: false,
         collection_uid_cap: 10,
+        author_mapping: attribution::AuthorMapping::default(),
     }
 }
 

@@ -16,7 +16,8 @@ const KEY: &str = "test:author:v3:facts";
 fn facts(numbers: Range<usize>) -> Vec<Fact> {
     let events: Vec<_> = numbers.map(|n| created(&format!("s{n}"))).collect();
     let body = event_list(&events);
-    let events = read_list(&body, Routing::Named("r"), 1).unwrap();
+    let mapping = attribution::AuthorMapping::default();
+    let events = read_list(&body, Routing::Named("r"), 1, &mapping).unwrap();
     events.map(|event| event.fact.unwrap()).collect()
 }
 

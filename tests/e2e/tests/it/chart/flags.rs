@@ -137,6 +137,11 @@ const VALUE_TO_FLAG: &[(&str, &str, &str)] = &[
     ),
     ("attribution.enabled", "true", "--author-attribution=true"),
     (
+        "attribution.authorMapping",
+        r#"[{"name":"{a}","username":"(?<a>.+)"}]"#,
+        r#"--author-mapping=[{"name":"{a}","username":"(?<a>.+)"}]"#,
+    ),
+    (
         "attribution.auditRouteAnnotationKey",
         r#""a/b""#,
         "--author-attribution-audit-route-annotation-key=a/b",

@@ -156,6 +156,7 @@ fn delivery(kind: &str) -> Delivery {
             display_name: None,
             email: None,
             impersonated_by: None,
+            is_mapped: false,
         }),
         recovered: None,
         objection: None,

@@ -153,6 +153,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
             display_name: None,
             email: None,
             impersonated_by: None,
+            is_mapped: false,
         }),
         recovered: None,
         objection: None,

@@ -1,0 +1,174 @@
+//! The administrator's rules that give users a name and an email. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::str::FromStr;
+
+use model::Identity;
+use regex::Regex;
+use serde::Deserialize;
+
+use crate::user::bounded;
+
+/// Rules of which the first that matches a user applies. It is parsed from a JSON list.
+#[derive(Debug, Clone, Default)]
+pub struct AuthorMapping(Vec<Rule<Regex>>);
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Rule<P> {
+    username: P,
+    #[serde(default = "BTreeMap::new")]
+    extra: BTreeMap<String, P>,
+    name: Option<String>,
+    email: Option<String>,
+}
+
+impl FromStr for AuthorMapping {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let rules: Vec<Rule<String>> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let rules = (1..).zip(rules).map(|(number, rule)| {
+            rule.compile().map_err(|error| format!("rule {number}: {error}"))
+        });
+        rules.collect::<Result<_, _>>().map(Self)
+    }
+}
+
+impl AuthorMapping {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// `extra` returns the user's value for a key. The username stays as it is.
+    pub(crate) fn apply(&self, user: Identity, extra: &dyn Fn(&str) -> Option<String>) -> Identity {
+        self.0.iter().find_map(|rule| rule.apply(&user, extra)).unwrap_or(user)
+    }
+}
+
+impl Rule<String> {
+    fn compile(self) -> Result<Rule<Regex>, String> {
+        let Self { name, email, .. } = self;
+        let username = whole(&self.username)?;
+        let mut extra = BTreeMap::new();
+        for (key, pattern) in self.extra {
+            extra.insert(key, whole(&pattern)?);
+        }
+        let mut groups = BTreeSet::new();
+        for group in extra.values().chain([&username]).flat_map(Regex::capture_names).flatten() {
+            if !groups.insert(group) {
+                return Err(format!("two groups are named {group}"));
+            }
+        }
+        for template in name.iter().chain(&email) {
+            if expand(template, |group| groups.contains(group).then_some("x")).is_none() {
+                return Err(format!("{template:?} is empty, or has a {{GROUP}} that no (?<GROUP>...) defines"));
+            }
+        }
+        match &email {
+            None if name.is_none() => Err("it has neither name nor email".to_owned()),
+            Some(text) if !text.contains('{') && !Identity::is_usable_email(text) => {
+                Err(format!("{text:?} is not an email address"))
+            }
+            _ => Ok(Rule { username, extra, name, email }),
+        }
+    }
+}
+
+impl Rule<Regex> {
+    /// Returns `None` unless every pattern matches and the results are usable.
+    fn apply(&self, user: &Identity, extra: &dyn Fn(&str) -> Option<String>) -> Option<Identity> {
+        let mut groups = captures(&self.username, &user.username)?;
+        for (key, pattern) in &self.extra {
+            groups.extend(captures(pattern, &extra(key)?)?);
+        }
+        let fill = |template: &str| expand(template, |group| groups.get(group).map(String::as_str));
+        let mut mapped = Identity { is_mapped: true, ..user.clone() };
+        if let Some(name) = &self.name {
+            mapped.display_name = Some(fill(name)?);
+        }
+        if let Some(email) = &self.email {
+            mapped.email = Some(fill(email).filter(|it| Identity::is_usable_email(it))?);
+        }
+        Some(mapped)
+    }
+}
+
+/// Compiles a pattern for a whole value. It is checked alone first, since `a)|(b` would escape the anchors.
+fn whole(pattern: &str) -> Result<Regex, String> {
+    let compiled = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
+    compiled.map_err(|error| {
+        let error = error.to_string();
+        let cause = error.rsplit("error: ").next().unwrap_or_default();
+        format!("{pattern:?} is not a regular expression: {cause}")
+    })
+}
+
+fn captures<'a>(pattern: &'a Regex, text: &str) -> Option<BTreeMap<&'a str, String>> {
+    let found = pattern.captures(text)?;
+    let value = |group: &str| found.name(group).map_or("", |it| it.as_str()).to_owned();
+    Some(pattern.capture_names().flatten().map(|group| (group, value(group))).collect())
+}
+
+/// Replaces each `{GROUP}`. Returns `None` for an unknown group, and for a blank or overlong result.
+fn expand<'a>(template: &str, value: impl Fn(&str) -> Option<&'a str>) -> Option<String> {
+    let mut parts = template.split('{');
+    let mut text = parts.next()?.to_owned();
+    for part in parts {
+        let (group, rest) = part.split_once('}')?;
+        text.extend([value(group)?, rest]);
+    }
+    bounded(text).filter(|text| !text.trim().is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{Author, Signature};
+    use serde_json::json;
+
+    use super::*;
+    use crate::json::Json;
+
+    #[test]
+    fn the_first_rule_that_matches_wholly_names_the_author_and_keeps_the_username() {
+        let rules = json!([
+            {"username": "sso/.+", "extra": {"sessionName": "(?<user>.+)@a\\.org"}, "name": "{user}", "email": "{user}@a.org"},
+            {"username": "(?<role>sso|ci)/.+", "name": "Role {role}", "email": "roles@a.org"},
+        ]);
+        let mapping: AuthorMapping = rules.to_string().parse().unwrap();
+        for (username, sessions, expected) in [
+            ("sso/jo", vec!["jo@a.org"], Some("jo jo@a.org")),
+            ("sso/jo", vec!["jo@a.org.test"], Some("Role sso roles@a.org")),
+            ("sso/jo", vec!["j o@a.org"], Some("Role sso roles@a.org")),
+            ("sso/jo", vec![], Some("Role sso roles@a.org")),
+            ("ci/jo", vec!["jo@a.org"], Some("Role ci roles@a.org")),
+            ("not-sso/jo", vec!["jo@a.org"], None),
+        ] {
+            let user = json!({"username": username, "extra": {"sessionName": sessions}}).to_string();
+            let author = Author::Actor(crate::user::identity(Json(&user), &mapping).unwrap());
+            let Some(expected) = expected else {
+                assert_eq!(author, Author::Actor(Identity::named(username)));
+                continue;
+            };
+            let Signature { name, email } = author.signature(&Signature::default());
+            assert_eq!(format!("{name} {email}"), expected);
+            assert_eq!(author.with_trailer("a"), format!("a\n\nKubernetes-user: {username}\n"));
+        }
+    }
+
+    #[test]
+    fn a_rule_that_cannot_work_is_refused() {
+        for (rule, expected) in [
+            (json!({"name": "a"}), "missing field `username`"),
+            (json!({"username": "a", "mail": "a"}), "unknown field `mail`"),
+            (json!({"username": "a"}), "rule 1: it has neither"),
+            (json!({"username": "a)|(b", "name": "a"}), "expression: unopened group"),
+            (json!({"username": "a", "name": "{b}"}), "{GROUP}"),
+            (json!({"username": "a", "email": "a"}), "not an email"),
+            (json!({"username": "(?<a>.)", "extra": {"k": "(?<a>.)"}}), "two groups"),
+        ] {
+            let error = json!([rule]).to_string().parse::<AuthorMapping>().unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}
