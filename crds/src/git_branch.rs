@@ -89,7 +89,7 @@ pub struct GitBranchSpec {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PullRequestSettings {
-    /// The title of new pull requests. Defaults to "Live changes on BRANCH".
+    /// The title of new pull requests. By default the title names the change, and follows later edits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = MAX_TITLE_LENGTH),
@@ -103,6 +103,11 @@ pub struct PullRequestSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = false))]
     pub draft: Option<bool>,
+    /// Who is asked to review a new pull request: usernames, or ORGANIZATION/TEAM on GitHub and Gitea. Azure DevOps
+    /// and Bitbucket Cloud take IDs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 255)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub reviewers: Option<Vec<String>>,
 }
 
 /// Adds Git's rules for branch names, so that an invalid name is rejected at admission with a clear message.
@@ -182,6 +187,12 @@ words! {
 pub struct PullRequestBranch {
     /// Whether the operator created the branch, and so may delete it.
     pub created: bool,
+    /// Whether somebody rewrote the operator's branch, and the host has yet to confirm that the pull request continues.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rewritten: Option<bool>,
+    /// The last decisions of reviewers, newest first, as two commits `PROPOSED..DECIDED`. A resync of a shared folder does not propose again what only the first has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overruled: Vec<String>,
     /// The last known tip. It outlasts the branch until its commits are known to be merged or closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,

@@ -9,6 +9,8 @@ pub struct PullRequest {
     /// Its web page.
     pub url: String,
     pub state: PullRequestState,
+    /// With a draft's prefix, if the host marks drafts so.
+    pub title: String,
     /// The whole description.
     pub description: String,
 }

@@ -13,6 +13,7 @@ spec:
   pullRequest:
     title: Live changes in the vineyard
     draft: true
+    reviewers: [alice, acme/platform]
   allowedGitTargets:
     - consumerNamespaces:
         from: Same

@@ -72,6 +72,7 @@ GitBranch:
   - {path: "spec.parentBranch", type: "string", list: field table}
   - {path: "spec.pullRequest", type: "Object", list: field table}
   - {path: "spec.pullRequest.draft", type: "boolean", default: false, list: field table}
+  - {path: "spec.pullRequest.reviewers", type: "[]string", list: field table}
   - {path: "spec.pullRequest.title", type: "string", list: field table}
   - {path: "status.conditions", type: "[]Object", list: status}
   - {path: "status.conditions[].lastTransitionTime", type: "string", required: true, list: status}
@@ -91,6 +92,8 @@ GitBranch:
   - {path: "status.pullRequestBranch", type: "Object", list: status}
   - {path: "status.pullRequestBranch.commit", type: "string", list: status}
   - {path: "status.pullRequestBranch.created", type: "boolean", required: true, list: status}
+  - {path: "status.pullRequestBranch.overruled", type: "[]string", list: status}
+  - {path: "status.pullRequestBranch.rewritten", type: "boolean", list: status}
   - {path: "status.remote", type: "Object", list: status}
   - {path: "status.remote.commit", type: "string", required: true, list: status}
   - {path: "status.remote.lastVerifiedAt", type: "string", list: status}

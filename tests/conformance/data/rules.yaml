@@ -846,6 +846,7 @@ cases:
       - GitProvider spec.url
       - GitProvider spec.pullRequests.apiURL
       - GitProvider spec.pullRequests.labels[0]
+      - GitBranch spec.pullRequest.reviewers[0]
     accepted: "git@git.example.org:a/b.git"
     refused: ""
     says:
@@ -890,12 +891,14 @@ cases:
       - "PLACE: Unsupported value: \"Gerrit\": supported values: \"GitHub\", \"GitLab\", \"Gitea\", \"AzureDevOps\", \"BitbucketCloud\""
   - at:
       - GitProvider spec.pullRequests.labels
+      - GitBranch spec.pullRequest.reviewers
     accepted: {list: a%, times: 64}
     refused: {list: a%, times: 65}
     says:
       - "PLACE: Too many: 65: must have at most 64 items"
   - at:
       - GitProvider spec.pullRequests.labels[0]
+      - GitBranch spec.pullRequest.reviewers[0]
     accepted: {text: a, times: 255}
     refused: {text: a, times: 256}
     says:

@@ -7,8 +7,8 @@ use repository::api::Method;
 use serde_json::Value;
 
 use crate::error::{HostError, HostErrorKind, Result};
-use crate::hosts::{Filter, HostApi, State, Summary};
-use crate::{Branches, Call, Host, NewPullRequest, json};
+use crate::hosts::{Filter, HostApi, MAX_TITLE_CHARS, State, Summary};
+use crate::{Branches, Call, Host, HostKind, NewPullRequest, json};
 
 const MAX_PAGES: usize = 20;
 
@@ -34,6 +34,11 @@ fn latest(candidates: impl IntoIterator<Item = Candidate>) -> Option<Candidate> 
     candidates
         .into_iter()
         .max_by_key(|one| (one.is_open(), one.summary.ended_at, one.summary.number))
+}
+
+fn first_missing<'a>(wanted: &'a [String], confirmed: &[String]) -> Option<&'a String> {
+    let confirmed = Vec::from_iter(confirmed.iter().map(|name| name.to_lowercase()));
+    wanted.iter().find(|name| !confirmed.contains(&name.to_lowercase()))
 }
 
 impl<A: HostApi> Adapter<A> {
@@ -106,10 +111,12 @@ impl<A: HostApi> Adapter<A> {
                 .map(PullRequestState::Closed),
         };
         let description = json::text_or_empty(&pull, A::DESCRIPTION)?.to_owned();
+        let title = json::text_or_empty(&pull, "/title")?.to_owned();
         Ok(state.map(|state| PullRequest {
             number: summary.number,
             url: summary.url.into(),
             state,
+            title,
             description,
         }))
     }
@@ -120,7 +127,7 @@ impl<A: HostApi> Adapter<A> {
         {
             return Ok(open);
         }
-        let body = A::create_body(branches, new);
+        let body = self.api.with_defaults(A::create_body(branches, new)).await?;
         match self
             .api
             .client()
@@ -140,6 +147,10 @@ impl<A: HostApi> Adapter<A> {
 }
 
 impl<A: HostApi> Host for Adapter<A> {
+    fn kind(&self) -> HostKind {
+        A::KIND
+    }
+
     fn find<'a>(
         &'a self,
         branches: &'a Branches,
@@ -163,6 +174,13 @@ impl<A: HostApi> Host for Adapter<A> {
         })
     }
 
+    fn is_closed<'a>(&'a self, branches: &'a Branches, number: u64) -> Call<'a, bool> {
+        Box::pin(async move {
+            let found = self.read(branches, number).await?;
+            Ok(found.is_some_and(|it| it.summary.state == State::Closed))
+        })
+    }
+
     fn open<'a>(
         &'a self,
         branches: &'a Branches,
@@ -174,8 +192,8 @@ impl<A: HostApi> Host for Adapter<A> {
         })
     }
 
-    fn has_labels(&self) -> bool {
-        !self.labels.is_empty()
+    fn has_follow_up(&self) -> bool {
+        !self.labels.is_empty() || A::OMITS_DEFAULT_REVIEWERS
     }
 
     fn label(&self, number: u64) -> Call<'_, ()> {
@@ -185,24 +203,41 @@ impl<A: HostApi> Host for Adapter<A> {
             }
             // Gitea and GitLab report success for labels that they skip.
             let set = self.api.add_labels(number, &self.labels).await?;
-            for label in &self.labels {
-                if !set
-                    .iter()
-                    .any(|name| name.to_lowercase() == label.to_lowercase())
-                {
-                    return Err(HostError::failed(format!(
-                        "the host did not set the label {label:?}: create it in the repository and let the token \
-                         set labels, or remove it from spec.pullRequests.labels"
-                    )));
-                }
-            }
-            Ok(())
+            first_missing(&self.labels, &set).map_or(Ok(()), |label| {
+                Err(HostError::failed(format!(
+                    "the host did not set the label {label:?}: create it in the repository and let the token \
+                     set labels, or remove it from spec.pullRequests.labels"
+                )))
+            })
         })
     }
 
-    fn update<'a>(&'a self, number: u64, description: &'a str) -> Call<'a, ()> {
+    fn request_reviews<'a>(&'a self, number: u64, reviewers: &'a [String]) -> Call<'a, ()> {
         Box::pin(async move {
-            let pull = self.api.update(number, description).await?;
+            if reviewers.is_empty() && !A::OMITS_DEFAULT_REVIEWERS {
+                return Ok(());
+            }
+            let added = self.api.add_reviewers(number, reviewers).await;
+            let added = added.map_err(|error| HostError {
+                message: format!("cannot add the reviewers (spec.pullRequest.reviewers): {error}"),
+                ..error
+            })?;
+            first_missing(reviewers, &added).map_or(Ok(()), |reviewer| {
+                Err(HostError::failed(format!(
+                    "the host did not add the reviewer {reviewer:?}: give them access to the repository, or \
+                     correct spec.pullRequest.reviewers"
+                )))
+            })
+        })
+    }
+
+    fn update<'a>(&'a self, number: u64, title: Option<&'a str>, description: &'a str) -> Call<'a, ()> {
+        Box::pin(async move {
+            let mut fields = Value::from_iter([(A::DESCRIPTION.trim_start_matches('/'), description)]);
+            if let Some(title) = title {
+                fields["title"] = String::from_iter(title.chars().take(MAX_TITLE_CHARS)).into();
+            }
+            let pull = self.api.edit(number, fields).await?;
             self.api.summary(&pull).map(drop)
         })
     }

@@ -16,6 +16,7 @@ use crate::location::join;
 const DEFAULT_PAUSE: Duration = Duration::from_secs(60);
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(3600);
+const TOKEN_REMEDY: &str = "; check that the token is valid and may write pull requests";
 
 type Headers = &'static [(&'static str, &'static str)];
 
@@ -25,6 +26,8 @@ pub(crate) struct Client {
     http: ApiClient,
     repository: Url,
     headers: Headers,
+    /// What an error says about a credential that the host does not know.
+    login_remedy: &'static str,
     paused_until: Mutex<Instant>,
     cache: Mutex<Cache>,
 }
@@ -64,9 +67,19 @@ impl Client {
             http: ApiClient::new(endpoint, scheme)?,
             repository,
             headers,
+            login_remedy: TOKEN_REMEDY,
             paused_until: Mutex::new(Instant::now()),
             cache: Mutex::default(),
         })
+    }
+
+    pub(crate) fn with_login_remedy(self, login_remedy: &'static str) -> Self {
+        Self { login_remedy, ..self }
+    }
+
+    /// Reads the repository's settings.
+    pub(crate) async fn repository(&self) -> Result<Value> {
+        self.get(self.repository.clone()).await
     }
 
     /// Returns a URL below the repository. Users' text belongs in `query`.
@@ -230,9 +243,8 @@ impl Client {
             (404, _) => {
                 "; check spec.url, spec.pullRequests.apiURL and the token's access to the repository"
             }
-            (_, HostErrorKind::Unauthorized) => {
-                "; check that the token is valid and may write pull requests"
-            }
+            (401, _) => self.login_remedy,
+            (_, HostErrorKind::Unauthorized) => TOKEN_REMEDY,
             _ => "",
         };
         let (method, path) = (&request.method, request.url.path());

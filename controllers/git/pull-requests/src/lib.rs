@@ -55,6 +55,8 @@ pub type Call<'a, T> = BoxFuture<'a, Result<T, HostError>>;
 
 /// The pull requests of one repository.
 pub trait Host: Send + Sync {
+    fn kind(&self) -> HostKind;
+
     /// Returns the open pull request, or else the one that ended last. `known` is a hint that may be wrong; while
     /// that pull request is open, the call takes one conditional request. An ended one whose head the host no longer
     /// knows counts as none, so that no commit is taken for merged or closed.
@@ -64,18 +66,24 @@ pub trait Host: Send + Sync {
         known: Option<u64>,
     ) -> Call<'a, Option<PullRequest>>;
 
+    /// Returns whether a pull request is closed without a merge, with one conditional request.
+    fn is_closed<'a>(&'a self, branches: &'a Branches, number: u64) -> Call<'a, bool>;
+
     /// Opens a pull request. If one is open already, returns it unchanged.
     fn open<'a>(&'a self, branches: &'a Branches, new: &'a NewPullRequest)
     -> Call<'a, PullRequest>;
 
-    /// Returns whether the provider has labels.
-    fn has_labels(&self) -> bool;
+    /// Returns whether every new pull request needs more calls: for labels, or for the repository's default reviewers.
+    fn has_follow_up(&self) -> bool;
 
     /// Adds the provider's labels, if it has any. Idempotent.
     fn label(&self, number: u64) -> Call<'_, ()>;
 
-    /// Replaces the description.
-    fn update<'a>(&'a self, number: u64, description: &'a str) -> Call<'a, ()>;
+    /// Adds these reviewers, and the repository's default ones if the host leaves that to its clients. Idempotent.
+    fn request_reviews<'a>(&'a self, number: u64, reviewers: &'a [String]) -> Call<'a, ()>;
+
+    /// Replaces the description, and the title if one is given.
+    fn update<'a>(&'a self, number: u64, title: Option<&'a str>, description: &'a str) -> Call<'a, ()>;
 
     /// Closes a pull request without merging it.
     fn close(&self, number: u64) -> Call<'_, ()>;

@@ -17,6 +17,10 @@ pub const LABEL: &str = "from-cluster";
 pub trait Host {
     /// Returns the value for a GitProvider's `spec.pullRequests.host`.
     fn kind(&self) -> &'static str;
+    /// Returns who can be asked for a review.
+    fn reviewers(&self) -> Vec<&str> {
+        Vec::new()
+    }
     fn url(&self) -> String;
     fn api_url(&self) -> String;
     /// Returns the entries of a Secret with which the bot may use Git and the API.
@@ -44,6 +48,8 @@ pub struct PullRequest {
     pub description: String,
     pub is_draft: bool,
     pub labels: Vec<String>,
+    /// Only Gitea reports them.
+    pub reviewers: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title};
 use crate::client::{ACCEPT_JSON, Client, Page};
 use crate::error::Result;
 use crate::location::{Location, join};
-use crate::{Branches, NewPullRequest, json};
+use crate::{Branches, HostKind, NewPullRequest, json};
 
 /// The second header asks for 401 instead of a redirect to the sign-in page.
 const HEADERS: &[(&str, &str)] = &[ACCEPT_JSON, ("x-tfs-fedauthredirect", "Suppress")];
@@ -33,11 +33,6 @@ impl AzureDevOps {
             web_url: join(&location.api, [project, "_git", name]),
         })
     }
-
-    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
-        let path = format!("pullrequests/{number}");
-        self.client.write(Method::PATCH, &path, body).await
-    }
 }
 
 fn ref_names(branches: &Branches) -> [String; 2] {
@@ -58,6 +53,7 @@ fn skip(url: &Url, count: usize) -> Url {
 }
 
 impl HostApi for AzureDevOps {
+    const KIND: HostKind = HostKind::AzureDevOps;
     const COLLECTION: &'static str = "pullrequests";
     const DESCRIPTION: &'static str = "/description";
     const MAX_DESCRIPTION: usize = 4_000;
@@ -142,8 +138,16 @@ impl HostApi for AzureDevOps {
         Ok(set)
     }
 
-    async fn update(&self, number: u64, description: &str) -> Result<Value> {
-        self.edit(number, json!({"description": description})).await
+    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
+        let path = format!("pullrequests/{number}");
+        self.client.write(Method::PATCH, &path, body).await
+    }
+
+    async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
+        let path = format!("pullrequests/{number}/reviewers");
+        let body = Value::from_iter(reviewers.iter().map(|id| json!({"id": id})));
+        let added = self.client.write(Method::POST, &path, body).await?;
+        Ok(json::names(&added["value"], "id"))
     }
 
     async fn close(&self, number: u64) -> Result<Value> {

@@ -9,9 +9,11 @@ use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title};
 use crate::client::{ACCEPT_JSON, Client, Page};
 use crate::error::Result;
 use crate::location::{Location, join};
-use crate::{Branches, NewPullRequest, json};
+use crate::{Branches, HostKind, NewPullRequest, json};
 
 const REVIEWERS_ERROR: &str = "/error/fields/reviewers";
+const LOGIN_REMEDY: &str = "; check the token, and the Secret's username: the account's email for an Atlassian API \
+                            token, and x-token-auth for an access token";
 
 pub(crate) struct BitbucketCloud {
     client: Client,
@@ -30,8 +32,26 @@ impl BitbucketCloud {
         };
         let (workspace, name) = (location.owner.as_str(), location.name.as_str());
         let url = join(&location.api, ["repositories", workspace, name]);
-        let client = Client::new(endpoint, scheme, url, &[ACCEPT_JSON])?;
+        let client = Client::new(endpoint, scheme, url, &[ACCEPT_JSON])?.with_login_remedy(LOGIN_REMEDY);
         Ok(Self { client })
+    }
+
+    /// An update requires the title and resets omitted fields, so they are sent back.
+    async fn put(&self, path: &str, pull: &Value, mut body: Value) -> Result<Value> {
+        json::text(pull, "/title")?;
+        for key in ["title", "description", "reviewers", "close_source_branch", "draft"] {
+            if let Some(value) = pull.get(key).filter(|_| body.get(key).is_none()) {
+                body[key] = value.clone();
+            }
+        }
+        match self
+            .client
+            .try_put(path, body.clone(), REVIEWERS_ERROR)
+            .await?
+        {
+            Some(pull) => Ok(pull),
+            None => self.put_with_valid_reviewers(path, &body).await,
+        }
     }
 
     /// Drops deactivated reviewers. The error does not name them, so they are found by trial.
@@ -67,11 +87,13 @@ impl BitbucketCloud {
 }
 
 impl HostApi for BitbucketCloud {
+    const KIND: HostKind = HostKind::BitbucketCloud;
     const COLLECTION: &'static str = "pullrequests";
     const DESCRIPTION: &'static str = "/description";
     const MAX_DESCRIPTION: usize = 32_768;
     const LISTS_ARE_ABRIDGED: bool = true;
     const CREATE_OVERWRITES: bool = true;
+    const OMITS_DEFAULT_REVIEWERS: bool = true;
 
     fn client(&self) -> &Client {
         &self.client
@@ -163,25 +185,33 @@ impl HostApi for BitbucketCloud {
         Ok(Vec::new())
     }
 
-    /// An update requires the title and resets omitted fields, so they are read and sent back.
-    async fn update(&self, number: u64, description: &str) -> Result<Value> {
+    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
         let path = format!("pullrequests/{number}");
         let url = self.client.url(&path, &[]);
         let pull = self.client.get(url).await?;
-        let mut body = json!({"title": json::text(&pull, "/title")?, "description": description});
-        for key in ["reviewers", "close_source_branch", "draft"] {
-            if let Some(value) = pull.get(key) {
-                body[key] = value.clone();
+        self.put(&path, &pull, body).await
+    }
+
+    async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
+        let url = self.client.url("effective-default-reviewers", &[("pagelen", "100")]);
+        let defaults = self.client.get(url).await?;
+        let path = format!("pullrequests/{number}");
+        let mut pull = self.client.get(self.client.url(&path, &[])).await?;
+        let present = json::names(&pull["reviewers"], "uuid");
+        let mut all = present.clone();
+        for uuid in json::items(&defaults["values"])
+            .filter_map(|it| it["user"]["uuid"].as_str().map(str::to_owned))
+            .chain(reviewers.iter().cloned())
+        {
+            if !all.contains(&uuid) && pull["author"]["uuid"] != uuid {
+                all.push(uuid);
             }
         }
-        match self
-            .client
-            .try_put(&path, body.clone(), REVIEWERS_ERROR)
-            .await?
-        {
-            Some(pull) => Ok(pull),
-            None => self.put_with_valid_reviewers(&path, &body).await,
+        if all != present {
+            let all = Value::from_iter(all.iter().map(|uuid| json!({"uuid": uuid})));
+            pull = self.put(&path, &pull, json!({"reviewers": all})).await?;
         }
+        Ok(json::names(&pull["reviewers"], "uuid"))
     }
 
     async fn close(&self, number: u64) -> Result<Value> {

@@ -5,11 +5,11 @@ use repository::Endpoint;
 use repository::api::{AuthScheme, Method, Url};
 use serde_json::{Value, json};
 
-use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title};
+use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title, users_and_teams};
 use crate::client::{ACCEPT_JSON, Client};
 use crate::error::Result;
 use crate::location::{Location, join};
-use crate::{Branches, NewPullRequest, json};
+use crate::{Branches, HostKind, NewPullRequest, json};
 
 pub(crate) struct Gitea {
     client: Client,
@@ -22,14 +22,10 @@ impl Gitea {
         let client = Client::new(endpoint, AuthScheme::AsGiven, url, &[ACCEPT_JSON])?;
         Ok(Self { client })
     }
-
-    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
-        let path = format!("pulls/{number}");
-        self.client.write(Method::PATCH, &path, body).await
-    }
 }
 
 impl HostApi for Gitea {
+    const KIND: HostKind = HostKind::Gitea;
     const COLLECTION: &'static str = "pulls";
     const DESCRIPTION: &'static str = "/body";
 
@@ -106,8 +102,16 @@ impl HostApi for Gitea {
         json::texts(self.client.write(Method::POST, &path, body).await?, "/name")
     }
 
-    async fn update(&self, number: u64, description: &str) -> Result<Value> {
-        self.edit(number, json!({"body": description})).await
+    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
+        let path = format!("pulls/{number}");
+        self.client.write(Method::PATCH, &path, body).await
+    }
+
+    /// The request fails for a reviewer who cannot be added.
+    async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
+        let path = format!("pulls/{number}/requested_reviewers");
+        self.client.write(Method::POST, &path, users_and_teams(reviewers)).await?;
+        Ok(reviewers.to_vec())
     }
 
     async fn close(&self, number: u64) -> Result<Value> {

@@ -5,11 +5,11 @@ use repository::Endpoint;
 use repository::api::{AuthScheme, Method, Url};
 use serde_json::{Value, json};
 
-use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title};
+use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title, users_and_teams};
 use crate::client::Client;
 use crate::error::Result;
 use crate::location::{Location, join};
-use crate::{Branches, NewPullRequest, json};
+use crate::{Branches, HostKind, NewPullRequest, json};
 
 const HEADERS: &[(&str, &str)] = &[
     ("accept", "application/vnd.github+json"),
@@ -30,14 +30,10 @@ impl GitHub {
         let client = Client::new(endpoint, AuthScheme::Bearer, url, HEADERS)?;
         Ok(Self { client, owner })
     }
-
-    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
-        let path = format!("pulls/{number}");
-        self.client.write(Method::PATCH, &path, body).await
-    }
 }
 
 impl HostApi for GitHub {
+    const KIND: HostKind = HostKind::GitHub;
     const COLLECTION: &'static str = "pulls";
     const DESCRIPTION: &'static str = "/body";
 
@@ -86,8 +82,11 @@ impl HostApi for GitHub {
     async fn final_head(&self, pull: &Value) -> Result<Option<CommitId>> {
         let path = format!("git/ref/pull/{}/head", json::id(pull, "/number")?);
         let url = self.client.url(&path, &[]);
-        let found = self.client.get_optional(url).await?;
-        found.map(|it| json::commit(&it, "/object/sha")).transpose()
+        match self.client.get_optional(url).await? {
+            Some(found) => json::commit(&found, "/object/sha").map(Some),
+            // The route is documented only for branches and tags.
+            None => json::optional_commit(pull, "/head/sha"),
+        }
     }
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value {
@@ -105,8 +104,18 @@ impl HostApi for GitHub {
         json::texts(self.client.write(Method::POST, &path, body).await?, "/name")
     }
 
-    async fn update(&self, number: u64, description: &str) -> Result<Value> {
-        self.edit(number, json!({"body": description})).await
+    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
+        let path = format!("pulls/{number}");
+        self.client.write(Method::PATCH, &path, body).await
+    }
+
+    async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
+        let path = format!("pulls/{number}/requested_reviewers");
+        let pull = self.client.write(Method::POST, &path, users_and_teams(reviewers)).await?;
+        let mut added = json::names(&pull["requested_reviewers"], "login");
+        // A team may be replaced by some of its members at once.
+        added.extend(reviewers.iter().filter(|name| name.contains('/')).cloned());
+        Ok(added)
     }
 
     async fn close(&self, number: u64) -> Result<Value> {

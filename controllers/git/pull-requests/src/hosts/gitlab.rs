@@ -1,5 +1,7 @@
 //! GitLab's merge requests.
 
+use std::collections::BTreeSet;
+
 use model::CommitId;
 use repository::Endpoint;
 use repository::api::{AuthScheme, Method, Url};
@@ -9,7 +11,7 @@ use super::{Filter, HostApi, PAGE_SIZE, State, Summary, title};
 use crate::client::{ACCEPT_JSON, Client};
 use crate::error::Result;
 use crate::location::{Location, join};
-use crate::{Branches, NewPullRequest, json};
+use crate::{Branches, HostKind, NewPullRequest, json};
 
 pub(crate) struct GitLab {
     client: Client,
@@ -23,13 +25,17 @@ impl GitLab {
         Ok(Self { client })
     }
 
-    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
-        let path = format!("merge_requests/{number}");
-        self.client.write(Method::PUT, &path, body).await
+    /// Looks among the project's users. The search also matches parts of names.
+    async fn user_id(&self, name: &str) -> Result<Option<u64>> {
+        let url = self.client.url("users", &[("search", name), ("per_page", "100")]);
+        let users = json::list(self.client.get(url).await?)?;
+        let found = users.iter().find(|user| json::text(user, "/username").is_ok_and(|it| it.eq_ignore_ascii_case(name)));
+        found.map(|user| json::id(user, "/id")).transpose()
     }
 }
 
 impl HostApi for GitLab {
+    const KIND: HostKind = HostKind::GitLab;
     const COLLECTION: &'static str = "merge_requests";
     const DESCRIPTION: &'static str = "/description";
 
@@ -89,14 +95,34 @@ impl HostApi for GitLab {
         })
     }
 
+    async fn with_defaults(&self, mut body: Value) -> Result<Value> {
+        if let Some(option) = self.client.repository().await?["squash_option"].as_str() {
+            body["squash"] = json!(matches!(option, "always" | "default_on"));
+        }
+        Ok(body)
+    }
+
     async fn add_labels(&self, number: u64, labels: &[String]) -> Result<Vec<String>> {
         let body = json!({"add_labels": labels.join(",")});
         let pull = self.edit(number, body).await?;
         serde_json::from_value(pull["labels"].clone()).map_err(|_| json::invalid("/labels"))
     }
 
-    async fn update(&self, number: u64, description: &str) -> Result<Value> {
-        self.edit(number, json!({"description": description})).await
+    async fn edit(&self, number: u64, body: Value) -> Result<Value> {
+        let path = format!("merge_requests/{number}");
+        self.client.write(Method::PUT, &path, body).await
+    }
+
+    /// The list is replaced, so the present reviewers are sent too.
+    async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
+        let url = self.client.url(&format!("merge_requests/{number}"), &[]);
+        let pull = self.client.get(url).await?;
+        let mut ids = BTreeSet::from_iter(json::items(&pull["reviewers"]).filter_map(|user| user["id"].as_u64()));
+        for name in reviewers {
+            ids.extend(self.user_id(name).await?);
+        }
+        let pull = self.edit(number, json!({"reviewer_ids": ids})).await?;
+        Ok(json::names(&pull["reviewers"], "username"))
     }
 
     async fn close(&self, number: u64) -> Result<Value> {

@@ -9,7 +9,7 @@ mod gitlab;
 use jiff::Timestamp;
 use model::CommitId;
 use repository::api::Url;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(crate) use self::azure_devops::AzureDevOps;
 pub(crate) use self::bitbucket_cloud::BitbucketCloud;
@@ -18,12 +18,12 @@ pub(crate) use self::github::GitHub;
 pub(crate) use self::gitlab::GitLab;
 use crate::client::{Client, Page};
 use crate::error::Result;
-use crate::{Branches, NewPullRequest};
+use crate::{Branches, HostKind, NewPullRequest};
 
 /// The most that Gitea and Bitbucket allow.
 const PAGE_SIZE: &str = "50";
 /// The lowest limit of any host.
-const MAX_TITLE_CHARS: usize = 255;
+pub(crate) const MAX_TITLE_CHARS: usize = 255;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Filter {
@@ -49,6 +49,7 @@ pub(crate) struct Summary {
 
 /// The differences between hosts.
 pub(crate) trait HostApi: Send + Sync + 'static {
+    const KIND: HostKind;
     /// The path of the pull requests below the repository.
     const COLLECTION: &'static str;
     /// The JSON pointer of the description.
@@ -59,6 +60,8 @@ pub(crate) trait HostApi: Send + Sync + 'static {
     const LISTS_ARE_ABRIDGED: bool = false;
     /// Whether creating a duplicate edits the open pull request instead of failing.
     const CREATE_OVERWRITES: bool = false;
+    /// Whether only the web page adds the repository's default reviewers.
+    const OMITS_DEFAULT_REVIEWERS: bool = false;
 
     fn client(&self) -> &Client;
 
@@ -79,6 +82,14 @@ pub(crate) trait HostApi: Send + Sync + 'static {
 
     fn create_body(branches: &Branches, new: &NewPullRequest) -> Value;
 
+    /// Adds the repository's settings that the API does not apply to a new pull request by itself.
+    fn with_defaults(&self, body: Value) -> impl Future<Output = Result<Value>> + Send {
+        std::future::ready(Ok(body))
+    }
+
+    /// Returns the reviewers that the host confirms. It removes none.
+    fn add_reviewers(&self, number: u64, reviewers: &[String]) -> impl Future<Output = Result<Vec<String>>> + Send;
+
     /// Returns the labels that the host confirms.
     fn add_labels(
         &self,
@@ -86,8 +97,8 @@ pub(crate) trait HostApi: Send + Sync + 'static {
         labels: &[String],
     ) -> impl Future<Output = Result<Vec<String>>> + Send;
 
-    /// Returns the updated pull request.
-    fn update(&self, number: u64, description: &str) -> impl Future<Output = Result<Value>> + Send;
+    /// Sets the fields of `body`, and returns the updated pull request.
+    fn edit(&self, number: u64, body: Value) -> impl Future<Output = Result<Value>> + Send;
 
     /// Returns the closed pull request.
     fn close(&self, number: u64) -> impl Future<Output = Result<Value>> + Send;
@@ -101,4 +112,11 @@ fn title(new: &NewPullRequest, draft_prefix: &str) -> String {
         .chain(new.title.chars())
         .take(MAX_TITLE_CHARS)
         .collect()
+}
+
+/// Returns the request for reviews of GitHub and Gitea, which take teams without their organization.
+fn users_and_teams(reviewers: &[String]) -> Value {
+    let users = reviewers.iter().filter(|name| !name.contains('/'));
+    let teams = reviewers.iter().filter_map(|name| Some(name.split_once('/')?.1));
+    json!({"reviewers": Vec::from_iter(users), "team_reviewers": Vec::from_iter(teams)})
 }

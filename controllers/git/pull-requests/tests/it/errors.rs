@@ -64,7 +64,7 @@ async fn nonsense_is_an_error_in_every_call() {
                 script.find(None).await.unwrap_err(),
                 script.find(Some(7)).await.unwrap_err(),
                 script.open_draft("t").await.unwrap_err(),
-                script.host.update(7, "d").await.unwrap_err(),
+                script.host.update(7, None, "d").await.unwrap_err(),
                 script.host.close(7).await.unwrap_err(),
             ] {
                 assert!(

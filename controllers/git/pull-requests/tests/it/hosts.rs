@@ -120,7 +120,7 @@ async fn bitbucket_keeps_the_title_and_reviewers_of_an_open_pull_request() {
     let open = || pull(kind, &[("reviewers", json!([{"uuid": "1"}]))]);
     let script = Script::start(kind, &[page(kind, &[open()]), ok(open())]).await;
     script.open_draft("Ours").await.unwrap();
-    script.host.update(7, "d").await.unwrap();
+    script.host.update(7, None, "d").await.unwrap();
     let mut writes = script.requests();
     writes.retain(|request| !request.head.starts_with("GET"));
     assert_eq!(writes.len(), 1);
@@ -134,7 +134,7 @@ async fn an_ended_pull_request_without_a_head_counts_as_none() {
     let hash = ("source/commit/hash", json!("aaaaaaaaaaaa"));
     for (kind, changes, status, expected) in [
         (Gitea, vec![closed()], 404, Some(None)),
-        (GitHub, vec![closed()], 404, Some(None)),
+        (GitHub, vec![closed(), ("head/sha", json!(null))], 404, Some(None)),
         (GitHub, vec![closed()], 500, None),
         (
             GitLab,
@@ -176,7 +176,41 @@ async fn bitbucket_drops_only_the_reviewers_that_it_rejects() {
             _ => reply(status, "", &error.to_string()),
         }));
         let script = Script::start(BitbucketCloud, &replies).await;
-        script.host.update(7, "d").await.unwrap();
+        script.host.update(7, None, "d").await.unwrap();
         assert_eq!(script.requests().last().unwrap().body["reviewers"], kept);
+    }
+}
+
+#[tokio::test]
+async fn github_without_the_ref_takes_the_head_of_the_pull_request() {
+    let closed = pull(GitHub, &[("state", json!("closed"))]);
+    let replies = [page(GitHub, &[]), page(GitHub, &[closed]), reply(404, "", "")];
+    let script = Script::start(GitHub, &replies).await;
+    assert_eq!(script.found(None).await.state, Closed(commit("a")));
+}
+
+#[tokio::test]
+async fn gitlab_squashes_as_the_project_says() {
+    for (option, squashes) in [("always", true), ("default_on", true), ("default_off", false)] {
+        let replies = [ok(json!({"squash_option": option})), ok(pull(GitLab, &[]))];
+        let script = Script::start(GitLab, &replies).await;
+        script.open_draft("t").await.unwrap();
+        assert_eq!(script.requests()[1].body["squash"], squashes);
+    }
+}
+
+#[tokio::test]
+async fn bitbucket_says_which_username_a_token_takes() {
+    let script = Script::start(BitbucketCloud, &[reply(401, "", "")]).await;
+    let error = script.find(None).await.unwrap_err();
+    assert!(error.message.contains("the account's email"), "{error}");
+}
+
+#[tokio::test]
+async fn an_update_can_replace_the_title() {
+    for kind in [GitHub, GitLab, Gitea, AzureDevOps, BitbucketCloud] {
+        let script = Script::start(kind, &[ok(pull(kind, &[]))]).await;
+        script.host.update(7, Some("New"), "d").await.unwrap();
+        assert_eq!(script.requests().last().unwrap().body["title"], "New");
     }
 }

@@ -3,5 +3,6 @@
 
 mod errors;
 mod hosts;
+mod reviewers;
 mod search;
 mod support;

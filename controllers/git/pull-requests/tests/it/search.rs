@@ -3,7 +3,7 @@
 use pull_requests::HostKind::{AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
 use serde_json::json;
 
-use crate::support::{Script, ok, page, pull, reply};
+use crate::support::{Script, branches, ok, page, pull, reply};
 
 #[tokio::test]
 async fn a_known_open_pull_request_takes_one_conditional_request() {
@@ -108,4 +108,13 @@ async fn a_refused_creation_returns_the_open_one_or_else_the_refusal() {
     assert_eq!(script.open_draft("t").await.unwrap().number, 7);
     let error = script.open_draft("t").await.unwrap_err();
     assert!(error.message.contains("Validation Failed"), "{error}");
+}
+
+#[tokio::test]
+async fn checking_a_closed_pull_request_takes_one_request() {
+    for state in ["closed", "opened", "merged"] {
+        let script = Script::start(GitLab, &[ok(pull(GitLab, &[("state", json!(state))]))]).await;
+        assert_eq!(script.host.is_closed(&branches(), 7).await, Ok(state == "closed"));
+        assert_eq!(script.requests().len(), 1);
+    }
 }

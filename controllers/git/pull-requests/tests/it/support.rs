@@ -129,7 +129,7 @@ impl Script {
     }
 }
 
-fn branches() -> Branches {
+pub(crate) fn branches() -> Branches {
     Branches {
         head: BranchName::new(HEAD).unwrap(),
         base: BranchName::new("main").unwrap(),

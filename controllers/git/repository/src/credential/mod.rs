@@ -210,8 +210,13 @@ impl Credential {
     }
 
     /// Returns the credential in the form that the host takes: GitHub accepts a token for Git only as a password.
+    /// An Atlassian API token goes with an email for Bitbucket's API, and with a fixed name for Git.
     pub(crate) fn for_host(&self, host: &str) -> Self {
         match self {
+            Self::Basic { username, password } if host == "bitbucket.org" && username.contains('@') => Self::Basic {
+                username: "x-bitbucket-api-token-auth".to_owned(),
+                password: password.clone(),
+            },
             Self::Bearer(token) if host == "github.com" => Self::github_token(token.clone()),
             other => other.clone(),
         }
@@ -280,6 +285,17 @@ mod tests {
         let sent = token.for_host("github.com");
         assert!(matches!(sent, Credential::Basic { password, .. } if password == secret));
         assert_eq!(token.for_host("github.com.example.org"), token);
+    }
+
+    #[test]
+    fn only_bitbucket_gets_a_fixed_name_for_an_email() {
+        let basic = |username: &str| Credential::Basic {
+            username: username.to_owned(),
+            password: Secret::new("token".to_owned()),
+        };
+        assert_eq!(basic("a@b.org").for_host("bitbucket.org"), basic("x-bitbucket-api-token-auth"));
+        assert_eq!(basic("a@b.org").for_host("example.org"), basic("a@b.org"));
+        assert_eq!(basic("x-token-auth").for_host("bitbucket.org"), basic("x-token-auth"));
     }
 
     #[test]

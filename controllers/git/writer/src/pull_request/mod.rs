@@ -3,6 +3,7 @@
 //! Neither waits for the other. The job decides on the tracker's last reading and leaves a [`Decision`]; each new
 //! reading causes another cycle.
 
+mod budget;
 pub(crate) mod tracker;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,8 +24,10 @@ use writer_state::pull_request::{HostCall, Reading, Refs};
 pub struct PullRequestOrder {
     /// `None` while the GitProvider does not allow the API, or its settings are unusable.
     pub host: Option<Arc<dyn Host>>,
-    pub title: String,
+    /// `None` for one that names the change.
+    pub title: Option<String>,
     pub is_draft: bool,
+    pub reviewers: Vec<String>,
     /// From the status; read only when the writer starts.
     pub recorded_number: Option<u64>,
     /// From the status; read only when the writer starts.
@@ -47,6 +50,8 @@ pub(crate) struct State {
     /// When the branch was last found deleted.
     pub(crate) deleted_at: Option<Instant>,
     pub(crate) reading: Arc<Reading>,
+    /// When the last round ended.
+    answered_at: Instant,
     pub(crate) progress: PullRequestProgress,
     decision: Option<Decision>,
     failure: Option<HostError>,
@@ -91,6 +96,7 @@ impl Proposal {
             was_edited: false,
             deleted_at: None,
             reading: Arc::default(),
+            answered_at: Instant::now(),
             progress: PullRequestProgress::Pending,
             decision: None,
             failure: None,
@@ -110,7 +116,8 @@ impl Proposal {
     /// Takes new settings.
     pub fn configure(&self, order: PullRequestOrder) {
         let mut state = self.state();
-        let is_same = order.host.as_ref().is_some_and(|host| state.uses(host));
+        let is_same = order.host.as_ref().is_some_and(|host| state.uses(host))
+            && order.reviewers == state.order.reviewers;
         state.order = order;
         if is_same {
             return;
@@ -139,6 +146,10 @@ impl Proposal {
 
     pub(crate) fn request_read(&self, request: ReadRequest) {
         let mut state = self.state();
+        // An edit deletes the branch of a closed pull request, which may have been reopened since the last poll.
+        if request == ReadRequest::BeforeEdit && state.idle_closed().is_some() && state.answered_at.elapsed() > tracker::POLL_INTERVAL {
+            state.expire_reading();
+        }
         if request == ReadRequest::Now || state.record.tip.is_some() {
             state.request = state.request.max(request);
             self.tracker.notify_one();
@@ -198,12 +209,22 @@ impl State {
         found.is_some_and(|it| it.state == PullRequestState::Open)
     }
 
+    /// Returns the number of the closed pull request, if the only question is whether it was reopened.
+    fn idle_closed(&self) -> Option<u64> {
+        let is_idle = self.progress == PullRequestProgress::Closed
+            && self.request == ReadRequest::None
+            && self.failure.is_none()
+            && self.decision.as_ref().is_some_and(|it| it.call.is_none());
+        let found = self.reading.pull_request.as_ref()?;
+        (is_idle && matches!(found.state, PullRequestState::Closed(_))).then_some(found.number)
+    }
+
     fn uses(&self, host: &Arc<dyn Host>) -> bool {
         let current = self.order.host.as_ref();
         current.is_some_and(|it| Arc::ptr_eq(it, host))
     }
 
-    /// Returns the open pull request if we have yet to label it.
+    /// Returns the open pull request if we have yet to set its labels and reviewers.
     fn unlabelled(&self) -> Option<&PullRequest> {
         let found = self.reading.pull_request.as_ref();
         found.filter(|it| self.is_open() && description::is_unlabelled(&it.description))
@@ -211,6 +232,7 @@ impl State {
 
     /// Records how a round ended. One with replaced settings says nothing about the current ones.
     fn end_round(&mut self, host: &Arc<dyn Host>, failure: Option<HostError>) {
+        self.answered_at = Instant::now();
         if self.uses(host) {
             (self.failure, self.has_stale_failure) = (failure, false);
         } else {

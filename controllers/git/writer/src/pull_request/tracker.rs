@@ -1,7 +1,7 @@
 //! Calls the host's API beside the branch writer, so that a slow or failing API holds back no commit.
 
 use std::convert::Infallible;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Fence, PullRequest, PullRequestState};
@@ -10,12 +10,13 @@ use status_store::PullRequestProgress;
 use tokio::time::{Instant, sleep, timeout_at};
 use writer_state::pull_request::{HostCall, description};
 
-use super::{Decision, Proposal, ReadRequest, link};
+use super::budget::Share;
+use super::{Decision, Proposal, ReadRequest, State, link};
 use crate::metrics::BranchMetrics;
 
-const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// Keeps the polls of the whole process at 1,500 an hour. Its GitProviders may all use one token.
-const POLL_SPACING: Duration = Duration::from_millis(2400);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// A closed pull request is rarely reopened, and is read before each edit anyway.
+const CLOSED_POLL_INTERVAL: Duration = Duration::from_secs(600);
 /// The least time between the reads that a burst of edits asks for.
 const EDIT_SPACING: Duration = Duration::from_secs(1);
 /// Hosts close the pull requests of a deleted branch in the background, which must not hit the next one.
@@ -23,19 +24,16 @@ const AFTER_DELETION: Duration = Duration::from_secs(5);
 const FIRST_RETRY: Duration = Duration::from_secs(2);
 const LONGEST_RETRY: Duration = Duration::from_secs(300);
 
-/// Each tracker that polls holds a clone.
-static POLLERS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
-
 pub(crate) struct Tracker {
     proposal: Arc<Proposal>,
     metrics: BranchMetrics,
     fence: Option<Arc<dyn Fence>>,
-    /// The decision of the last round, and when that ended.
+    /// The decision of the last round.
     handled: Option<Decision>,
-    ended_at: Instant,
     /// The number of rounds that failed in a row.
     failures: u32,
-    poller: Option<Arc<()>>,
+    /// Held while rounds repeat by themselves.
+    share: Option<Share>,
     /// The share of the interval until the next poll. The first is random, to spread the branches.
     phase: f64,
 }
@@ -51,9 +49,8 @@ impl Tracker {
             metrics,
             fence,
             handled: None,
-            ended_at: Instant::now(),
             failures: 0,
-            poller: None,
+            share: None,
             phase: rand::random(),
         }
     }
@@ -75,19 +72,24 @@ impl Tracker {
         self.fence.as_ref().is_none_or(|fence| fence.allows_push())
     }
 
-    fn poll_delay(&self) -> Duration {
-        let pollers = u32::try_from(Arc::strong_count(&POLLERS) - 1).unwrap_or(u32::MAX);
-        POLL_INTERVAL
-            .max(POLL_SPACING * pollers)
-            .mul_f64(self.phase)
+    fn within_budget(&self, interval: Duration) -> Duration {
+        self.share.as_ref().map_or(interval, |share| interval.max(share.interval()))
+    }
+
+    fn poll_delay(&self, state: &State) -> Duration {
+        let interval = state.idle_closed().map_or(POLL_INTERVAL, |_| CLOSED_POLL_INTERVAL);
+        self.within_budget(interval).mul_f64(self.phase)
     }
 
     fn next_round(&mut self) -> Option<(Instant, Arc<dyn Host>, Decision)> {
         let state = self.proposal.state();
         // A closed pull request may be reopened.
         let polls = state.is_open() || state.progress == PullRequestProgress::Closed;
-        self.poller = polls.then(|| Arc::clone(&POLLERS));
+        self.share = None;
         let (host, decision) = state.order.host.clone().zip(state.decision.clone())?;
+        let repeats = polls || state.failure.is_some() || decision.call.is_some();
+        self.share = repeats.then(|| Share::of(host.kind()));
+        let longest_retry = self.within_budget(LONGEST_RETRY);
         let is_new = self.handled.as_ref().is_none_or(|handled| {
             (decision.call.is_some() && *handled != decision)
                 || (state.is_open() && handled.changes != decision.changes)
@@ -95,34 +97,51 @@ impl Tracker {
         let delay = match (&state.failure, state.request) {
             // The host's client itself sends nothing during a rate limit.
             (_, ReadRequest::Now) => Duration::ZERO,
-            (Some(error), _) => model::time::backoff(FIRST_RETRY, LONGEST_RETRY, self.failures - 1)
+            (Some(error), _) => model::time::backoff(FIRST_RETRY, longest_retry, self.failures - 1)
                 .max(error.retry_after.unwrap_or_default()),
             _ if is_new => Duration::ZERO,
             (None, ReadRequest::BeforeEdit) => EDIT_SPACING,
-            _ if polls => self.poll_delay(),
-            _ if decision.call.is_some() => POLL_INTERVAL,
+            _ if polls => self.poll_delay(&state),
+            _ if decision.call.is_some() => self.within_budget(POLL_INTERVAL),
             _ => return None,
         };
         let deleted_at = state
             .deleted_at
             .filter(|_| decision.call == Some(HostCall::Open));
-        let at = deleted_at.map_or(self.ended_at, |at| at + AFTER_DELETION);
-        Some((at.max(self.ended_at + delay), host, decision))
+        let at = deleted_at.map_or(state.answered_at, |at| at + AFTER_DELETION);
+        Some((at.max(state.answered_at + delay), host, decision))
     }
 
     async fn run_round(&mut self, host: &Arc<dyn Host>, decision: Decision) {
-        if self.poller.is_some() && self.ended_at.elapsed() >= self.poll_delay() {
-            self.phase = 1.0;
-        }
-        self.proposal.state().request = ReadRequest::None;
-        let failure = self.round(host.as_ref(), &decision).await.err();
+        let closed = {
+            let mut state = self.proposal.state();
+            if self.share.is_some() && state.answered_at.elapsed() >= self.poll_delay(&state) {
+                self.phase = 1.0;
+            }
+            let closed = state.idle_closed();
+            state.request = ReadRequest::None;
+            closed
+        };
+        let failure = match closed {
+            Some(number) => self.poll_closed(host.as_ref(), &decision, number).await.err(),
+            None => self.round(host.as_ref(), &decision).await.err(),
+        };
         self.failures = failure.as_ref().map_or(0, |error| {
             tracing::warn!(branch = %decision.branches.head, "cannot update the pull request: {}", error.message);
             self.failures.saturating_add(1)
         });
-        (self.handled, self.ended_at) = (Some(decision), Instant::now());
+        self.handled = Some(decision);
         self.proposal.state().end_round(host, failure);
         self.proposal.answered.notify_one();
+    }
+
+    /// Saves the search for another pull request, and the request for the head.
+    async fn poll_closed(&self, host: &dyn Host, decision: &Decision, number: u64) -> Result<(), HostError> {
+        let is_closed = self.count("find", host.is_closed(&decision.branches, number).await);
+        if is_closed.inspect_err(|_| self.proposal.state().expire_reading())? {
+            return Ok(());
+        }
+        self.round(host, decision).await
     }
 
     /// Reads the pull request, and then opens, updates or closes it.
@@ -139,29 +158,34 @@ impl Tracker {
             (None, _) => {}
             (Some(open), Some(HostCall::Close)) => return self.close(host, decision, &open).await,
             (Some(open), _) => {
-                let updated = |changes| {
-                    description::updated(&open.description, changes, host.max_description())
-                };
-                if let Some(text) = decision.changes.as_deref().and_then(updated) {
-                    self.count("update", host.update(open.number, &text).await)?;
+                if let Some(changes) = decision.changes.as_deref()
+                    && let Some(text) = description::updated(&open.description, changes, host.max_description())
+                {
+                    let title = description::retitled(&open.title, &open.description, changes);
+                    self.count("update", host.update(open.number, title.as_deref(), &text).await)?;
                 }
             }
         }
         self.label(host, decision).await
     }
 
-    /// Sets the labels and then removes their marker, so that a restart neither forgets nor repeats them.
+    /// Sets labels and reviewers and then removes their marker, so that a restart neither forgets nor repeats them.
     async fn label(&self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
         let Some(number) = self.proposal.state().unlabelled().map(|it| it.number) else {
             return Ok(());
         };
-        self.count("label", host.label(number).await)?;
+        let reviewers = self.proposal.order().reviewers;
+        let calls = async {
+            host.label(number).await?;
+            host.request_reviews(number, &reviewers).await
+        };
+        self.count("label", calls.await)?;
         // Bots edit the description of a new pull request.
         self.find(host, decision).await?;
         let open = self.proposal.state().unlabelled().cloned();
         if let Some(mut open) = open.filter(|it| it.number == number) {
             open.description = description::labelled(&open.description);
-            self.count("update", host.update(number, &open.description).await)?;
+            self.count("update", host.update(number, None, &open.description).await)?;
             self.proposal
                 .state()
                 .take_reading(&decision.refs, Some(open));
@@ -190,8 +214,8 @@ impl Tracker {
         let order = self.proposal.order();
         let changes = decision.changes.clone().unwrap_or_default();
         let new = NewPullRequest {
-            title: order.title,
-            description: match host.has_labels() {
+            title: order.title.unwrap_or_else(|| changes.title()),
+            description: match host.has_follow_up() || !order.reviewers.is_empty() {
                 true => description::new_unlabelled(&changes, host.max_description()),
                 false => description::new(&changes, host.max_description()),
             },
@@ -225,7 +249,7 @@ impl Tracker {
             return Ok(());
         }
         if let Some(text) = description::withdrawn(&open.description) {
-            self.count("update", host.update(open.number, &text).await)?;
+            self.count("update", host.update(open.number, None, &text).await)?;
         }
         self.count("close", host.close(open.number).await)?;
         self.find(host, decision).await.map(drop)

@@ -79,6 +79,10 @@ impl Host for GiteaHost<'_> {
         "Gitea"
     }
 
+    fn reviewers(&self) -> Vec<&str> {
+        vec![OWNER]
+    }
+
     fn url(&self) -> String {
         self.gitea.url(self.bot.name())
     }
@@ -142,6 +146,7 @@ impl Host for GiteaHost<'_> {
 }
 
 fn parse(item: &Value) -> PullRequest {
+    let reviewers = item["requested_reviewers"].as_array().into_iter().flatten();
     let labels = item["labels"].as_array().into_iter().flatten();
     PullRequest {
         number: item["number"].as_u64().unwrap_or_default(),
@@ -157,6 +162,7 @@ fn parse(item: &Value) -> PullRequest {
         title: text(&item["title"]),
         description: text(&item["body"]),
         is_draft: item["draft"] == true,
+        reviewers: reviewers.map(|user| text(&user["login"])).collect(),
         labels: labels.map(|label| text(&label["name"])).collect(),
     }
 }

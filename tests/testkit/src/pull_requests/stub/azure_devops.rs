@@ -98,6 +98,9 @@ fn update(entry: &mut Entry, body: &Value) -> Reply {
     if entry.pull.state != State::Open {
         return Reply::message(400, "The pull request cannot be edited due to its state.");
     }
+    if let Some(title) = body["title"].as_str() {
+        entry.pull.title = title.to_owned();
+    }
     if let Some(description) = body["description"].as_str() {
         entry.pull.description = description.to_owned();
     }

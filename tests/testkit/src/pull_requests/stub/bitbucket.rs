@@ -32,6 +32,9 @@ fn answer(store: &mut Store, call: &Call) -> Option<Reply> {
     }
     let path = call.below("/2.0/repositories/acme/shop/")?;
     let reply = match (call.method.as_str(), path.as_slice()) {
+        ("GET", ["effective-default-reviewers"]) => {
+            Reply::json(200, &json!({"values": [{"user": {"uuid": REVIEWER}}]}))
+        }
         ("GET", ["pullrequests"]) => list(store, call),
         ("POST", ["pullrequests"]) => create(store, &call.body)?,
         ("GET", ["pullrequests", id]) => Reply::json(200, &detailed(store.entry(id)?)),

@@ -98,6 +98,9 @@ fn create(store: &mut Store, body: &Value) -> Reply {
 }
 
 fn update(entry: &mut Entry, body: &Value) -> Reply {
+    if let Some(title) = body["title"].as_str() {
+        entry.pull.title = title.to_owned();
+    }
     if let Some(description) = body["body"].as_str() {
         entry.pull.description = description.to_owned();
     }

@@ -27,6 +27,9 @@ fn answer(store: &mut Store, call: &Call) -> Option<Reply> {
     if store.is_too_long(&call.body["description"]) {
         return Some(Reply::message(400, "description is too long"));
     }
+    if call.url.path() == "/api/v4/projects/acme%2Fplatform%2Fshop" {
+        return Some(Reply::json(200, &json!({"squash_option": "default_off"})));
+    }
     let path = call.below("/api/v4/projects/acme%2Fplatform%2Fshop/")?;
     let reply = match (call.method.as_str(), path.as_slice()) {
         ("GET", ["merge_requests"]) => list(store, call),
@@ -78,6 +81,9 @@ fn create(store: &mut Store, body: &Value) -> Reply {
 }
 
 fn update(entry: &mut Entry, body: &Value) -> Reply {
+    if let Some(title) = body["title"].as_str() {
+        entry.pull.title = title.to_owned();
+    }
     if let Some(description) = body["description"].as_str() {
         entry.pull.description = description.to_owned();
     }

@@ -1,10 +1,10 @@
 use std::future::ready;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use model::{BranchName, CommitId, GitBranchKey, GitProviderKey, Namespace, ObjectName};
-use pull_requests::{Branches, Call};
-use status_store::PullRequestProgress::{Failing, Pending, Proposed};
+use pull_requests::{Branches, Call, HostKind};
+use status_store::PullRequestProgress::{Closed, Failing, Pending, Proposed};
 use status_store::metrics::Registrar;
 use status_store::{BranchRecord, DirectoryWriter};
 use writer_state::pull_request::Refs;
@@ -18,6 +18,15 @@ use crate::pull_request::PullRequestOrder;
 struct Stub {
     pull: Mutex<Option<PullRequest>>,
     allows_labels: AtomicBool,
+    kind: Option<HostKind>,
+    /// What the reads would cost at a real host.
+    requests: AtomicU32,
+}
+
+impl Stub {
+    fn has_ended(&self) -> bool {
+        self.pull.lock().unwrap().as_ref().is_some_and(|it| it.state != PullRequestState::Open)
+    }
 }
 
 fn refused() -> HostError {
@@ -29,7 +38,21 @@ fn refused() -> HostError {
 }
 
 impl Host for Stub {
+    fn kind(&self) -> HostKind {
+        self.kind.unwrap_or(HostKind::Gitea)
+    }
+
+    fn is_closed<'a>(&'a self, _: &'a Branches, _: u64) -> Call<'a, bool> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        Box::pin(ready(Ok(self.has_ended())))
+    }
+
+    fn request_reviews<'a>(&'a self, _: u64, reviewers: &'a [String]) -> Call<'a, ()> {
+        Box::pin(ready(reviewers.is_empty().then_some(()).ok_or_else(refused)))
+    }
+
     fn find<'a>(&'a self, _: &'a Branches, _: Option<u64>) -> Call<'a, Option<PullRequest>> {
+        self.requests.fetch_add(if self.has_ended() { 4 } else { 1 }, Ordering::Relaxed);
         Box::pin(ready(Ok(self.pull.lock().unwrap().clone())))
     }
 
@@ -37,6 +60,7 @@ impl Host for Stub {
         let pull = PullRequest {
             number: 7,
             url: String::new(),
+            title: new.title.clone(),
             state: PullRequestState::Open,
             description: new.description.clone(),
         };
@@ -44,7 +68,7 @@ impl Host for Stub {
         Box::pin(ready(Ok(pull)))
     }
 
-    fn has_labels(&self) -> bool {
+    fn has_follow_up(&self) -> bool {
         true
     }
 
@@ -53,7 +77,7 @@ impl Host for Stub {
         Box::pin(ready(is_allowed.then_some(()).ok_or_else(refused)))
     }
 
-    fn update<'a>(&'a self, _: u64, text: &'a str) -> Call<'a, ()> {
+    fn update<'a>(&'a self, _: u64, _: Option<&'a str>, text: &'a str) -> Call<'a, ()> {
         self.pull.lock().unwrap().as_mut().unwrap().description = text.to_owned();
         Box::pin(ready(Ok(())))
     }
@@ -70,8 +94,9 @@ impl Host for Stub {
 fn order(host: Arc<Stub>) -> PullRequestOrder {
     PullRequestOrder {
         host: Some(host),
-        title: String::new(),
+        title: None,
         is_draft: false,
+        reviewers: Vec::new(),
         recorded_number: None,
         recorded_branch: BranchRecord::default(),
     }
@@ -142,4 +167,69 @@ async fn a_new_token_is_pending_until_the_host_has_answered_it() {
     tracker.proposal.state().end_round(&old, Some(refused()));
     assert_eq!(tracker.proposal.view().progress, Pending);
     assert_eq!(after_round(&mut tracker).await, Proposed);
+}
+
+#[tokio::test]
+async fn a_refused_reviewer_fails_until_the_setting_is_corrected() {
+    let host = Arc::new(Stub { allows_labels: true.into(), ..Stub::default() });
+    let mut tracker = start(Arc::clone(&host));
+    tracker.proposal.state().order.reviewers = vec!["nobody".to_owned()];
+    assert!(matches!(after_round(&mut tracker).await, Failing(..)));
+    tracker.proposal.configure(order(host));
+    assert!(tracker.next_round().unwrap().0 <= Instant::now());
+    assert_eq!(after_round(&mut tracker).await, Proposed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_does_not_rely_on_an_old_answer_that_the_pull_request_is_closed() {
+    let host = Arc::new(Stub::default());
+    let mut tracker = start(Arc::clone(&host));
+    after_round(&mut tracker).await;
+    let head = CommitId::new("b".repeat(40)).unwrap();
+    tracker.proposal.state().record.tip = Some(head.clone());
+    host.pull.lock().unwrap().as_mut().unwrap().state = PullRequestState::Closed(head);
+    let decision = Decision { call: None, ..tracker.handled.clone().unwrap() };
+    tracker.proposal.decide(Closed, Some(decision));
+    for (age, counts) in [(POLL_INTERVAL * 2, false), (EDIT_SPACING, true)] {
+        after_round(&mut tracker).await;
+        sleep(age).await;
+        tracker.proposal.request_read(ReadRequest::BeforeEdit);
+        assert_eq!(tracker.proposal.state().reading.refs.is_some(), counts);
+    }
+}
+
+/// Also a benchmark: `--nocapture` prints the counts.
+#[tokio::test(start_paused = true)]
+#[allow(clippy::print_stdout)]
+async fn an_idle_hour_with_200_pull_requests_takes_under_half_of_the_limit() {
+    const HOUR: Duration = Duration::from_secs(3600);
+    let closed = PullRequestState::Closed(CommitId::new("b".repeat(40)).unwrap());
+    for (kind, limit) in [(HostKind::GitHub, 5000), (HostKind::BitbucketCloud, 1000)] {
+        for (progress, state) in [(Proposed, PullRequestState::Open), (Closed, closed.clone())] {
+            let host = Arc::new(Stub { kind: Some(kind), allows_labels: true.into(), ..Stub::default() });
+            let mut first = start(Arc::clone(&host));
+            after_round(&mut first).await;
+            first.share = None;
+            host.pull.lock().unwrap().as_mut().unwrap().state = state;
+            let decision = Decision { call: None, ..first.handled.clone().unwrap() };
+            let (mut running, mut proposals) = (tokio::task::JoinSet::new(), Vec::new());
+            for _ in 0..200 {
+                let tracker = start(Arc::clone(&host));
+                tracker.proposal.decide(progress.clone(), Some(decision.clone()));
+                proposals.push(Arc::clone(&tracker.proposal));
+                running.spawn(tracker.run());
+            }
+            sleep(Duration::from_millis(1)).await;
+            host.requests.store(0, Ordering::Relaxed);
+            sleep(HOUR).await;
+            let requests = host.requests.load(Ordering::Relaxed);
+            println!("{kind:?}, {progress:?}: {requests} requests of {limit}");
+            assert!((200..limit / 2).contains(&requests), "{requests}");
+
+            host.pull.lock().unwrap().as_mut().unwrap().state = PullRequestState::Open;
+            sleep(HOUR).await;
+            assert!(proposals.iter().all(|it| it.state().is_open()), "reopening is noticed");
+            running.shutdown().await;
+        }
+    }
 }

@@ -18,7 +18,8 @@ fn proposing() -> Fixture {
     let mut fixture = Fixture::new(Some("parent"));
     let proposal = Proposal::new(PullRequestOrder {
         host: None,
-        title: String::new(),
+        title: None,
+        reviewers: Vec::new(),
         is_draft: false,
         recorded_number: None,
         recorded_branch: BranchRecord::default(),

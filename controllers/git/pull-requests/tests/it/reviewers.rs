@@ -1,0 +1,57 @@
+//! Asking for reviews.
+
+use pull_requests::HostKind::{self, AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
+use serde_json::{Value, json};
+
+use crate::support::{Script, ok, pull};
+
+/// Returns the body of the last request.
+async fn request(kind: HostKind, names: &[&str], replies: &[Value]) -> Result<Value, String> {
+    let script = Script::start(kind, &Vec::from_iter(replies.iter().cloned().map(ok))).await;
+    let names = Vec::from_iter(names.iter().map(|&name| name.to_owned()));
+    script.host.request_reviews(7, &names).await.map_err(|error| error.message)?;
+    Ok(script.requests().pop().unwrap().body)
+}
+
+#[tokio::test]
+async fn users_and_teams_are_sent_apart() {
+    for kind in [GitHub, Gitea] {
+        let replies = [json!({"requested_reviewers": [{"login": "Ann"}]})];
+        let sent = request(kind, &["ann", "acme/shop"], &replies).await;
+        assert_eq!(sent, Ok(json!({"reviewers": ["ann"], "team_reviewers": ["shop"]})));
+    }
+}
+
+#[tokio::test]
+async fn gitlab_adds_the_user_of_exactly_that_name() {
+    let replies = [
+        json!({"reviewers": [{"id": 1}]}),
+        json!([{"id": 2, "username": "anna"}, {"id": 3, "username": "ann"}]),
+        json!({"reviewers": [{"username": "ann"}]}),
+    ];
+    assert_eq!(request(GitLab, &["ann"], &replies).await, Ok(json!({"reviewer_ids": [1, 3]})));
+}
+
+#[tokio::test]
+async fn bitbucket_adds_the_default_reviewers_except_the_author() {
+    let all = json!([{"uuid": "present"}, {"uuid": "default"}, {"uuid": "ann"}]);
+    let fields = [
+        ("author/uuid", json!("bot")),
+        ("reviewers", json!([{"uuid": "present"}])),
+        ("description", json!("d")),
+    ];
+    let replies = [
+        json!({"values": [{"user": {"uuid": "bot"}}, {"user": {"uuid": "default"}}]}),
+        pull(BitbucketCloud, &fields),
+        json!({"reviewers": all}),
+    ];
+    let sent = request(BitbucketCloud, &["ann"], &replies).await;
+    assert_eq!(sent, Ok(json!({"title": "Theirs", "description": "d", "reviewers": all})));
+}
+
+#[tokio::test]
+async fn a_reviewer_that_the_host_skips_is_an_error() {
+    let replies = [json!({"value": [{"id": "a"}]})];
+    let error = request(AzureDevOps, &["a", "b"], &replies).await.unwrap_err();
+    assert!(error.contains("the reviewer \"b\""), "{error}");
+}
