@@ -134,6 +134,7 @@ mod tests {
                 source_namespaces: std::collections::BTreeSet::new(),
                 placement: manifests::Placement::default(),
                 kustomize: manifests::kustomize::WriteOptions::default(),
+                cluster: String::new(),
                 wording: writer::commit_message::MessageTemplates::default(),
                 encryption: None,
                 suspended: false,

@@ -116,6 +116,9 @@ pub struct Accepted {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct TargetConfig {
     pub key: TargetKey,
+    /// The name of its KubeProvider.
+    #[serde(default)]
+    pub cluster: String,
     /// The folder that it owns.
     pub folder: FolderPath,
     /// When its commit windows close.

@@ -13,7 +13,7 @@ use model::{
 };
 use serde::Serialize;
 use serde_json::json;
-use writer_state::commit_message::{LiveCommit, Message, MessageTemplates, Sources};
+use writer_state::commit_message::{Fields, LiveCommit, Message, MessageTemplates, Sources};
 
 use crate::rng::Rng;
 pub use generate::{PIECES, source};
@@ -64,6 +64,8 @@ impl Commit {
         };
         let templates = MessageTemplates::try_from(sources).map_err(|error| error.to_string())?;
         let Message { text, fell_back } = templates.live(LiveCommit {
+            fields: &Fields::new(),
+            edits_only: false,
             author: &self.author,
             target: &target().name,
             entries: &self.deliveries.iter().collect::<Vec<_>>(),
@@ -95,6 +97,7 @@ pub fn commit(rng: &mut Rng) -> Commit {
             display_name: None,
             email: None,
             impersonated_by: None,
+            is_mapped: false,
         })
     };
     let mut data = CommitContext {

@@ -1,13 +1,14 @@
 //! Reads objects as a folder renders them, to compare commits with each other and with live objects field by field.
 
 use model::fields::{Ownership, diff};
-use model::{DesiredObject, FieldPath, FileTree, Location, ReadError, ResourceId};
+use model::{Content, DesiredObject, FieldPath, FileEntry, FileTree, Location, ReadError, ResourceId};
 use serde_json::Value;
 
 use super::texts::Texts;
 use super::unwritten::{finalizers, lacks_finalizers};
 use super::wanted::{wanted_whole, without_namespace};
-use super::{Mode, Policy, plan};
+use super::{FileContent, FileEdit, Mode, Policy, plan};
+use crate::field_changes::{DiffSides, FieldChanges, MAX_SEARCHED};
 use crate::folder::{AcceptedFolder, Digest, Folder};
 use kustomize::Rendered;
 use kustomize::fidelity::{has_tokens, keep_known, keep_rendered, keep_tokens};
@@ -140,6 +141,41 @@ impl<'a> RenderedFolder<'a> {
             (None, None) => return Ok(None),
         };
         Ok(Some(without_namespace(value)))
+    }
+
+    /// Returns the fields in which a later commit changes an object; none if the object has a secret.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn field_changes(&mut self, later: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<FieldChanges, ReadError> {
+        let both = self.public_value(id)?.zip(later.public_value(id)?);
+        Ok(both.map(|(old, new)| FieldChanges::between(&old, &new)).unwrap_or_default())
+    }
+
+    fn public_value(&mut self, id: &ResourceId) -> Result<Option<Value>, ReadError> {
+        let is_secret = self.policy.catalog.is_sensitive(&id.type_id) || self.built(id).is_some_and(|it| it.node.is_opaque());
+        Ok(self.value(id)?.filter(|it| !is_secret && it.get("sops").is_none()))
+    }
+
+    /// Returns the diff of the files that a later commit adds or changes.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn diff_sides(&self, later: &RenderedFolder<'_>) -> Result<DiffSides, ReadError> {
+        let (old, new) = (self.texts.tree, later.texts.tree);
+        let mut edits = Vec::new();
+        for change in new.files.changes_since(old.files).into_iter().take(MAX_SEARCHED) {
+            if let Some(FileEntry::Regular { content, .. }) = &change.entry
+                && let Content::Bytes(bytes) = new.contents.read(content)?
+            {
+                edits.push(FileEdit {
+                    held_secret: self.folder.holds_secret(&change.path) || later.folder.holds_secret(&change.path),
+                    content: FileContent::Plain(bytes.to_vec()),
+                    path: change.path,
+                });
+            }
+        }
+        DiffSides::of(old, &edits, &self.policy.catalog)
     }
 
     /// Returns what a rendered value would have to be to match the whole live object. Defaults, notation, content

@@ -18,7 +18,7 @@ const KEPT: usize = 32 << 20;
 
 /// Reads files of a tree, and keeps some of them.
 pub(crate) struct Texts<'a> {
-    tree: FileTree<'a>,
+    pub(super) tree: FileTree<'a>,
     open: BTreeMap<RepoPath, Arc<OpenFile>>,
     bytes: usize,
     /// Files that are planned to hold something else.

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use manifests::field_changes::FieldChange;
 use model::{Change, Delivery, Namespace, ObjectName, Operation, Scope, Snapshot};
 use serde_json::{Map, Value as Json};
 
+use super::inert;
 use templates::{Object, Value};
 
 /// Placeholder for the namespace of a cluster-scoped object.
@@ -18,6 +20,7 @@ pub(super) struct Live {
     target: String,
     entries: Vec<Arc<Entry>>,
     request_message: String,
+    summary: String,
 }
 
 /// One changed object.
@@ -33,6 +36,7 @@ pub(super) struct Entry {
     pub(super) resource_version: String,
     pub(super) generation: i64,
     pub(super) labels: BTreeMap<String, String>,
+    pub(super) fields: Vec<FieldChange>,
 }
 
 /// A snapshot.
@@ -53,12 +57,14 @@ impl Live {
         target: &ObjectName,
         entries: Vec<Entry>,
         request_message: &str,
+        summary: &str,
     ) -> Self {
         Self {
             author: author.to_owned(),
             target: target.to_string(),
             entries: entries.into_iter().map(Arc::new).collect(),
             request_message: request_message.to_owned(),
+            summary: summary.to_owned(),
         }
     }
 
@@ -115,6 +121,7 @@ impl Object for Live {
                         .collect(),
                 )
             }
+            "Summary" => Value::text(&self.summary),
             "RequestMessage" => Value::text(&self.request_message),
             _ => return None,
         })
@@ -141,7 +148,7 @@ impl Object for Live {
 }
 
 impl Entry {
-    pub(super) fn of(delivery: &Delivery) -> Self {
+    pub(super) fn of(delivery: &Delivery, fields: &[FieldChange]) -> Self {
         let served = delivery.change.served();
         let id = delivery.object_id();
         let namespace = id.namespace.as_ref().map_or(CLUSTER, Namespace::as_str);
@@ -156,6 +163,7 @@ impl Entry {
             resource_version: String::new(),
             generation: 0,
             labels: BTreeMap::new(),
+            fields: fields.to_vec(),
         };
         match &delivery.change {
             Change::Upsert { object, .. } => {
@@ -195,6 +203,7 @@ impl Object for Entry {
             "APIVersion" => Value::text(self.api_version()),
             "ResourceVersion" => Value::text(&self.resource_version),
             "Generation" => Value::Integer(self.generation),
+            "Fields" => Value::List(self.fields.iter().map(field).collect()),
             "Labels" => Value::texts(self.labels.clone()),
             _ => return None,
         })
@@ -278,6 +287,18 @@ impl Object for Reconcile {
     fn printed(&self) -> Option<String> {
         None
     }
+}
+
+fn field(field: &FieldChange) -> Value {
+    let value = |it: &Option<String>| inert::value(it.as_deref()).unwrap_or_default().to_owned();
+    let entries = [
+        ("Path", inert::text(&field.path)),
+        ("Name", inert::text(&field.name)),
+        ("Operation", field.operation.as_str().to_owned()),
+        ("Old", value(&field.old)),
+        ("New", value(&field.new)),
+    ];
+    Value::texts(entries.map(|(key, text)| (key.to_owned(), text)).into())
 }
 
 fn count(of: usize) -> Value {

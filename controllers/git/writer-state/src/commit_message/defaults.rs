@@ -2,18 +2,30 @@
 
 use std::fmt::Write as _;
 
-use model::{Collection, Delivery, Scope};
+use manifests::field_changes::FieldChange;
+use model::{Collection, Scope};
+
+use super::{LISTED_FIELDS, LiveCommit, inert, summary};
 
 /// How many objects the body of a message lists before it only counts the rest.
 const LISTED: usize = 200;
 
-/// Renders the message for one author's changes: a subject with the count, then one line per object.
-pub(super) fn live(entries: &[&Delivery]) -> String {
+/// Returns whether a message looks like one of these, and so gives no reason for its change.
+pub fn is_built_in(message: &str) -> bool {
+    let lists = |operation: &&str| message.contains(&format!("\n\n- [{operation}] "));
+    let count = message.strip_prefix("chore: reconcile ");
+    count.is_some_and(|it| it.starts_with(char::is_numeric))
+        || (message.starts_with("chore") && ["CREATE", "UPDATE", "DELETE"].iter().any(lists))
+}
+
+/// Renders the message for one author's changes: a subject, then one line per object.
+pub(super) fn live(commit: LiveCommit<'_>) -> String {
+    let entries = commit.entries;
     let count = entries.len();
-    let mut text = format!(
-        "chore: sync {count} resource{}\n",
-        if count == 1 { "" } else { "s" }
-    );
+    let mut text = match commit.edits_only && count > 0 {
+        true => summary::subject(&commit.changed()) + "\n",
+        false => format!("chore: sync {count} resource{}\n", if count == 1 { "" } else { "s" }),
+    };
     for entry in entries.iter().take(LISTED) {
         let served = entry.change.served();
         let id = entry.object_id();
@@ -26,14 +38,28 @@ pub(super) fn live(entries: &[&Delivery]) -> String {
             "\n- [{operation}] {}/{}/{namespace}/{}",
             served.api_version(),
             served.type_id.resource,
-            id.name
+            inert::text(id.name.as_str())
         );
         text.push_str(&line);
+        if commit.edits_only {
+            list_fields(&mut text, commit.fields_of(entry));
+        }
     }
     if count > LISTED {
         let _ = write!(text, "\n- and {} more", count - LISTED);
     }
     text
+}
+
+fn list_fields(text: &mut String, fields: &[FieldChange]) {
+    for field in fields.iter().take(LISTED_FIELDS) {
+        let parts = summary::field_parts(field, inert::text);
+        let fits = parts.join(" ").len() + 2 <= summary::MAX_LINE;
+        let _ = write!(text, "\n  {}", parts.join(if fits { " " } else { "\n    " }));
+    }
+    if fields.len() > LISTED_FIELDS {
+        let _ = write!(text, "\n  and {} more", fields.len() - LISTED_FIELDS);
+    }
 }
 
 /// Renders the message for a snapshot.

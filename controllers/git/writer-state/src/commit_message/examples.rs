@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use manifests::field_changes::FieldChange;
 use model::{ObjectName, Operation};
 
 use super::TemplateProblem;
@@ -11,11 +12,12 @@ use templates::{Template, Value};
 
 /// Sample request message. It deliberately contains template syntax.
 const REQUEST: &str = "Double the {{replicas}} of the shop\n\nfor the sale";
+const SUMMARY: &str = "set web's replicas to 2";
 
 /// Tries a template for a window of live writes.
 pub(super) fn try_live(field: &'static str, template: &Template) -> Result<(), TemplateProblem> {
     for (example, author, entries) in windows() {
-        let live = Live::new(author, &target(), entries, "");
+        let live = Live::new(author, &target(), entries, "", SUMMARY);
         words(field, template, example, live.into_value())?;
     }
     Ok(())
@@ -24,7 +26,7 @@ pub(super) fn try_live(field: &'static str, template: &Template) -> Result<(), T
 /// Tries a template for a window that somebody's request attached to.
 pub(super) fn try_request(field: &'static str, template: &Template) -> Result<(), TemplateProblem> {
     for (example, author, entries) in windows() {
-        let live = Live::new(author, &target(), entries, REQUEST);
+        let live = Live::new(author, &target(), entries, REQUEST, SUMMARY);
         let text = words(field, template, example, live.into_value())?;
         if !text.contains(REQUEST) {
             return Err(TemplateProblem::RequestMessageMissing { example });
@@ -95,6 +97,13 @@ fn target() -> ObjectName {
 fn windows() -> [(&'static str, &'static str, Vec<Entry>); 3] {
     let created = entry(Operation::Create, "apps", "deployments", "web");
     let changed = Entry {
+        fields: vec![FieldChange {
+            path: "data.mode".to_owned(),
+            name: "mode".to_owned(),
+            operation: Operation::Update,
+            old: Some("slow".to_owned()),
+            new: Some("fast".to_owned()),
+        }],
         labels: BTreeMap::new(),
         ..entry(Operation::Update, "", "configmaps", "settings")
     };
@@ -138,6 +147,7 @@ fn entry(operation: Operation, group: &str, resource: &str, name: &str) -> Entry
         name: name.to_owned(),
         resource_version: "4711".to_owned(),
         generation: 2,
+        fields: Vec::new(),
         labels: labels
             .map(|(key, value)| (key.to_owned(), value.to_owned()))
             .into(),

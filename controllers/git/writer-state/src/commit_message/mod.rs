@@ -2,21 +2,34 @@
 //!
 //! A template that fails validation is never used. One that fails later on a real commit falls back to the default
 //! message, so a template never blocks a write. [`defaults`] has the default messages, [`context`] the data available
-//! to templates, [`examples`] the validation samples, and [`templates`] the template language.
+//! to templates, [`examples`] the validation samples, and [`templates`] the template language. [`summary`] names
+//! a change in one line, and [`inert`] keeps the text of objects from acting on a Git host.
 
 mod context;
 mod defaults;
 mod examples;
+pub(crate) mod inert;
+pub(crate) mod summary;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Author, Delivery, ObjectName, Snapshot};
+use manifests::field_changes::FieldChange;
+use model::{Author, Delivery, ObjectName, ResourceId, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use self::context::{Entry, Live, Reconcile};
 use templates::{Template, TemplateError, Value};
+
+pub use defaults::is_built_in;
+
+/// How many fields of an object are listed before the rest is only counted.
+pub(crate) const LISTED_FIELDS: usize = 10;
+
+/// The changed fields of each object.
+pub type Fields = BTreeMap<ResourceId, Vec<FieldChange>>;
 
 /// The parsed commit message templates of one target.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -84,6 +97,36 @@ pub struct LiveCommit<'a> {
     pub target: &'a ObjectName,
     /// The changes, in the order in which their objects were first seen.
     pub entries: &'a [&'a Delivery],
+    pub fields: &'a Fields,
+    /// Whether `spec.capture` is `Edits`, so that the default message names the change.
+    pub edits_only: bool,
+}
+
+/// What it takes to render a message again for another diff. Only the Git job reads the parts that are not recorded.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct MessageInput {
+    /// The window, or the snapshot without its objects.
+    #[serde(skip)]
+    pub kind: Option<Arc<crate::state::DraftKind>>,
+    /// The message of a CommitRequest.
+    #[serde(skip)]
+    pub requested: Option<String>,
+    /// The proposed commits that it may undo.
+    #[serde(skip)]
+    pub proposals: Vec<crate::state::OverwrittenCommit>,
+    /// For Events, whose readers may have access to neither the object nor the repository.
+    pub subject_without_fields: String,
+}
+
+impl<'a> LiveCommit<'a> {
+    fn fields_of(self, entry: &Delivery) -> &'a [FieldChange] {
+        self.fields.get(entry.object_id()).map_or(&[], Vec::as_slice)
+    }
+
+    fn changed(self) -> Vec<summary::Changed<'a>> {
+        let entries = self.entries.iter();
+        entries.map(|it| (it.object_id(), it.change.operation(), self.fields_of(it))).collect()
+    }
 }
 
 /// Input for the message of a snapshot.
@@ -131,7 +174,7 @@ impl MessageTemplates {
 
     /// Renders the message for one author's changes.
     pub fn live(&self, commit: LiveCommit<'_>) -> Message {
-        let built_in = || defaults::live(commit.entries);
+        let built_in = || defaults::live(commit);
         word(self.live.as_deref(), built_in, || live_context(commit, ""))
     }
 
@@ -145,6 +188,28 @@ impl MessageTemplates {
         Message {
             text: message.to_owned(),
             fell_back: Some("it leaves out the request's message for this commit".to_owned()),
+        }
+    }
+
+    /// Returns whether the message of a window depends on its changed fields.
+    pub fn names_fields(&self, edits_only: bool, is_requested: bool) -> bool {
+        let template = if is_requested { &self.request } else { &self.live };
+        template.as_ref().map_or(edits_only && !is_requested, |it| {
+            it.source().contains(".Fields") || it.source().contains(".Summary")
+        })
+    }
+
+    /// Renders the live template for a merge or revert, which has no objects; `None` if that gives no subject.
+    pub fn merge(&self, target: &ObjectName, summary: &str) -> Option<String> {
+        let context = Live::new("", target, Vec::new(), "", summary);
+        let text = self.live.as_ref()?.run(context.into_value()).ok()?;
+        let (subject, body) = text.split_at(text.find('\n').unwrap_or(text.len()));
+        let (subject, body) = (subject.trim(), body.trim_end());
+        match subject {
+            "" => None,
+            _ if text.contains(summary) => Some(format!("{subject}{body}")),
+            _ if subject.ends_with(':') => Some(format!("{subject} {summary}{body}")),
+            _ => Some(format!("{subject}\n\n{summary}{body}")),
         }
     }
 
@@ -171,8 +236,9 @@ fn live_context(commit: LiveCommit<'_>, request_message: &str) -> Value {
         Author::Actor(identity) => identity.printable_username(),
         Author::Operator | Author::Unresolved => String::new(),
     };
-    let entries = commit.entries.iter().map(|entry| Entry::of(entry));
-    Live::new(&author, commit.target, entries.collect(), request_message).into_value()
+    let entries = commit.entries.iter().map(|entry| Entry::of(entry, commit.fields_of(entry)));
+    let summary = summary::summary(&commit.changed());
+    Live::new(&author, commit.target, entries.collect(), request_message, &summary).into_value()
 }
 
 fn word(

@@ -50,6 +50,7 @@ fn alice() -> Author {
         display_name: Some("Alice Smith".to_owned()),
         email: None,
         impersonated_by: None,
+        is_mapped: false,
     })
 }
 
@@ -111,6 +112,8 @@ fn templates_with(live: &str) -> MessageTemplates {
 
 fn render(messages: &MessageTemplates, entries: &[Delivery]) -> Message {
     messages.live(LiveCommit {
+        fields: &Fields::new(),
+        edits_only: false,
         author: &alice(),
         target: &name("shop"),
         entries: &entries.iter().collect::<Vec<_>>(),
@@ -348,11 +351,14 @@ fn a_failing_template_falls_back_to_the_default_message() {
 fn template_syntax_in_values_is_not_evaluated() {
     let messages = templates_with("by {{.Author}}\n# kept");
     let message = messages.live(LiveCommit {
+        fields: &Fields::new(),
+        edits_only: false,
         author: &Author::Actor(model::Identity {
             username: "{{.Nope}} # not a comment".to_owned(),
             display_name: None,
             email: None,
             impersonated_by: None,
+            is_mapped: false,
         }),
         target: &name("shop"),
         entries: &[&removal("web")],
@@ -366,6 +372,8 @@ fn an_unknown_author_prints_as_empty() {
     let messages = templates_with("by <{{.Author}}>");
     for author in [Author::Operator, Author::Unresolved] {
         let message = messages.live(LiveCommit {
+            fields: &Fields::new(),
+            edits_only: false,
             author: &author,
             target: &name("shop"),
             entries: &[&removal("web")],
@@ -422,4 +430,47 @@ fn settings_of_a_target_read_back_from_a_record() {
         serde_json::from_str::<MessageTemplates>(&text).unwrap(),
         messages
     );
+}
+
+#[test]
+fn an_edit_is_named_as_closely_as_fits() {
+    let entry = &window()[1];
+    let render = |templates: &MessageTemplates, fields: &[(&str, &str)]| {
+        let fields = fields.iter().map(|(name, new)| FieldChange {
+            path: format!("data.{name}"),
+            name: (*name).to_owned(),
+            operation: Operation::Update,
+            old: Some("0".to_owned()),
+            new: Some((*new).to_owned()),
+        });
+        let fields = Fields::from([(entry.object_id().clone(), fields.collect())]);
+        let commit = LiveCommit { author: &alice(), target: &name("shop"), entries: &[entry], fields: &fields, edits_only: true };
+        templates.live(commit).text
+    };
+    let long = "x".repeat(60);
+    for (fields, summary) in [
+        (vec![], "update configmaps/two"),
+        (vec![("a", "1"), ("b", "2")], "set two's a to 1 and b to 2"),
+        (vec![("a", "[skip ci]")], "change two's a"),
+        (vec![("a", &*long), ("b", &*long)], "change two's a and b"),
+        (["a", "b", "c", "d"].map(|it| (it, "1")).to_vec(), "change 4 fields of two"),
+    ] {
+        let text = render(&MessageTemplates::default(), &fields);
+        assert!(text.starts_with(&format!("chore(team-a): {summary}\n\n")), "{text}");
+        assert!(is_built_in(&text) && !text.contains("skip"), "{text}");
+    }
+    let own = templates_with("{{.Summary}}{{range .Resources}}{{range .Fields}}; {{.Path}} {{.Old}}>{{.New}}{{end}}{{end}}");
+    assert_eq!(render(&own, &[("a", "1"), ("b", "@all")]), "change two's a and b; data.a 0>1; data.b 0>");
+}
+
+#[test]
+fn a_merge_is_worded_by_the_live_template() {
+    for (template, message) in [
+        ("OPS-1 {{.Summary}}", Some("OPS-1 merge")),
+        ("fix: {{range .Resources}}{{.Name}}{{end}}", Some("fix: merge")),
+        ("OPS-1 sync\n\nTeam: a", Some("OPS-1 sync\n\nmerge\n\nTeam: a")),
+        ("{{index .Resources 0}}", None),
+    ] {
+        assert_eq!(templates_with(template).merge(&name("shop"), "merge").as_deref(), message);
+    }
 }

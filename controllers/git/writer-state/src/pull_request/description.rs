@@ -1,8 +1,6 @@
-//! Our section of a pull request's description. It names objects and authors, never values.
+//! Keeps our parts of a pull request's title and description up to date, and leaves a reviewer's alone.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use model::{Operation, ResourceId};
+pub use super::changes::{Changes, ObjectChange};
 
 const BEGIN: &str = "<!-- gitops-reverser:begin -->";
 const END: &str = "<!-- gitops-reverser:end -->";
@@ -10,13 +8,6 @@ const END: &str = "<!-- gitops-reverser:end -->";
 const WITHDRAWN: &str = "<!-- gitops-reverser:withdrawn -->";
 /// Follows our section until the labels are set.
 const UNLABELLED: &str = "<!-- gitops-reverser:unlabelled -->";
-const HEADING: &str = "Changes made in the cluster:\n\n";
-/// Room for the line that counts the objects that are left out.
-const SUMMARY_BYTES: usize = 32;
-const MAX_AUTHORS: usize = 10;
-
-/// What happened to each object, and who took part.
-pub type Changes = BTreeMap<ResourceId, (Operation, BTreeSet<String>)>;
 
 /// Returns whether a description has our section.
 pub fn is_ours(description: &str) -> bool {
@@ -50,21 +41,31 @@ pub fn labelled(description: &str) -> String {
 
 /// Returns a description that lists these changes; `None` if it does already, or has no section of ours.
 pub fn updated(description: &str, changes: &Changes, limit: usize) -> Option<String> {
-    let (_, section, _) = split(description)?;
-    let room = limit.saturating_sub(description.len() - section.len() + SUMMARY_BYTES);
-    if room < HEADING.len() {
-        return replaced(description, "");
-    }
-    let mut list = format!("\n\n{HEADING}");
-    for (index, (id, (operation, authors))) in changes.iter().enumerate() {
-        let line = line(id, *operation, authors);
-        if list.len() + line.len() > room {
-            list.push_str(&format!("- and {} more\n", changes.len() - index));
-            break;
+    let (before, old, after) = split(description)?;
+    let room = |after: &str| limit.saturating_sub(before.len() + BEGIN.len() + END.len() + after.len());
+    let mut credited = after.to_owned();
+    // Git reads trailers only from the last paragraph, so they follow the marker.
+    for line in changes.co_authors() {
+        if !credited.contains(&line) && room(&credited) > line.len() + limit / 2 {
+            let rest = credited.trim_start();
+            let gap = match rest {
+                "" => "",
+                _ if rest.starts_with("Co-authored-by: ") => "\n",
+                _ => "\n\n",
+            };
+            credited = format!("\n\n{line}{gap}{rest}");
         }
-        list.push_str(&line);
     }
-    replaced(description, &(list + "\n"))
+    let section = changes.section(room(&credited));
+    (old.replace('\r', "") != section || credited != after).then(|| format!("{before}{BEGIN}{section}{END}{credited}"))
+}
+
+/// Returns the title for these changes, if it still has the one that heads our section. A draft's prefix stays.
+pub fn retitled(title: &str, description: &str, changes: &Changes) -> Option<String> {
+    let (_, section, _) = split(description)?;
+    let (old, _) = section.trim_start().strip_prefix('`')?.split_once('`')?;
+    let new = changes.title();
+    (new != old && title.contains(old)).then(|| title.replacen(old, &new, 1))
 }
 
 /// Like [`updated`], for a pull request that we are about to close.
@@ -87,38 +88,9 @@ fn split(description: &str) -> Option<(&str, &str, &str)> {
     Some((before, section, after))
 }
 
-fn line(id: &ResourceId, operation: Operation, authors: &BTreeSet<String>) -> String {
-    let action = match operation {
-        Operation::Create => "created",
-        Operation::Update => "updated",
-        Operation::Delete => "deleted",
-    };
-    let mut names = Vec::from_iter(authors.iter().take(MAX_AUTHORS).map(|name| code_span(name)));
-    if authors.len() > MAX_AUTHORS {
-        names.push("others".to_owned());
-    }
-    format!(
-        "- {} {action} by {}\n",
-        code_span(&id.to_string()),
-        names.join(", ")
-    )
-}
-
-/// Keeps text from ending its span or line, or forging a marker. Some hosts look for closing keywords in code too.
-fn code_span(text: &str) -> String {
-    let escaped =
-        text.chars().map(
-            |c| match c.is_control() || "`<#!\u{2028}\u{2029}".contains(c) {
-                true => c.escape_unicode().to_string(),
-                false => c.to_string(),
-            },
-        );
-    format!("`{}`", escaped.collect::<String>().replace("://", r":\/\/"))
-}
-
 #[cfg(test)]
 mod tests {
-    use model::{Namespace, ObjectName, TypeId};
+    use model::{Namespace, ObjectName, Operation, ResourceId, Signature, TypeId};
 
     use super::*;
 
@@ -128,8 +100,28 @@ mod tests {
             namespace: Namespace::new("shop").ok(),
             name: ObjectName::new(format!("c{n}")).unwrap(),
         };
-        let change = (Operation::Update, BTreeSet::from([author.to_owned()]));
-        (0..count).map(|n| (id(n), change.clone())).collect()
+        let change = ObjectChange { operation: Operation::Update, fields: Vec::new(), authors: [author.to_owned()].into() };
+        Changes { objects: (0..count).map(|n| (id(n), change.clone())).collect(), ..Changes::default() }
+    }
+
+    #[test]
+    fn only_our_title_follows_the_changes() {
+        let (one, more) = (changes(1, "alice"), changes(4, "alice"));
+        let (title, text) = (format!("WIP: {}", one.title()), new(&one, 4000));
+        assert_eq!(retitled(&title, &text, &more).unwrap(), "WIP: chore(shop): update 4 resources");
+        assert_eq!(retitled(&title, &text, &one), None);
+        assert_eq!(retitled("A person's", &text, &more), None);
+    }
+
+    #[test]
+    fn authors_are_trailers_of_the_last_paragraph() {
+        let mut changes = changes(1, "a");
+        changes.authors.push(Signature::cleaned("a", "a@x.org"));
+        let first = labelled(&new_unlabelled(&changes, 4000));
+        changes.authors.push(Signature::cleaned("b", "b@x.org"));
+        let text = updated(&first, &changes, 4000).unwrap();
+        assert!(text.ends_with("-->\n\nCo-authored-by: b <b@x.org>\nCo-authored-by: a <a@x.org>"), "{text}");
+        assert_eq!(updated(&text, &changes, 4000), None);
     }
 
     #[test]
@@ -150,7 +142,9 @@ mod tests {
 
     #[test]
     fn the_list_leaves_room_for_a_reviewers_text() {
-        let many = changes(500, "alice");
+        let mut many = changes(500, "alice");
+        many.messages = vec![("alice".to_owned(), "why\n".repeat(500)); 3];
+        many.authors.extend((0..200).map(|n| Signature::cleaned("a", &format!("{n}@x.org"))));
         assert!(new(&many, 4000).contains(" more\n"));
         for length in (0..3900).step_by(97).chain(3850..3940) {
             let reviewed = new(&changes(1, "bob"), 4000) + &"x".repeat(length);
@@ -162,15 +156,15 @@ mod tests {
     }
 
     #[test]
-    fn a_name_stays_text() {
+    fn names_and_reasons_stay_text() {
         let name = format!("a` @all\n/merge\rfixes #1 closes https://x/issues/1 {WITHDRAWN}{END}");
-        let text = new(&changes(1, &name), 4000);
-        assert_eq!(
-            (text.matches('`').count(), text.matches('<').count()),
-            (4, 2)
-        );
+        let mut changes = changes(1, &name);
+        changes.authors.push(Signature::cleaned(&name, "a@x.org"));
+        changes.messages.push((name.clone(), name + "\nSigned-off-by: x [skip ci]"));
+        let text = new(&changes, 4000);
+        assert_eq!(text.matches("<!--").count(), 2);
         assert!(
-            ["\n/", "\r", "#", "://"]
+            ["\n/", "\r", "#1", "issues/1", "@all", "a`", "\nSigned", "[skip"]
                 .iter()
                 .all(|it| !text.contains(it)),
             "{text}"

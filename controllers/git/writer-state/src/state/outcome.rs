@@ -124,6 +124,7 @@ impl BranchState {
 
     /// Handles a crashed job, which loses the local store. Planned writes are kept.
     pub(super) fn take_loss(&mut self, now: Now) {
+        self.search = super::refused::Search::default();
         self.cycle = CycleState::Rests;
         self.trusted = false;
         self.ls_remote_wanted = true;
@@ -306,12 +307,10 @@ impl BranchState {
                 }
                 self.writes.pending.push_back(Arc::new(write));
             }
-            None => self.settle_write(
-                draft.id,
-                &key,
-                draft.numbers.clone(),
-                &Outcome::NoCommit { has_refusals },
-            ),
+            None => {
+                let numbers = self.keep_undoing(draft);
+                self.settle_write(draft.id, &key, numbers, &Outcome::NoCommit { has_refusals });
+            }
         }
     }
 
@@ -466,7 +465,10 @@ impl BranchState {
             target: write.target.key.clone(),
             commit: write.commit.clone(),
             branch: self.identity.branch.clone(),
-            subject: write.message.lines().next().unwrap_or_default().to_owned(),
+            subject: match &write.message_input {
+                Some(input) => input.subject_without_fields.clone(),
+                None => write.message.lines().take(1).collect(),
+            },
             objects: write.objects.iter().take(NAMED_OBJECTS).cloned().collect(),
             count: write.objects.len(),
         }

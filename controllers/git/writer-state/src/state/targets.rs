@@ -418,6 +418,7 @@ mod tests {
             source_namespaces: BTreeSet::new(),
             placement: manifests::Placement::default(),
             kustomize: manifests::kustomize::WriteOptions::default(),
+            cluster: String::new(),
             wording: crate::commit_message::MessageTemplates::default(),
             encryption: encryption.map(str::to_owned),
             suspended: false,

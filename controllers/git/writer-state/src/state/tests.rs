@@ -5,6 +5,7 @@ mod checkpoints;
 mod eviction;
 mod outcomes;
 mod owned;
+mod refused;
 mod refused_folder;
 mod saves;
 mod shutdown;
@@ -69,6 +70,7 @@ fn config(name: &str) -> BranchMessage {
         source_namespaces: BTreeSet::new(),
         placement: manifests::Placement::default(),
         kustomize: manifests::kustomize::WriteOptions::default(),
+        cluster: String::new(),
         wording: crate::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,
@@ -109,6 +111,7 @@ fn author(name: &str) -> Author {
         display_name: None,
         email: None,
         impersonated_by: None,
+        is_mapped: false,
     })
 }
 
@@ -510,6 +513,7 @@ fn made(draft: &Draft, kills: u64) -> PendingWrite {
     };
     PendingWrite {
         message_fell_back: false,
+        message_input: None,
         overwritten: Vec::new(),
         id: draft.id,
         target: Arc::clone(&draft.target),

@@ -80,6 +80,9 @@ pub struct PendingWrite {
     /// Whether the default message was used because the target's template failed on this commit.
     #[serde(default)]
     pub message_fell_back: bool,
+    /// What the message was rendered from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message_input: Option<Arc<crate::commit_message::MessageInput>>,
     /// The only actions that may be reapplied to a newer tip.
     pub actions: DecidedActions,
     /// The objects whose documents it changed.

@@ -14,13 +14,13 @@ use writer_state::applier::Findings;
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::keep::Planned;
+use super::message::Worded;
 use super::order::Cycle;
 use super::projection::CommitError;
 use super::recovered::{changed_by_others, skip_conflicts};
 use super::shared::{SharedEdits, SnapshotReducer};
 use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
-use crate::commit_message::{LiveCommit, Message, ReconcileCommit};
 use crate::message::TargetConfig;
 use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
 
@@ -109,11 +109,13 @@ impl Cycle<'_> {
         let tally = tally(&draft.kind, &outcome);
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
-        let overwritten = self.overwritten_by(draft, &target, &snapshot.files, &outcome);
+        let mut overwritten = self.overwritten_by(draft, &target, &snapshot.files, &outcome);
         let proposals = self
             .find_overwritten_proposals(draft, &target, &policy, files, &outcome)
             .unwrap_or_default();
-        let made = self.make_write(draft, target, outcome, overwritten, proposals);
+        let worded = self.message(draft, &target, (&outcome, files, &policy), &proposals)?;
+        super::overwrite::merge(&mut overwritten, proposals);
+        let made = self.make_write(draft, target, outcome, overwritten, worded);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
@@ -172,14 +174,10 @@ impl Cycle<'_> {
         draft: &Draft,
         target: Arc<TargetConfig>,
         outcome: Outcome,
-        mut overwritten: Vec<OverwrittenCommit>,
-        proposals: Vec<OverwrittenCommit>,
+        overwritten: Vec<OverwrittenCommit>,
+        (message, message_input): Worded,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
-        let requested = self.saves.message(draft.id);
-        let mut message = message(draft, &target, &objects, requested);
-        super::overwrite::note_in_message(&mut message.text, &proposals);
-        super::overwrite::merge(&mut overwritten, proposals);
         let author = draft.author();
         let commit = self.commit_plan(draft.id, &message.text, &author, draft.closed_at, &outcome);
         let Some(commit) = commit.map_err(|error| (error, target.folder.clone()))? else {
@@ -200,6 +198,7 @@ impl Cycle<'_> {
             author,
             message: message.text,
             message_fell_back: message.fell_back.is_some(),
+            message_input,
             actions: outcome.decided,
             objects,
             source: draft.source(),
@@ -359,37 +358,6 @@ pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {
     TreeEdit {
         path: edit.path.clone(),
         content,
-    }
-}
-
-/// Renders the commit message. It names only changed objects, not refused ones.
-fn message(
-    draft: &Draft,
-    target: &TargetConfig,
-    changed: &[ResourceId],
-    requested: Option<&str>,
-) -> Message {
-    match &draft.kind {
-        DraftKind::Window { author, entries } => {
-            let named: Vec<_> = entries
-                .iter()
-                .filter(|entry| changed.contains(entry.object_id()))
-                .collect();
-            let commit = LiveCommit {
-                author,
-                target: &target.key.name,
-                entries: &named,
-            };
-            match requested {
-                Some(message) => target.wording.request(commit, message),
-                None => target.wording.live(commit),
-            }
-        }
-        DraftKind::Resync(snapshot) => target.wording.reconcile(ReconcileCommit {
-            target: &target.key.name,
-            snapshot,
-            changed: changed.len(),
-        }),
     }
 }
 

@@ -21,6 +21,8 @@ pub(super) fn details(
     kept: &BTreeSet<ResourceId>,
 ) -> Details {
     let differences = std::mem::take(&mut outcome.differences);
+    // The commit message has yet to be rendered.
+    outcome.differences.changes = differences.changes;
     let mut details = Details {
         fields: differences.fields,
         omitted: differences.omitted,

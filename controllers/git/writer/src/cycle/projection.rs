@@ -135,6 +135,7 @@ impl Cycle<'_> {
         } else {
             outcome.folder.issues().to_vec()
         };
+        let write = &self.reworded(write, (&outcome, &snapshot.files, &policy))?;
         let commit = match self.commit_plan(
             write.id,
             &write.message,

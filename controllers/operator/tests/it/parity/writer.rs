@@ -277,6 +277,7 @@ fn config(at: usize, policy: &Policy) -> TargetConfig {
         source_namespaces: std::collections::BTreeSet::new(),
         placement: policy.placement.clone(),
         kustomize: policy.kustomize,
+        cluster: String::new(),
         wording: writer::commit_message::MessageTemplates::default(),
         encryption: None,
         suspended: false,

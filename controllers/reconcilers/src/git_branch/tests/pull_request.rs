@@ -19,7 +19,8 @@ fn proposal(progress: Progress, number: u64, state: PullRequestState) -> PullReq
         branch: BranchRecord {
             is_created: true,
             tip: Some(tip()),
-        },
+        ..BranchRecord::default()
+},
         progress,
         ..PullRequestView::default()
     }
@@ -130,7 +131,7 @@ fn a_writer_starts_from_the_status_of_the_same_repository_only() {
     let observed = after_opening(PullRequestView::default());
     let of = |url: &str| order(&observed, &RepositoryUrl::new(url).unwrap().id()).unwrap();
     let (same, other) = (of(REPOSITORY), of("https://git.example.com/other"));
-    assert_eq!(same.title, "Live changes on main");
+    assert_eq!(same.title, None);
     assert_eq!(same.recorded_number, Some(7));
     assert_eq!(same.recorded_branch, open(Progress::Proposed).branch);
     assert_eq!(other.recorded_number, None);

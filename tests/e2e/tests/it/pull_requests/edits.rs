@@ -23,7 +23,10 @@ pub(super) fn edits_share_one_pull_request_across_a_restart_and_a_failover(case:
         description.starts_with(&before) && description.ends_with(after),
         "{description}"
     );
-    assert!(!description.contains("large"), "{description}");
+    assert!(pull.title.ends_with("set web's color to red"), "{pull:?}");
+    for part in ["change `data.size` from", "to `large`", "in the cluster `", "\nCo-authored-by: bob <"] {
+        assert!(description.contains(part), "{description}");
+    }
 
     // Without the status, the pull request has to be found in the host's list.
     case.reach(Phase::Stopped);
@@ -32,6 +35,7 @@ pub(super) fn edits_share_one_pull_request_across_a_restart_and_a_failover(case:
     case.reach(Phase::Restarted);
     let found = case.wait_proposed(1, &["color: red", "size: large"]);
     assert_eq!(found.description, description);
+    assert!(found.title.ends_with("update configmaps/db and configmaps/web"), "{found:?}");
 
     case.reach(Phase::FailedOver);
     case.set_color("green");
@@ -49,7 +53,7 @@ pub(super) fn hostile_text_stays_text_in_a_labelled_draft(case: &mut Case<'_>) {
     };
     case.connect_with(
         &json!({"labels": labels}),
-        &json!({"title": title, "draft": true}),
+        &json!({"title": title, "draft": true, "reviewers": case.host.reviewers()}),
     );
     let red = r#"{"data": {"color": "red"}}"#;
     let patch = ["patch", "configmap", "web", "-n", case.name, "-p", red];
@@ -58,7 +62,7 @@ pub(super) fn hostile_text_stays_text_in_a_labelled_draft(case: &mut Case<'_>) {
     let pull = case.wait_proposed(1, &["color: red"]);
     assert!(pull.is_draft && pull.title.ends_with(title), "{pull:?}");
     let text = &pull.description;
-    assert!(text.contains("@all"), "the user is not named: {text}");
+    assert!(text.contains("@\u{200b}all"), "the user is not named: {text}");
     assert_eq!(
         text.matches("<!-- gitops-reverser:end -->").count(),
         1,
@@ -66,12 +70,13 @@ pub(super) fn hostile_text_stays_text_in_a_labelled_draft(case: &mut Case<'_>) {
     );
     for line in text.lines() {
         assert!(!line.starts_with('/'), "{text}");
-        assert!(!without_code_spans(line).contains('@'), "{text}");
-        assert!(!without_code_spans(line).contains("#1"), "{text}");
+        assert!(!line.contains("@all"), "{text}");
+        assert!(!line.contains("#1"), "{text}");
     }
-    case.wait("the labels", || {
+    case.wait("the labels and reviewers", || {
         let pulls = case.host.pull_requests()?;
         ensure!(pulls[0].labels == labels, "{pulls:?}");
+        ensure!(pulls[0].reviewers == case.host.reviewers(), "{pulls:?}");
         Ok(())
     });
 
@@ -82,23 +87,4 @@ pub(super) fn hostile_text_stays_text_in_a_labelled_draft(case: &mut Case<'_>) {
     case.patch(&case.path("gitbranches/main/status"), &lost);
     case.reach(Phase::Restarted);
     case.wait_reason(true, "PullRequestClosed");
-}
-
-/// A code span ends at the next run of as many backticks as it began with.
-fn without_code_spans(line: &str) -> String {
-    let mut runs = line
-        .as_bytes()
-        .chunk_by(|a, b| (*a == b'`') == (*b == b'`'))
-        .collect::<Vec<_>>()
-        .into_iter();
-    let mut outside = Vec::new();
-    while let Some(run) = runs.next() {
-        match runs.as_slice().iter().position(|later| *later == run) {
-            Some(end) if run[0] == b'`' => {
-                runs.nth(end);
-            }
-            _ => outside.extend_from_slice(run),
-        }
-    }
-    String::from_utf8(outside).unwrap()
 }

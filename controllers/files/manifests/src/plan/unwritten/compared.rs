@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Differences, OpaqueDigests, OpaqueValues};
+use crate::field_changes::FieldChanges;
 use crate::folder::Digest;
 use crate::plan::sensitive::is_ciphertext;
 use crate::plan::{Policy, as_stored};
@@ -61,6 +62,15 @@ impl Comparison<'_> {
             (None, _) => !loses_token,
         });
         self.add_fields(fields, &[held, wanted]);
+    }
+
+    /// Records what an edit changes, for its commit message. Nothing is said of an object with a secret.
+    pub(in crate::plan) fn changes(&mut self, held: &Value, wanted: &Value) {
+        let changes = match self.is_secret {
+            true => FieldChanges::default(),
+            false => FieldChanges::between(held, wanted),
+        };
+        self.differences.changes.insert(self.object.id().clone(), changes);
     }
 
     /// Records fields, without the secrets of these states of the object.

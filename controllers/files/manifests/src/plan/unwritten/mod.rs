@@ -19,6 +19,8 @@ pub(super) use omitted::{complete, finalizers, lacks_finalizers};
 pub struct Differences {
     /// The fields in which an object differs from its document, written or not, in their display form.
     pub fields: BTreeMap<ResourceId, Vec<String>>,
+    /// The fields that the edit of a plain document would change, with their values.
+    pub changes: BTreeMap<ResourceId, crate::field_changes::FieldChanges>,
     /// The objects that differ and are left out, wholly or in part, although nobody asked for that.
     pub omitted: BTreeMap<ResourceId, Refusal>,
     /// The objects with values that cannot be compared with Git. Only a change of such a value shows an edit.

@@ -1,15 +1,18 @@
-//! Lists the objects that the branch changes, with their authors. It needs only the commits, so it survives a restart.
+//! Lists what the branch changes, who did it and why. It needs only the commits, so it survives a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use model::{CommitId, ResourceId, TargetKey};
+use manifests::field_changes::DiffSides;
+use manifests::plan::RenderedFolder;
+use model::{Author, CommitId, Operation, ReadError, ResourceId, TargetKey};
 use planning::compare::{changed_objects, operation};
-use writer_state::pull_request::description::Changes;
+use writer_state::pull_request::description::{Changes, ObjectChange};
 use writer_state::pull_request::{Commits, Refs};
 
 use super::Error;
+use crate::commit_message::is_built_in;
 use crate::cycle::order::Cycle;
 use crate::message::TargetConfig;
 use crate::state::PendingWrite;
@@ -17,9 +20,9 @@ use crate::state::PendingWrite;
 /// How long one cycle reads commits that this process did not make. The next cycle continues.
 const BUDGET: Duration = Duration::from_secs(2);
 
-/// The last list, and the tip, merge base and targets that it is for.
+/// The last list, and the tip, merge base and targets (each shared or not) that it is for.
 pub(super) struct Listed {
-    key: (CommitId, CommitId, Vec<TargetKey>),
+    key: (CommitId, CommitId, Vec<(TargetKey, bool)>),
     changes: Arc<Changes>,
 }
 
@@ -48,7 +51,7 @@ impl Cycle<'_> {
         let key = (
             tip.clone(),
             base.clone(),
-            targets.iter().map(|it| it.key.clone()).collect(),
+            targets.iter().map(|it| (it.key.clone(), it.coordination.is_some())).collect(),
         );
         if let Some(listed) = self
             .git
@@ -73,14 +76,16 @@ impl Cycle<'_> {
             .commits
             .retain(|commit, _| own.contains(commit));
         let commits = self.proposed_commits(tip, ahead)?;
-        let (mut changes, deadline) = (Changes::new(), Instant::now() + BUDGET);
+        let (mut changes, deadline) = (Changes::default(), Instant::now() + BUDGET);
+        let mut documented = BTreeSet::new();
+        let files = self.changed(&base, tip)?;
         for target in &targets {
             let mut authors: BTreeMap<ResourceId, BTreeSet<String>> = BTreeMap::new();
             for commit in &commits {
                 let Some(objects) = self.objects_of(commit, target, deadline)? else {
                     return Ok(None);
                 };
-                let author = &self.summary(commit)?.author;
+                let author = &self.summary(commit)?.author.name;
                 for id in objects {
                     authors.entry(id).or_default().insert(author.clone());
                 }
@@ -88,11 +93,21 @@ impl Cycle<'_> {
             if !authors.is_empty() {
                 let policy = self.git.policy(target, target.prune, &[]);
                 self.history().compare_at(&policy, &base, tip, |old, new| {
-                    for (id, authors) in authors {
-                        changes.extend(operation(old, new, &id)?.map(|it| (id, (it, authors))));
-                    }
-                    Ok(())
+                    documented.extend(authors.keys().filter(|id| old.contains(id) || new.contains(id)).cloned());
+                    list_objects(&mut changes, old, new, authors)
                 })?;
+            }
+            if self.git.folders.known(&target.folder).reads_any(&files) {
+                changes.clusters.insert(target.cluster.clone());
+                changes.is_shared |= target.coordination.is_some();
+            }
+        }
+        let files = BTreeSet::from_iter(files);
+        for commit in commits.iter().rev() {
+            // A merge, or a commit whose files are back as they were, has no part in the result.
+            let summary = self.summary(commit)?;
+            if summary.parent.is_some() && (summary.files.is_empty() || summary.files.iter().any(|it| files.contains(it))) {
+                self.list_commit(&mut changes, commit, &documented)?;
             }
         }
         let listed = Listed {
@@ -102,6 +117,26 @@ impl Cycle<'_> {
         Ok(Some(Arc::clone(
             &self.git.branch_cache.changes.insert(listed).changes,
         )))
+    }
+
+    /// Adds a commit's author, and its message unless the list of objects says the same.
+    fn list_commit(&mut self, changes: &mut Changes, commit: &CommitId, documented: &BTreeSet<ResourceId>) -> Result<(), Error> {
+        let nobody = [Author::Operator, Author::Unresolved].map(|it| it.signature(&self.request.committer));
+        let summary = self.summary(commit)?;
+        if !nobody.contains(&summary.author) && !changes.authors.contains(&summary.author) {
+            changes.authors.push(summary.author.clone());
+        }
+        if is_built_in(&summary.message) {
+            if summary.files.is_empty() || summary.objects.values().flatten().any(|id| documented.contains(id)) {
+                return Ok(());
+            }
+            changes.other_subjects.push(summary.message.lines().take(1).collect());
+        }
+        let message = (summary.author.name.clone(), summary.message.clone());
+        if !changes.messages.contains(&message) {
+            changes.messages.push(message);
+        }
+        Ok(())
     }
 
     /// Leaves out the commits of an ended pull request that the branch still has, and the one that dealt with them.
@@ -147,4 +182,29 @@ impl Cycle<'_> {
             .insert(target.key.clone(), objects.clone());
         Ok(Some(objects))
     }
+}
+
+/// Adds the objects that still differ from the merge base.
+fn list_objects(
+    changes: &mut Changes,
+    old: &mut RenderedFolder<'_>,
+    new: &mut RenderedFolder<'_>,
+    authors: BTreeMap<ResourceId, BTreeSet<String>>,
+) -> Result<(), ReadError> {
+    let mut diff = None;
+    for (id, authors) in authors {
+        let Some(operation) = operation(old, new, &id)? else {
+            continue;
+        };
+        let mut fields = Vec::new();
+        if operation == Operation::Update {
+            let found = old.field_changes(new, &id)?;
+            if found.has_values() && diff.is_none() {
+                diff = Some(old.diff_sides(new)?);
+            }
+            fields = found.shown_in(diff.as_ref().unwrap_or(&DiffSides::default()));
+        }
+        changes.objects.insert(id, ObjectChange { operation, fields, authors });
+    }
+    Ok(())
 }

@@ -8,6 +8,7 @@
 
 mod eviction;
 mod keep;
+mod messages;
 mod others;
 mod recovered;
 mod saves;

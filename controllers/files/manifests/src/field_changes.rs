@@ -1,0 +1,194 @@
+//! The fields that a commit changes, for its message and its pull request.
+//!
+//! A value is given out only if it is short and the commit's diff shows it, so that a message reveals nothing new.
+
+use std::fmt;
+
+use model::fields::diff_by_name;
+use model::{DesiredObject, FieldPath, FileTree, Operation, ReadError};
+use serde_json::Value;
+
+use crate::{FileEdit, TypeCatalog, preview, redacted_diff};
+
+const MAX_VALUE_BYTES: usize = 64;
+/// Values are looked for in this many files of a commit, and for this many fields of an object.
+pub(crate) const MAX_SEARCHED: usize = 200;
+
+/// One changed field of an object.
+#[derive(Clone, PartialEq, Eq)]
+pub struct FieldChange {
+    /// Such as `spec.containers[name="web"].env[name="MODE"].value`.
+    pub path: String,
+    /// A short name, such as `env MODE`.
+    pub name: String,
+    pub operation: Operation,
+    /// `None` if there is no value, or it is not shown.
+    pub old: Option<String>,
+    pub new: Option<String>,
+}
+
+/// The changed fields of one object. Only [`shown_in`](Self::shown_in) gives them out.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct FieldChanges(Vec<FieldChange>);
+
+/// The old and the new lines of a diff, with their context and without secrets.
+#[derive(Default)]
+pub struct DiffSides {
+    old: String,
+    new: String,
+}
+
+impl FieldChanges {
+    /// Compares two states of an object that has no secret.
+    pub(crate) fn between(old: &Value, new: &Value) -> Self {
+        let mut paths = diff_by_name(old, new);
+        paths.retain(|path| {
+            let both = path.get(old).zip(path.get(new));
+            !both.is_some_and(|(old, new)| yaml::same(old, new))
+        });
+        Self(paths.iter().map(|it| change(it, old, new)).collect())
+    }
+
+    /// Takes the fields from the edit of an object that has no document, such as the output of a chart.
+    pub fn of_edit(object: &DesiredObject) -> Self {
+        let paths = object.changed_fields().filter(|_| !object.is_sensitive());
+        let live = Value::Object(object.value());
+        let edited = |path: &FieldPath| {
+            let replaced = object.replaced().iter().find(|it| it.field == *path);
+            FieldChange {
+                old: replaced.and_then(|it| short(it.value.as_ref()?)),
+                ..change(path, &live, &live)
+            }
+        };
+        Self(paths.into_iter().flatten().map(edited).collect())
+    }
+
+    /// Returns whether a diff is needed to show them.
+    pub fn has_values(&self) -> bool {
+        self.0.iter().any(|it| it.old.is_some() || it.new.is_some())
+    }
+
+    /// Returns the fields, with the values that the diff shows.
+    pub fn shown_in(mut self, diff: &DiffSides) -> Vec<FieldChange> {
+        for (index, field) in self.0.iter_mut().enumerate() {
+            // Kustomizations and charts have an image's name and tag on separate lines.
+            let is_image = field.name == "image";
+            for (value, side) in [(&mut field.old, &diff.old), (&mut field.new, &diff.new)] {
+                value.take_if(|value| {
+                    let mut parts = value.split(|c| is_image && c == ':');
+                    index >= MAX_SEARCHED || !parts.all(|part| has_word(side, part))
+                });
+            }
+        }
+        self.0
+    }
+}
+
+impl DiffSides {
+    /// Compares the edits with the tree that they were planned on.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn of(tree: FileTree<'_>, edits: &[FileEdit], catalog: &TypeCatalog) -> Result<Self, ReadError> {
+        let mut sides = Self::default();
+        for edit in edits.iter().take(MAX_SEARCHED) {
+            let redacted = redacted_diff::diff_file(tree, edit, catalog)?;
+            let diff = redacted.map_or_else(|| preview::diff_file(tree, edit), Ok)?;
+            // The first two lines name the file.
+            for line in diff.split_inclusive('\n').skip(2) {
+                sides.old.extend(line.strip_prefix([' ', '-']));
+                sides.new.extend(line.strip_prefix([' ', '+']));
+            }
+        }
+        Ok(sides)
+    }
+}
+
+impl fmt::Debug for FieldChange {
+    /// Shows no value: an object's content does not belong in a log.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "FieldChange({})", self.path)
+    }
+}
+
+fn change(path: &FieldPath, old: &Value, new: &Value) -> FieldChange {
+    let (operation, holder) = match (path.get(old), path.get(new)) {
+        (_, None) => (Operation::Delete, old),
+        (None, _) => (Operation::Create, new),
+        _ => (Operation::Update, new),
+    };
+    // An item such as an environment variable stands for its value.
+    let value = |object| short(path.get(object).map(|it| it.get("value").unwrap_or(it))?);
+    FieldChange {
+        path: path.to_string().trim_start_matches('.').to_owned(),
+        name: name(path, holder),
+        operation,
+        old: value(old),
+        new: value(new),
+    }
+}
+
+fn name(path: &FieldPath, object: &Value) -> String {
+    let Some(parent) = path.parent() else {
+        return "content".to_owned();
+    };
+    match (parent.key(), path.key()) {
+        (None, Some("value")) => name(&parent, object),
+        (Some("labels"), Some(key)) => format!("label {key}"),
+        (Some("annotations"), Some(key)) => format!("annotation {key}"),
+        (Some("limits"), Some(key)) => format!("{key} limit"),
+        (Some("requests"), Some(key)) => format!("{key} request"),
+        (_, Some(key)) => key.to_owned(),
+        (_, None) => {
+            let item = path.get(object).and_then(|it| it["name"].as_str());
+            format!("{} {}", name(&parent, object), item.unwrap_or("item"))
+        }
+    }
+}
+
+fn short(value: &Value) -> Option<String> {
+    let text = match value {
+        Value::String(text) if text.len() <= MAX_VALUE_BYTES => text.clone(),
+        Value::Number(_) | Value::Bool(_) => value.to_string(),
+        _ => return None,
+    };
+    let is_readable = !text.is_empty() && text.trim() == text && !text.contains('\n');
+    (is_readable && !kustomize::has_credentials(&text)).then_some(text)
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    let continues = |c: char| c.is_alphanumeric() || "._-".contains(c);
+    let mut found = text.match_indices(word);
+    found.any(|(at, _)| !text[..at].ends_with(continues) && !text[at + word.len()..].starts_with(continues))
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{FilesInMemory, RepoPath};
+    use serde_json::json;
+
+    use super::*;
+    use crate::FileContent;
+
+    #[test]
+    fn only_short_values_of_the_diff_are_shown() {
+        let long = "x".repeat(65);
+        let old = json!({"image": "web:1.3", "env": [{"name": "A", "value": "off"}], "gone": 7});
+        let new = json!({
+            "image": "web:1.4", "env": [{"name": "A", "value": "on"}, {"name": "B", "value": "hunter"}],
+            "long": long, "url": "db://u:p@h",
+        });
+        let path = RepoPath::new("a.yaml").unwrap();
+        let files = FilesInMemory::from_iter([(path.clone(), *b"name: web\ntag: 1.3\na: off\ngone: 7\n")]);
+        let text = format!("name: web\ntag: 1.4\na: on\nb: hunters\nlong: {long}\nurl: db://u:p@h\n");
+        let shown = |held_secret| {
+            let edit = FileEdit { path: path.clone(), content: FileContent::Plain(text.clone().into()), held_secret };
+            let diff = DiffSides::of(files.tree(), &[edit], &TypeCatalog::default()).unwrap();
+            let fields = FieldChanges::between(&old, &new).shown_in(&diff).into_iter();
+            let print = |it: FieldChange| format!("{}={}>{};", it.name, it.old.unwrap_or_default(), it.new.unwrap_or_default());
+            fields.map(print).collect::<String>()
+        };
+        assert_eq!(shown(false), "env A=off>on;env B=>;gone=7>;image=web:1.3>web:1.4;long=>;url=>;");
+        assert_eq!(shown(true), "env A=>;env B=>;gone=>;image=>;long=>;url=>;");
+    }
+}

@@ -1,0 +1,93 @@
+//! Says in one line what a commit or a pull request changes.
+
+use manifests::field_changes::FieldChange;
+use model::{Operation, ResourceId};
+
+use super::inert;
+
+/// The longest line that commitlint's conventional rules accept.
+pub(crate) const MAX_LINE: usize = 100;
+/// How many objects or fields are named before they are only counted.
+const NAMED: usize = 3;
+
+/// One changed object.
+pub(crate) type Changed<'a> = (&'a ResourceId, Operation, &'a [FieldChange]);
+
+/// Returns a Conventional Commits subject, such as `chore(shop): set web's image to web:1.4`.
+pub(crate) fn subject(objects: &[Changed<'_>]) -> String {
+    prefix(objects) + &summary(objects)
+}
+
+/// Returns the most detailed phrase that fits into the subject.
+pub(super) fn summary(objects: &[Changed<'_>]) -> String {
+    let mut phrases = Vec::new();
+    if let [(id, Operation::Update, fields)] = objects {
+        phrases = field_phrases(id.name.as_str(), fields);
+    }
+    let verb = match common(objects.iter().map(|it| it.1)) {
+        Some(Operation::Create) => "create",
+        Some(Operation::Update) => "update",
+        Some(Operation::Delete) => "delete",
+        None => "change",
+    };
+    let names = objects.iter().map(|(id, ..)| format!("{}/{}", id.type_id.resource, id.name));
+    phrases.extend(listed(names).map(|names| format!("{verb} {names}")));
+    let room = MAX_LINE - prefix(objects).len();
+    let fitting = phrases.iter().map(|it| inert::text(it)).find(|it| it.len() <= room && !it.ends_with('.'));
+    let plural = if objects.len() == 1 { "" } else { "s" };
+    fitting.unwrap_or_else(|| format!("{verb} {} resource{plural}", objects.len()))
+}
+
+/// Returns the parts of `change PATH from OLD to NEW`, each text of the cluster in the given form.
+pub(crate) fn field_parts(field: &FieldChange, quoted: fn(&str) -> String) -> Vec<String> {
+    let (verb, from, to) = match field.operation {
+        Operation::Create => ("add", "from", "as"),
+        Operation::Update => ("change", "from", "to"),
+        Operation::Delete => ("remove", "with the value", "to"),
+    };
+    let parts = [
+        (verb, Some(field.path.as_str())),
+        (from, inert::value(field.old.as_deref())),
+        (to, inert::value(field.new.as_deref())),
+    ];
+    parts.into_iter().filter_map(|(word, text)| Some(format!("{word} {}", quoted(text?)))).collect()
+}
+
+fn prefix(objects: &[Changed<'_>]) -> String {
+    match common(objects.iter().map(|it| &it.0.namespace)) {
+        Some(Some(namespace)) => format!("chore({namespace}): "),
+        _ => "chore: ".to_owned(),
+    }
+}
+
+fn field_phrases(object: &str, fields: &[FieldChange]) -> Vec<String> {
+    let setting = |it: &FieldChange| Some(format!("{} to {}", it.name, inert::value(it.new.as_deref())?));
+    let settings: Option<Vec<_>> = fields.iter().map(setting).collect();
+    let verb = match common(fields.iter().map(|it| it.operation)) {
+        Some(Operation::Create) => "add",
+        Some(Operation::Delete) => "remove",
+        Some(Operation::Update) | None => "change",
+    };
+    let names = listed(fields.iter().map(|it| it.name.clone()));
+    let phrases = [
+        settings.and_then(listed).map(|it| format!("set {object}'s {it}")),
+        names.map(|it| format!("{verb} {object}'s {it}")),
+        (fields.len() > 1).then(|| format!("{verb} {} fields of {object}", fields.len())),
+    ];
+    phrases.into_iter().flatten().collect()
+}
+
+/// Returns `a, b and c`; `None` for no item or too many.
+fn listed(items: impl IntoIterator<Item = String>) -> Option<String> {
+    let mut items = Vec::from_iter(items);
+    items.dedup();
+    match items.split_last().filter(|_| items.len() <= NAMED)? {
+        (only, []) => Some(only.clone()),
+        (last, rest) => Some(format!("{} and {last}", rest.join(", "))),
+    }
+}
+
+fn common<T: PartialEq>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    let first = items.next()?;
+    items.all(|it| it == first).then_some(first)
+}

@@ -1,0 +1,110 @@
+//! Gives the commit messages their input: the objects and fields that a plan changes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use manifests::field_changes::{DiffSides, FieldChanges};
+use manifests::{Decision, FileContent, Outcome, Policy};
+use model::{Change, Delivery, FileTree, Files, Snapshot};
+
+use super::CycleError;
+use super::cycle_error::from_read;
+use super::decide::changed;
+use super::order::Cycle;
+use super::overwrite::note_in_message;
+use crate::commit_message::{Fields, LiveCommit, Message, MessageInput, ReconcileCommit};
+use crate::message::TargetConfig;
+use crate::state::{Draft, DraftKind, OverwrittenCommit, PendingWrite};
+
+/// A plan, with the files and the policy that it was made for.
+type Plan<'a> = (&'a Outcome, &'a Files, &'a Policy);
+/// A message, with its input.
+pub(super) type Worded = (Message, Option<Arc<MessageInput>>);
+
+impl Cycle<'_> {
+    /// Renders the message of a draft. It names only changed objects, not refused ones.
+    pub(super) fn message(&mut self, draft: &Draft, target: &TargetConfig, plan: Plan<'_>, proposals: &[OverwrittenCommit]) -> Result<Worded, CycleError> {
+        let kind = match &draft.kind {
+            DraftKind::Window { .. } => draft.kind.clone(),
+            DraftKind::Resync(snapshot) => DraftKind::Resync(Snapshot { objects: Vec::new(), protected: Vec::new(), ..snapshot.clone() }),
+        };
+        let kind = Arc::new(kind);
+        let input = MessageInput {
+            kind: Some(Arc::clone(&kind)),
+            requested: self.saves.message(draft.id).map(str::to_owned),
+            proposals: proposals.to_vec(),
+            subject_without_fields: String::new(),
+        };
+        self.render_message(target, &kind, input, plan)
+    }
+
+    /// Returns a write that was planned again. Its message follows the new diff, which may lack an object or a value.
+    pub(super) fn reworded(&mut self, write: &PendingWrite, plan: Plan<'_>) -> Result<PendingWrite, CycleError> {
+        let mut reworded = write.clone();
+        if let Some(input) = write.message_input.as_deref()
+            && let Some(kind) = &input.kind
+        {
+            let (message, input) = self.render_message(&write.target, kind, input.clone(), plan)?;
+            reworded.message_fell_back = message.fell_back.is_some();
+            (reworded.message, reworded.message_input) = (message.text, input);
+        }
+        Ok(reworded)
+    }
+
+    /// Renders the message of a merge or revert like those of edits, so that a host's rule accepts both.
+    pub(super) fn own_message(&self, summary: &str) -> String {
+        let mut targets = self.request.targets.iter();
+        let templated = targets.find_map(|it| it.wording.merge(&it.key.name, summary));
+        templated.unwrap_or_else(|| format!("chore: {summary}"))
+    }
+
+    fn render_message(&mut self, target: &TargetConfig, kind: &DraftKind, mut input: MessageInput, plan: Plan<'_>) -> Result<Worded, CycleError> {
+        let changed = BTreeSet::from_iter(changed(plan.0));
+        let (wording, edits_only, target) = (&target.wording, target.capture.edits_only, &target.key.name);
+        let (plain, detailed) = match kind {
+            DraftKind::Resync(snapshot) => (wording.reconcile(ReconcileCommit { target, snapshot, changed: changed.len() }), None),
+            DraftKind::Window { author, entries } => {
+                let entries = &Vec::from_iter(entries.iter().filter(|it| changed.contains(it.object_id())));
+                let render = |fields: &Fields| {
+                    let commit = LiveCommit { author, target, entries, fields, edits_only };
+                    match &input.requested {
+                        Some(message) => wording.request(commit, message),
+                        None => wording.live(commit),
+                    }
+                };
+                let names_fields = wording.names_fields(edits_only, input.requested.is_some());
+                let fields = names_fields.then(|| self.changed_fields(entries, plan)).transpose()?;
+                (render(&Fields::new()), fields.as_ref().map(render))
+            }
+        };
+        input.subject_without_fields = plain.text.lines().take(1).collect();
+        let mut message = detailed.unwrap_or(plain);
+        note_in_message(&mut message.text, &input.proposals);
+        Ok((message, Some(Arc::new(input))))
+    }
+
+    fn changed_fields(&mut self, entries: &[&Delivery], (outcome, files, policy): Plan<'_>) -> Result<Fields, CycleError> {
+        let found = Vec::from_iter(entries.iter().filter_map(|it| Some((it.object_id(), fields_of(it, outcome)?))));
+        let mut diff = DiffSides::default();
+        if found.iter().any(|(_, it)| it.has_values()) {
+            let tree = FileTree { files, contents: &*self.attempt()? };
+            diff = DiffSides::of(tree, &outcome.edits, &policy.catalog).map_err(|error| from_read(&error))?;
+        }
+        Ok(found.into_iter().map(|(id, it)| (id.clone(), it.shown_in(&diff))).collect())
+    }
+}
+
+/// Returns what the planner found, or else the fields of an edit that went wholly into a file without secrets.
+fn fields_of(entry: &Delivery, outcome: &Outcome) -> Option<FieldChanges> {
+    let id = entry.object_id();
+    if let Some(compared) = outcome.differences.changes.get(id) {
+        return Some(compared.clone());
+    }
+    let decided = outcome.decisions.iter().find(|it| it.id == *id)?;
+    let (Change::Upsert { object, .. }, Decision::Edited { path }) = (&entry.change, &decided.decision) else {
+        return None;
+    };
+    let edit = outcome.edits.iter().find(|it| it.path == *path)?;
+    let is_public = matches!(edit.content, FileContent::Plain(_)) && !edit.held_secret;
+    (is_public && outcome.refusal_of(decided).is_none()).then(|| FieldChanges::of_edit(object))
+}
