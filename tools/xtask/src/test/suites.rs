@@ -82,6 +82,7 @@ pub(super) static ALL: &[Suite] = &[
         Program("ip", "iproute2"), Program("unshare", "util-linux"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),
         Tests("e2e", "suite_team::beside_flux", &[]), Tests("e2e", "suite_team::beside_argocd", &[]),
         Tests("e2e", "capture_costs::", &[]),
+        GITEA, Tests("e2e", "suite_team::with_a_protected_branch", &[]),
     ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),

@@ -7,15 +7,15 @@ use testkit::pull_requests::{MergeMethod, State};
 
 use super::case::{Case, QUIET, file};
 
-const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+pub(super) const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 const SOURCE: &str = "source.toolkit.fluxcd.io/v1";
 const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io/v1";
 
-pub(super) fn a_reverted_edit_stays_proposed_and_returns_with_the_merge(case: &mut Case<'_>) {
+/// Returns the paths of the GitRepository and the Kustomization. Only requests move them.
+pub(super) fn apply_and_connect(case: &Case<'_>) -> [String; 2] {
     let name = case.name;
     let source = format!("/apis/{SOURCE}/namespaces/{name}/gitrepositories/flux");
     let applier = format!("/apis/{KUSTOMIZE}/namespaces/{name}/kustomizations/flux");
-    let web = api::config_map(name, "web");
     let metadata = json!({"name": "flux", "namespace": name});
     // So that Flux creates them, and owns every field.
     case.delete(&format!("/api/v1/namespaces/{name}/configmaps"));
@@ -33,7 +33,12 @@ pub(super) fn a_reverted_edit_stays_proposed_and_returns_with_the_merge(case: &m
     case.wait_text(&applier, "/status/lastAppliedRevision", "main@");
     case.connect();
     case.wait_text(&case.path("gittargets/demo"), "/status/appliedBy", "Flux");
+    [source, applier]
+}
 
+pub(super) fn a_reverted_edit_stays_proposed_and_returns_with_the_merge(case: &mut Case<'_>) {
+    let [source, applier] = apply_and_connect(case);
+    let web = api::config_map(case.name, "web");
     case.set_color("red");
     let pull = case.wait_proposed(1, &["color: red"]);
     case.request(&applier, REQUESTED_AT);

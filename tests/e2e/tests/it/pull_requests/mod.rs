@@ -9,6 +9,7 @@ mod outages;
 mod parent;
 mod runner;
 mod suite_pull_requests;
+mod suite_team;
 
 use anyhow::ensure;
 use e2e::env::{EnvOptions, TestEnv};

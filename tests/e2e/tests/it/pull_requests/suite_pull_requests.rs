@@ -49,7 +49,7 @@ const ON_GITEA: &[Scenario] = &[
 ];
 
 /// Authors come from audit events with a long grace, because a busy machine loses admission reviews.
-fn prepare(audit: &AuditSetup) -> TestEnv {
+pub(super) fn prepare(audit: &AuditSetup) -> TestEnv {
     let mut options = EnvOptions {
         values: json!({"applierAccess": {"flux": true}, "attribution": {"grace": "20s"}}),
         ..EnvOptions::default()
