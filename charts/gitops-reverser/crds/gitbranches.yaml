@@ -198,8 +198,17 @@ spec:
                     default: false
                     description: 'Opens new pull requests as drafts. Default: false.'
                     type: boolean
+                  reviewers:
+                    description: 'Who is asked to review a new pull request: usernames, or ORGANIZATION/TEAM on GitHub and Gitea. Azure DevOps and Bitbucket Cloud take IDs.'
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   title:
-                    description: The title of new pull requests. Defaults to "Live changes on BRANCH".
+                    description: The title of new pull requests. By default the title names the change, and follows later edits.
                     maxLength: 240
                     type: string
                     x-kubernetes-validations:
@@ -313,6 +322,14 @@ spec:
                     type: string
                   created:
                     description: Whether the operator created the branch, and so may delete it.
+                    type: boolean
+                  overruled:
+                    description: The last decisions of reviewers, newest first, as two commits `PROPOSED..DECIDED`. A resync of a shared folder does not propose again what only the first has.
+                    items:
+                      type: string
+                    type: array
+                  rewritten:
+                    description: Whether somebody rewrote the operator's branch, and the host has yet to confirm that the pull request continues.
                     type: boolean
                 required:
                 - created
