@@ -127,7 +127,8 @@ impl Cycle<'_> {
             changes.authors.push(summary.author.clone());
         }
         if is_built_in(&summary.message) {
-            if summary.files.is_empty() || summary.objects.values().flatten().any(|id| documented.contains(id)) {
+            // An object that was created and deleted again has no document either.
+            if !summary.message.contains("\n- [UPDATE] ") || summary.objects.values().flatten().any(|id| documented.contains(id)) {
                 return Ok(());
             }
             changes.other_subjects.push(summary.message.lines().take(1).collect());
