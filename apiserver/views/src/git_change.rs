@@ -215,7 +215,7 @@ pub(crate) fn project(planner: &dyn Planner, row: &Row) -> Object {
 fn status(row: &Row) -> Status {
     let proposal = row.proposal.as_ref();
     let (state, cause) = match &row.report.state {
-        ChangeState::Pending => (State::Pending, None),
+        ChangeState::Pending => (State::Pending, row.report.held_by.as_ref()),
         ChangeState::Pushed(_) => match proposal.map(|it| it.state) {
             None | Some(ProposalState::Merged) => (State::Pushed, None),
             Some(ProposalState::Proposed) => (State::Proposed, None),

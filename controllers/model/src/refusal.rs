@@ -115,6 +115,8 @@ vocabulary!(
         SubstitutedSecret = "SubstitutedSecret",
         /// An edit of a chart's output cannot be written to its values.
         HelmValues = "HelmValues",
+        /// The Git host refuses the commit of the object, and accepts others.
+        PushRefused = "PushRefused",
         /// A placement leaves the folder or is no legal path.
         InvalidPath = "invalid_path",
         /// A sensitive object would join an existing file.

@@ -20,6 +20,8 @@ pub struct ChangeReport {
     /// When the branch writer accepted it, in wall time.
     pub at: Millis,
     pub state: ChangeState,
+    /// Why a pending change waits for somebody to act.
+    pub held_by: Option<Arc<Cause>>,
 }
 
 /// What was changed.

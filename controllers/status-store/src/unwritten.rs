@@ -72,7 +72,7 @@ impl Unwritten {
             // Without a period, it stands for entries that the status counts.
             UnwrittenKind::Period => self.period.is_some(),
             UnwrittenKind::Refused | UnwrittenKind::Omitted | UnwrittenKind::State => {
-                self.is_deletion
+                self.is_deletion || self.refusal.code == RefusalCode::PushRefused
             }
         }
     }

@@ -39,6 +39,8 @@ pub struct CycleRequest {
     pub pending: Vec<Arc<PendingWrite>>,
     /// Writes to decide, oldest first.
     pub drafts: Vec<Arc<Draft>>,
+    #[serde(default)]
+    pub backlog: Backlog,
     /// The pending writes and drafts of evicted targets, which are dropped if the host refuses them.
     #[serde(default)]
     pub evicted: BTreeSet<WriteId>,
@@ -60,6 +62,17 @@ pub struct CycleRequest {
     /// What is watched for each folder that is not shared.
     #[serde(default, with = "crate::record::as_pairs")]
     pub watched: BTreeMap<TargetKey, Watched>,
+}
+
+/// How the writes of a request relate to those of the one before.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Backlog {
+    #[default]
+    Same,
+    /// A write may have other objects under the same id, so no commit is reused.
+    Changed,
+    /// They are a part of the backlog, and are pushed together or not at all.
+    Trial,
 }
 
 /// Collections, each with the type that it is read as.
@@ -98,6 +111,9 @@ pub struct CycleOutcome {
     /// The writes of evicted targets that the host refused, and those that followed them.
     #[serde(default)]
     pub dropped: Vec<WriteId>,
+    /// The host's words, if it refused a trial, or the oldest remaining write alone.
+    #[serde(default)]
+    pub refused: Option<String>,
     /// Why commits were fetched, once for each fetch.
     pub fetches: Vec<FetchReason>,
     /// Those of the doubtful commits that are on the branch.

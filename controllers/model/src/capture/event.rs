@@ -21,7 +21,7 @@ pub(crate) struct Write {
     /// `None` for a removal, which records no field manager.
     manager: Option<String>,
     /// The multi-line texts that it replaced.
-    texts: Vec<Replaced>,
+    pub(super) texts: Vec<Replaced>,
     /// The changed fields that are a controller's, unless the author is an editor.
     #[serde(skip)]
     controlled: Vec<FieldPath>,

@@ -6,6 +6,7 @@ mod event;
 mod evidence;
 mod exclude;
 mod kept;
+mod last_values;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,7 @@ pub(crate) use creation::Creation;
 pub(crate) use event::Write;
 pub use evidence::{Origin, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
+pub use last_values::last_values;
 pub(crate) use kept::Kept;
 
 /// The settings `capture`, `editors` and `exclude` of a target.

@@ -30,7 +30,7 @@ pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
     let entries = record.entries.iter().filter(|it| it.must_be_stored());
     let (periods, mut objects): (Vec<_>, Vec<_>) =
         entries.partition(|it| it.kind == UnwrittenKind::Period);
-    objects.sort_by_key(|it| !it.refusal.code.withholds_deletion());
+    objects.sort_by_key(|it| (!it.refusal.code.withholds_deletion(), it.refusal.code == RefusalCode::PushRefused));
     let remembered: Vec<_> = periods
         .into_iter()
         .chain(objects)
@@ -51,7 +51,7 @@ pub(super) fn restore(observed: &Observed) -> Option<RecordRequest> {
 }
 
 /// Returns the same request for a target that is about to start, if its first snapshot or recovery could otherwise
-/// carry out a withheld removal.
+/// carry out a withheld removal, or send what the host has refused.
 pub(super) fn restore_first(observed: &Observed) -> Option<RecordRequest> {
     let target = &observed.subject.object;
     let mut stored = target.status.as_ref()?.unwritten.clone()?;
@@ -65,7 +65,7 @@ pub(super) fn restore_first(observed: &Observed) -> Option<RecordRequest> {
     stored
         .remembered
         .iter()
-        .any(is_withheld)
+        .any(|it| is_withheld(it) || it.reason == RefusalCode::PushRefused.as_str())
         .then(|| request(&stored))
 }
 

@@ -28,6 +28,7 @@ fn report(target: &str, id: u64, state: ChangeState) -> ChangeReport {
         name: key("web").name,
     };
     ChangeReport {
+        held_by: None,
         id,
         target: key(target),
         subject: ChangeSubject::Object(object, Operation::Update),

@@ -461,6 +461,11 @@ impl Supervisor {
             return false;
         };
         if due.configure.is_some() {
+            // Configuring replays the journal, so the writer must know first what the host has refused.
+            if let Some(request) = self.restores.get(&due.target).cloned() {
+                let restore = BranchMessage::Record(due.target.clone(), request);
+                let _gone = branch.handle.notify(restore).await;
+            }
             let config = BranchMessage::ConfigureTarget(Box::new(order.config.clone()));
             if branch.handle.notify(config).await.is_err() {
                 return false;

@@ -60,6 +60,16 @@ pub(super) struct Changes {
 struct Open {
     report: ChangeReport,
     plan: Plan,
+    replaced: Replaced,
+}
+
+/// How much of a change later ones have replaced, after the host refused a commit of its object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Replaced {
+    Nothing,
+    /// All of it, unless it still gets a commit.
+    Some,
+    All,
 }
 
 /// What the last plan did with a change's object.
@@ -84,6 +94,9 @@ impl Open {
         };
         let state = match (outcome, cause, commit) {
             (Outcome::PushedEarlier | Outcome::NotAnEdit, ..) => ChangeState::Ignored,
+            (_, None, commit) if self.replaced == Replaced::All || (self.replaced == Replaced::Some && commit.is_none()) => {
+                ChangeState::NotWritten { cause: replaced(), commit: None }
+            }
             (_, Some(cause), commit) => ChangeState::NotWritten { cause, commit },
             (_, None, Some(commit)) => ChangeState::Pushed(commit),
             (_, None, None) if self.plan.is_autoscalers => ChangeState::Ignored,
@@ -127,6 +140,7 @@ impl Changes {
             author: delivery.author.clone(),
             fields: entries::field_names(change),
             at,
+            held_by: None,
             state: ChangeState::Pending,
         };
         if delivery.writer != Writer::Applier {
@@ -137,6 +151,7 @@ impl Changes {
             Open {
                 report,
                 plan: Plan::default(),
+                replaced: Replaced::Nothing,
             },
         );
     }
@@ -162,6 +177,7 @@ impl Changes {
                 author: Author::Operator,
                 fields: Vec::new(),
                 at: draft.closed_at.wall,
+                held_by: None,
                 state: ChangeState::Pending,
             };
             self.reports.push(report.clone());
@@ -170,11 +186,11 @@ impl Changes {
                 cause,
                 is_autoscalers: false,
             };
-            self.snapshots.insert(draft.id, Open { report, plan });
+            self.snapshots.insert(draft.id, Open { report, plan, replaced: Replaced::Nothing });
             return;
         }
         let (written, details) = (objects_of(verdict.write.as_ref()), &verdict.details);
-        self.update(&draft.numbers, |id, Open { report, plan }| {
+        self.update(&draft.numbers, |id, Open { report, plan, .. }| {
             let opaque = additions.opaque_edits.get(id);
             let refusal = verdict
                 .refused
@@ -211,7 +227,7 @@ impl Changes {
         let refused: BTreeMap<_, _> = refusals
             .filter_map(|it| Some((it.object.as_ref()?, it)))
             .collect();
-        self.update(numbers, |id, Open { report, plan }| {
+        self.update(numbers, |id, Open { report, plan, .. }| {
             let is_deletion = matches!(
                 report.subject,
                 ChangeSubject::Object(_, model::Operation::Delete)
@@ -225,10 +241,28 @@ impl Changes {
             plan.cause = cause.map(Arc::new).or(plan.cause.take());
             plan.is_written = written.contains(id);
         });
-        if let (Some(open), Some(refusal)) =
-            (self.snapshots.get_mut(&replay.id), replay.refusals.first())
-        {
+        if let Some(refusal) = replay.refusals.first() {
+            self.note_refused_snapshot(replay.id, refusal);
+        }
+    }
+
+    /// Reports why changes stay pending.
+    pub(super) fn note_held(&mut self, numbers: &Numbers, refusal: &Refusal) {
+        let cause = Arc::new(Cause::from(refusal));
+        let open = numbers.iter().filter_map(|it| self.open.get(&it));
+        self.reports.extend(open.map(|it| ChangeReport { held_by: Some(Arc::clone(&cause)), ..it.report.clone() }));
+    }
+
+    pub(super) fn note_refused_snapshot(&mut self, write: WriteId, refusal: &Refusal) {
+        if let Some(open) = self.snapshots.get_mut(&write) {
             open.plan.cause = Some(Arc::new(refusal.into()));
+        }
+    }
+
+    /// Takes the changes that have left some of their fields to later ones, and those that have left all.
+    pub(super) fn note_replaced<'a>(&mut self, some: impl Iterator<Item = &'a Numbers>, all: &'a Numbers) {
+        for (numbers, replaced) in some.map(|it| (it, Replaced::Some)).chain([(all, Replaced::All)]) {
+            self.update(numbers, |_, open| open.replaced = open.replaced.max(replaced));
         }
     }
 
@@ -273,6 +307,14 @@ impl Changes {
 
 fn objects_of(write: Option<&PendingWrite>) -> BTreeSet<&ResourceId> {
     write.into_iter().flat_map(|it| &it.objects).collect()
+}
+
+pub(super) fn replaced() -> Arc<Cause> {
+    Arc::new(Cause {
+        reason: model::RefusalCode::PushRefused.to_string(),
+        message: "the Git host refused a commit of the object, and a later change has replaced this one".to_owned(),
+        remedy: "see the object's later changes".to_owned(),
+    })
 }
 
 fn retained() -> Cause {

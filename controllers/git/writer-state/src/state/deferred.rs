@@ -141,17 +141,22 @@ impl BranchState {
         let Some(queue) = self.deferred.targets.remove(key) else {
             return;
         };
-        for mut draft in queue.drafts.into_values() {
+        for draft in queue.drafts.into_values() {
             if draft.target.folder != *folder {
                 self.let_go(key, draft.numbers, DropReason::FolderChanged);
             } else if Some(draft.id) < newest {
                 self.settle(draft.numbers, &queue.refused);
             } else {
-                draft.id = self.writes.new_id();
-                self.applies.record_deferred(&draft);
-                self.writes.drafts.push_back(Arc::new(draft));
+                self.queue_again(draft);
             }
         }
+    }
+
+    /// Queues edits that have waited outside of the queue.
+    pub(super) fn queue_again(&mut self, mut draft: Draft) {
+        draft.id = self.writes.new_id();
+        self.applies.record_deferred(&draft);
+        self.writes.drafts.push_back(Arc::new(draft));
     }
 
     fn drop_edits(&mut self, key: &TargetKey, why: DropReason) {

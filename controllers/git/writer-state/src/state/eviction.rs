@@ -1,7 +1,6 @@
 //! The writes of targets that were deleted or lost their grant.
 //!
-//! They are published like any others. If the host refuses one, nobody is left to correct it and it would block every
-//! other target of the branch, so the cycle finds it and it is dropped.
+//! They are published like any others. If the host refuses one, nobody is left to correct it, so it is dropped.
 
 use std::collections::BTreeSet;
 
@@ -24,8 +23,21 @@ pub(super) struct Evictions {
     has_new: bool,
 }
 
+impl Evictions {
+    pub(super) fn renumber(&mut self, from: WriteId, to: WriteId) {
+        if self.writes.remove(&from) {
+            self.writes.insert(to);
+        }
+    }
+
+    pub(super) fn contains(&self, write: WriteId) -> bool {
+        self.writes.contains(&write)
+    }
+}
+
 impl BranchState {
     pub(super) fn evict(&mut self, now: Now, target: &TargetKey) {
+        self.drop_held(target);
         let pending = self.writes.pending.iter().map(|it| (it.id, &it.target.key));
         let drafts = self.writes.drafts.iter().map(|it| (it.id, it.target_key()));
         for (id, _) in pending.chain(drafts).filter(|(_, key)| *key == target) {

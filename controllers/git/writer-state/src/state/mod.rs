@@ -18,6 +18,7 @@ mod owned;
 mod permit;
 mod prune_limit;
 mod recovery;
+mod refused;
 mod removals;
 mod retry;
 mod saves;
@@ -43,7 +44,7 @@ use status_store::{
     ApplierView, BranchView, IntakeState, ProvedBy, PushView, ReadRequest, SharedView,
 };
 
-use crate::cycle::{CycleRequest, Unanswered};
+use crate::cycle::{Backlog, CycleRequest, Unanswered};
 use crate::effect::{DropReason, Dropped, Effect};
 use crate::journal::Settled;
 use crate::message::{BranchMessage, Event, RecordRequest};
@@ -140,6 +141,8 @@ pub struct BranchState {
     deferred: deferred::DeferredEdits,
     changes: changes::Changes,
     evictions: eviction::Evictions,
+    search: refused::Search,
+    held: refused::HeldObjects,
     pub(crate) unpublished: unpublished::Unpublished,
     gaps: gaps::Gaps,
     applies: applies::Applies,
@@ -188,6 +191,8 @@ impl BranchState {
             deferred: deferred::DeferredEdits::default(),
             changes: changes::Changes::default(),
             evictions: eviction::Evictions::default(),
+            search: refused::Search::default(),
+            held: refused::HeldObjects::default(),
             unpublished: unpublished::Unpublished::default(),
             gaps: gaps::Gaps::default(),
             applies: applies::Applies::default(),
@@ -206,6 +211,7 @@ impl BranchState {
         self.unpublished.note(&event);
         self.gaps.note(&event);
         self.changes.note(&event);
+        let is_payload = matches!(&event, Event::Received { message, .. } if message.is_payload());
         match event {
             Event::Recovered {
                 deliveries,
@@ -223,7 +229,7 @@ impl BranchState {
             }
             Event::Deadline => {}
             Event::PermitGranted => self.start_cycle(now, &mut effects),
-            Event::CycleDone(outcome) => self.take_outcome(now, *outcome, &mut effects),
+            Event::CycleDone(outcome) => self.end_cycle(now, *outcome, &mut effects),
             Event::CycleLost => self.take_loss(now),
             Event::ShutDown => self.shut_down(now),
         }
@@ -232,6 +238,9 @@ impl BranchState {
         self.close_window_if_due(now);
         self.close_window_if_full(now);
         self.stop_waiting_if_due(now);
+        if !is_payload {
+            self.report_held();
+        }
         let is_recovering = self.recovery.is_unresolved();
         let settled = self
             .saves
@@ -369,13 +378,15 @@ impl BranchState {
                 collection,
                 adoption,
             } => self.take_adoption(&target, &collection, adoption),
-            BranchMessage::Record(key, request) => match (self.targets.get_mut(&key), request) {
+            BranchMessage::Record(key, mut request) => {
+                self.take_held_request(&key, &mut request);
+                match (self.targets.get_mut(&key), request) {
                 (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
                 (Some(target), RecordRequest::Restore { entries, unnamed }) => {
                     self.ls_remote_wanted |= target.restore(now, entries, unnamed);
                 }
                 (None, _) => {}
-            },
+            }}
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
             BranchMessage::Save(accepted) => self.take_save(now, accepted),
@@ -443,7 +454,7 @@ impl BranchState {
             .retry
             .as_ref()
             .map_or(0, |retry| retry.retry_at.monotonic);
-        Some(wanted.max(not_before))
+        Some(wanted.max(not_before).min(self.search_at().unwrap_or(Millis::MAX)))
     }
 
     /// Returns when the push cooldown allows a push. A first snapshot is exempt, because its target is not Ready
@@ -474,8 +485,10 @@ impl BranchState {
         if self.stopped || !matches!(self.cycle, CycleState::Waits { .. }) {
             return;
         }
+        self.screen_drafts();
         self.defer_later_drafts();
         let request = CycleRequest {
+            backlog: Backlog::Same,
             evicted: self.evicted_writes(),
             trusted: self.trusted && self.unanswered.is_empty(),
             known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
@@ -498,7 +511,7 @@ impl BranchState {
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;
-        effects.push(Effect::RunCycle(Box::new(request)));
+        effects.push(Effect::RunCycle(Box::new(self.steer(request))));
     }
 
     /// Pauses intake while the buffer is full. During an outage it stays paused until a push lands, even if room is

@@ -143,6 +143,13 @@ impl Saves {
         }
     }
 
+    /// Moves the save of a write to another one.
+    pub(super) fn renumber(&mut self, from: WriteId, write: WriteId) {
+        if let Some(save) = self.writing.remove(&from) {
+            self.writing.insert(write, SaveWrite { write, ..save });
+        }
+    }
+
     pub(super) fn note_refusals(&mut self, cycle: &CycleOutcome) {
         for save in self.writing.values_mut() {
             save.note_refusals(cycle);
@@ -268,7 +275,7 @@ impl Saves {
                 SaveResult::Failed(STILL_PARKED.to_owned())
             } else if waiting.saw_other_author {
                 SaveResult::WindowMismatch
-            } else if let Some(cause) = why_unwritable(targets, &save.target) {
+            } else if let Some(cause) = why_unwritable(targets, save) {
                 SaveResult::Failed(cause)
             } else if let Some(target) = targets.config(&save.target).filter(|_| save.commit_empty)
             {
@@ -347,7 +354,7 @@ impl Saves {
         let mut settled = Vec::new();
         for (_, mut save) in over {
             if !save.had_window && save.failure.is_none() {
-                save.failure = why_unwritable(targets, &save.accepted.save.target);
+                save.failure = why_unwritable(targets, &save.accepted.save);
             }
             settled.extend(self.finish(now, &save.accepted, save.outcome(None)));
         }
@@ -489,20 +496,18 @@ impl Saves {
     }
 }
 
-/// Authors match by username. A save that names nobody matches a window that names nobody.
+/// A save that names nobody matches a window that names nobody.
 pub(super) fn is_by(save: &Save, author: &Author) -> bool {
-    fn username(author: &Author) -> Option<&str> {
-        match author {
-            Author::Actor(identity) => Some(&identity.username),
-            Author::Operator | Author::Unresolved => None,
-        }
+    match (&save.author, author) {
+        (Author::Actor(one), Author::Actor(other)) => one.is_same_user(other),
+        (Author::Actor(_), _) | (_, Author::Actor(_)) => false,
+        _ => true,
     }
-    username(&save.author) == username(author)
 }
 
 /// Returns why the target's edits do not reach Git, which a "nothing to commit" result would hide.
-fn why_unwritable(targets: &Targets, key: &TargetKey) -> Option<String> {
-    let Some(target) = targets.get(key) else {
+fn why_unwritable(targets: &Targets, save: &Save) -> Option<String> {
+    let Some(target) = targets.get(&save.target) else {
         return Some(TARGET_GONE.to_owned());
     };
     if target.config.suspended {
@@ -514,6 +519,8 @@ fn why_unwritable(targets: &Targets, key: &TargetKey) -> Option<String> {
     let entries = target
         .record
         .of_reason(UnwrittenKind::Refused, RefusalCode::RenderDoesNotMatchLive);
+    let refused = target.record.of_reason(UnwrittenKind::Refused, RefusalCode::PushRefused);
+    let entries = entries.chain(refused.filter(|it| is_by(save, &it.author)));
     describe_refusals(entries.map(|entry| &entry.refusal))
 }
 

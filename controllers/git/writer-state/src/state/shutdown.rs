@@ -177,6 +177,7 @@ impl BranchState {
                 self.report_settled(effects);
             }
             let unpublished = unpublished
+                + self.held.count()
                 + self.removals.deferred_count()
                 + self.deferred.count(None)
                 + self.applies.parked_count(None);

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use model::{CommitId, TargetKey, TypeId};
 use repository::{Advertisement, SigningKey};
 use status_store::{ProvedBy, PublicationErrorKind};
+use writer_state::cycle::Backlog;
 
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::{BaseCommit, GitContext};
@@ -48,7 +49,7 @@ pub(super) struct Cycle<'a> {
 /// The server's answer to a push.
 pub(super) enum Pushed {
     Landed,
-    Refused(CycleError),
+    Refused(String),
     /// The branch has moved. Contains the push session's advertisement, unless that lacked the branch: then the fetch
     /// advertisement must be checked too.
     Moved(Option<Box<Advertisement>>),
@@ -57,6 +58,9 @@ pub(super) enum Pushed {
 impl GitContext {
     /// Runs one cycle. Blocks on network and disk I/O.
     pub fn run(&mut self, mut request: CycleRequest) -> CycleOutcome {
+        if request.backlog != Backlog::Same {
+            self.projection = None;
+        }
         let pending = request.pending.clone();
         let mut cycle = Cycle {
             pull_request: pull_request::CycleState::new(self.proposal.as_deref()),
@@ -80,13 +84,14 @@ impl GitContext {
             cycle.report_branch();
         }
         cycle.compare_moves();
-        if result.is_ok() && cycle.pending.is_empty() {
+        let is_done = result.is_ok() && cycle.pending.is_empty() && !cycle.is_trial();
+        if is_done {
             cycle.release_baselines();
         }
         cycle.find_agreeing();
         cycle.scan_remaining();
         cycle.forget_folders();
-        if result.is_ok() && cycle.pending.is_empty() && cycle.git.renew_worn_store() {
+        if is_done && cycle.git.renew_worn_store() {
             cycle.outcome.fetches.push(FetchReason::Renewal);
         }
         let mut outcome = cycle.outcome;
@@ -162,11 +167,7 @@ impl Cycle<'_> {
                     self.request.unanswered.clear();
                     self.request.doubtful.clear();
                 }
-                Pushed::Refused(error) => {
-                    if !self.isolate_refusal() {
-                        return Err(error);
-                    }
-                }
+                Pushed::Refused(words) => self.isolate_refusal(&words)?,
                 Pushed::Moved(reported) => {
                     losses += 1;
                     self.pending.append(&mut self.deferred);
@@ -186,7 +187,9 @@ impl Cycle<'_> {
                     }
                     self.settle_unanswered()?;
                     self.prepare_branch()?;
-                    self.shrink_batch();
+                    if !self.is_trial() {
+                        self.shrink_batch();
+                    }
                 }
             }
         }
@@ -232,6 +235,9 @@ impl Cycle<'_> {
             if tip == sent.commit || self.history().contains(&tip, &sent)? {
                 through = through.max(sent.through);
             }
+        }
+        if through.is_some() && self.is_trial() {
+            return Err(contended("an earlier push has landed late".to_owned()));
         }
         let is_in = |write: &Arc<PendingWrite>| Some(write.id) <= through;
         let Some(through) = through.filter(|_| self.pending.iter().any(is_in)) else {

@@ -105,7 +105,7 @@ const NAMED_COMMITS: usize = 3;
 
 impl Cycle<'_> {
     /// Builds an error that names the rejected commits and their authors, since host rules often concern authors.
-    fn refused_push(&self, words: &str) -> CycleError {
+    pub(super) fn refused_push(&self, words: &str) -> CycleError {
         let named = self.pending.iter().take(NAMED_COMMITS).map(|write| {
             let author = write.author.signature(&self.request.committer);
             format!(
@@ -162,7 +162,7 @@ impl Cycle<'_> {
             PushOutcome::Moved { now, advertisement } => {
                 Ok(Pushed::Moved(now.map(|_| Box::new(advertisement))))
             }
-            PushOutcome::Refused { text } => Ok(Pushed::Refused(self.refused_push(&text))),
+            PushOutcome::Refused { text } => Ok(Pushed::Refused(text)),
             PushOutcome::Transient(error) | PushOutcome::Failed(error) => Err(from_remote(&error)),
             PushOutcome::Ambiguous { sent, cause } => {
                 let unanswered = Unanswered {
@@ -196,6 +196,15 @@ impl Cycle<'_> {
         let mut numbers = Numbers::default();
         for write in &self.pending {
             numbers.extend(&write.numbers);
+        }
+        // Replayed from the journal, an earlier edit that needs no commit could undo one of these.
+        for (draft, decided) in self.request.drafts.iter().zip(&self.outcome.drafts) {
+            if matches!(&decided.result, super::DraftResult::Classified(it) if it.write.is_none() && it.refused.is_empty())
+                && self.pending.last().is_some_and(|last| draft.id < last.id)
+                && !self.saves.wait_for(std::iter::once(draft.id))
+            {
+                numbers.extend(&draft.numbers);
+            }
         }
         let saves = self
             .saves

@@ -1,4 +1,4 @@
-//! A commit that the host refuses, on a branch that two targets share.
+//! A commit that the host refuses, while it accepts others.
 
 use e2e::env::OPERATOR_NAMESPACE;
 use serde_json::json;
@@ -16,6 +16,7 @@ fn deleting_a_target_drops_its_refused_commit_also_while_the_operator_is_down() 
     let hook = "#!/bin/sh\n! git log --name-only --format= \"$2..$3\" | grep -q ^banned/\n";
     tenant.repository.install_hook("update", hook).unwrap();
     block(&tenant, "running");
+    tenant.publish("settings", "running");
     delete(&tenant, "running");
     check_released(&tenant, "running");
 
@@ -23,11 +24,58 @@ fn deleting_a_target_drops_its_refused_commit_also_while_the_operator_is_down() 
     env.kill_operator();
     delete(&Tenant::existing(&env, CASE), "stopped");
     env.start_operator().unwrap();
+    Tenant::existing(&env, CASE).edit("settings", "stopped");
     check_released(&Tenant::existing(&env, CASE), "stopped");
     env.stop_operator().unwrap();
 }
 
-/// Adds a target with a change that the host refuses, and an edit of the other target behind it.
+#[test]
+fn a_refused_value_holds_back_only_its_object_and_is_neither_shown_nor_sent_after_a_restart() {
+    let mut env = start_env(&[]);
+    let tenant = Tenant::seeded(&env, CASE);
+    let hook = "#!/bin/sh\nfound=$(git log -p \"$2..$3\" | grep pasted-token) || exit 0\necho \"$found\" | tee -a refused.log\nexit 1\n";
+    tenant.repository.install_hook("update", hook).unwrap();
+    let log = tenant.repository.path().join("refused.log");
+    let sent = || std::fs::read_to_string(&log).unwrap();
+    let wait_held = |tenant: &Tenant<'_>, count: usize| {
+        let get = |kinds| tenant.env.admin.json(&["get", kinds, "-n", CASE]).unwrap();
+        wait::until("the report", wait::GENEROUS, || {
+            let status = get("gittargets")["items"][0]["status"]["unwritten"].to_string();
+            (status.matches("PushRefused").count() == count).then_some(())
+        })
+        .unwrap_or_else(|error| panic!("{error}\n{}", tenant.explain()));
+        tenant.wait_ready();
+        let shown = get("gittargets,gitbranches,gitchanges,events").to_string() + &tenant.env.operator().unwrap().log();
+        assert!(!shown.contains("pasted-token"), "{shown}");
+    };
+    tenant.edit("listed", "pasted-token");
+    tenant.edit("other", "first");
+    tenant.start(&tenant.mirror());
+    tenant.wait("other", "first");
+    tenant.edit_with("edited", "pasted-token", &json!({"more": "kept"}));
+    tenant.publish("other", "second");
+    wait_held(&tenant, 2);
+
+    let before = sent();
+    env.kill_operator();
+    env.start_operator().unwrap();
+    let tenant = Tenant::existing(&env, CASE);
+    tenant.publish("other", "third");
+    wait_held(&tenant, 2);
+    tenant.edit_with("edited", "corrected", &json!({"more": "kept"}));
+    tenant.wait("edited", "corrected");
+    wait_held(&tenant, 1);
+    assert_eq!(sent(), before);
+
+    tenant.repository.remove_hook("update").unwrap();
+    let request = ["annotate", "gittargets", "--all", "-n", CASE, "reconcile.configbutler.ai/requestedAt=now"];
+    env.admin.run(&request).unwrap();
+    tenant.wait("listed", "pasted-token");
+    wait_held(&tenant, 0);
+    env.stop_operator().unwrap();
+}
+
+/// Adds a target with a change that the host refuses.
 fn block(tenant: &Tenant<'_>, name: &str) {
     let create = |kind: &str, spec: serde_json::Value| {
         let object = json!({
@@ -58,7 +106,6 @@ fn block(tenant: &Tenant<'_>, name: &str) {
         tenant.env.admin.run(&arguments).unwrap();
     }
     tenant.wait_branch(["False", "PushRefused", "hook declined"]);
-    tenant.edit("settings", name);
 }
 
 fn delete(tenant: &Tenant<'_>, name: &str) {

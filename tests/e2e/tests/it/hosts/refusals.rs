@@ -76,9 +76,9 @@ exit 1
     tenant.repository.require_fast_forwards().unwrap();
     tenant.wait("settings", "second");
     let oracle = tenant.oracle("main", &[&before]);
-    // One push was rejected and one succeeded; a slow machine may fit in further attempts.
+    // One push was rejected and one succeeded; a slow machine may fit in further attempts of three pushes each.
     let attempts = tenant.pushes() - pushes;
-    assert!((2..=4).contains(&attempts), "{attempts} attempts");
+    assert!((2..=8).contains(&attempts), "{attempts} attempts");
     tenant.check_edits(&oracle, "settings", &["before", "first", "second"]);
     assert_eq!(oracle.commits().unwrap().len(), 4);
 }

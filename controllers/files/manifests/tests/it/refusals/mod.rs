@@ -114,6 +114,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::DocumentChanged
         | RefusalCode::UnknownEditor
         | RefusalCode::NotApplied
+        | RefusalCode::PushRefused
         | RefusalCode::PruneLimitExceeded
         | RefusalCode::RecordTruncated => Some("the branch writer"),
         RefusalCode::UnknownType => Some("the offline commands"),

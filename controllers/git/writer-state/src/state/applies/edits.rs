@@ -44,6 +44,13 @@ impl Applies {
         }));
     }
 
+    /// Stops expecting an object's edits back from Git.
+    pub(in crate::state) fn forget_round_trips(&mut self, target: &TargetKey, id: &ResourceId) {
+        if let Some(observed) = self.of_target(target).and_then(|it| it.observed.get_mut(target)) {
+            observed.round_trips.forget(id);
+        }
+    }
+
     /// Records the edits of a draft that has waited for its folder. An apply may have reverted them meanwhile.
     pub(in crate::state) fn record_deferred(&mut self, draft: &Draft) {
         if let DraftKind::Window { entries, .. } = &draft.kind {

@@ -5,7 +5,7 @@ use model::Uid;
 use super::*;
 use crate::save::{AcceptedSave, Save, SaveResult, SaveStatus, SaveWindow};
 
-fn save(uid: &str, by: &str) -> Save {
+pub(super) fn save(uid: &str, by: &str) -> Save {
     Save {
         uid: Uid::new(uid).unwrap(),
         target: target("a"),
@@ -30,7 +30,7 @@ fn empty_save(uid: &str, by: &str) -> Save {
 }
 
 impl Simulation {
-    fn save(&mut self, save: Save) {
+    pub(super) fn save(&mut self, save: Save) {
         self.accepted = self.accepted.next();
         let accepted = AcceptedSave {
             number: self.accepted,
@@ -46,7 +46,7 @@ impl Simulation {
     }
 
     /// Returns the result, and the position of its commit on the remote.
-    fn result(&self, uid: &str) -> (SaveResult, Option<usize>) {
+    pub(super) fn result(&self, uid: &str) -> (SaveResult, Option<usize>) {
         let SaveStatus::Finished(outcome) = self.status(uid) else {
             panic!("{uid} is {:?}", self.status(uid));
         };

@@ -82,6 +82,15 @@ pub fn kept_document(code: RefusalCode, id: &ResourceId, cause: &str) -> Refusal
     )
 }
 
+pub(crate) fn push_refused(id: Option<&ResourceId>, words: &str) -> Refusal {
+    refusal(
+        RefusalCode::PushRefused,
+        id,
+        &format!("the Git host refuses the commit: {words}"),
+        &format!("edit the refused field again or, once the host allows it, {ACKNOWLEDGE}"),
+    )
+}
+
 pub(crate) fn withheld_removal(now: Now, change: &Delivery, cause: &str) -> Unwritten {
     let (code, id) = (RefusalCode::RemovalWithheld, change.object_id());
     if change.change.operation() == Operation::Delete {

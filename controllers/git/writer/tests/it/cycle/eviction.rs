@@ -42,6 +42,7 @@ fn nothing_is_dropped_for_the_refused_write_of_a_live_target() {
     let writes = ["gone/a", "apps/bad", "gone/b"];
     let (landed, outcome) = push(&writes, "apps/team-a/configmaps/bad.yaml");
     assert_eq!((landed, outcome.dropped), (vec!["gone/a"], vec![]));
+    assert_eq!(outcome.refused.as_deref(), Some("not by you"));
     let kind = outcome.cycle_error.unwrap().kind;
     assert_eq!(kind, PublicationErrorKind::PushRefused);
 }
