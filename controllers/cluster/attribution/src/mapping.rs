@@ -80,7 +80,9 @@ impl Rule<Regex> {
     fn apply(&self, user: &Identity, extra: &dyn Fn(&str) -> Option<String>) -> Option<Identity> {
         let mut groups = captures(&self.username, &user.username)?;
         for (key, pattern) in &self.extra {
-            groups.extend(captures(pattern, &extra(key)?)?);
+            // Impersonation and authenticating proxies pass keys in headers, which lose their case.
+            let value = extra(key).or_else(|| extra(&key.to_lowercase()))?;
+            groups.extend(captures(pattern, &value)?);
         }
         let fill = |template: &str| expand(template, |group| groups.get(group).map(String::as_str));
         let mut mapped = Identity { is_mapped: true, ..user.clone() };
@@ -154,6 +156,14 @@ mod tests {
             assert_eq!(format!("{name} {email}"), expected);
             assert_eq!(author.with_trailer("a"), format!("a\n\nKubernetes-user: {username}\n"));
         }
+    }
+
+    #[test]
+    fn a_key_also_matches_in_lower_case() {
+        let rules = r#"[{"username": "a", "extra": {"sessionName": "jo"}, "name": "Jo"}]"#;
+        let mapping: AuthorMapping = rules.parse().unwrap();
+        let user = Json(r#"{"username": "a", "extra": {"sessionname": ["jo"]}}"#);
+        assert!(crate::user::identity(user, &mapping).unwrap().is_mapped);
     }
 
     #[test]
