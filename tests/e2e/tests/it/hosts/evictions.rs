@@ -48,6 +48,7 @@ fn a_refused_value_holds_back_only_its_object_and_is_neither_shown_nor_sent_afte
         let shown = get("gittargets,gitbranches,gitchanges,events").to_string() + &tenant.env.operator().unwrap().log();
         assert!(!shown.contains("pasted-token"), "{shown}");
     };
+    env.admin.run(&["create", "namespace", CASE]).unwrap();
     tenant.edit("listed", "pasted-token");
     tenant.edit("other", "first");
     tenant.start(&tenant.mirror());
