@@ -3,13 +3,13 @@
 use crds::GitBranch;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_branch::{
-    GitBranchStatus, MAX_TITLE_LENGTH, PullRequest, PullRequestBranch, PullRequestState,
+    GitBranchStatus, PullRequest, PullRequestBranch, PullRequestState,
 };
 use kube::Resource;
 use model::{CommitId, RepoPath, RepositoryId};
 use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
 use status_store::{
-    BranchRecord, BranchView, Publication, PublicationErrorKind, PullRequestFailure,
+    BranchRecord, BranchView, Overruled, Publication, PublicationErrorKind, PullRequestFailure,
     PullRequestProgress, PullRequestView,
 };
 use writer::PullRequestOrder;
@@ -29,14 +29,14 @@ pub(super) fn order(observed: &Observed, repository: &RepositoryId) -> Option<Pu
     let branch = status.and_then(|it| it.pull_request_branch.as_ref());
     Some(PullRequestOrder {
         host: observed.host.clone().and_then(Result::ok),
-        title: settings.title.clone().unwrap_or_else(|| {
-            let title = format!("Live changes on {}", spec.branch);
-            title.chars().take(MAX_TITLE_LENGTH).collect()
-        }),
+        title: settings.title.clone(),
         is_draft: settings.draft == Some(true),
+        reviewers: settings.reviewers.clone().unwrap_or_default(),
         recorded_number: status.and_then(|it| u64::try_from(it.pull_request.as_ref()?.number).ok()),
         recorded_branch: BranchRecord {
             is_created: branch.is_some_and(|it| it.created),
+            is_rewritten: branch.is_some_and(|it| it.rewritten == Some(true)),
+            overruled: branch.iter().flat_map(|it| &it.overruled).filter_map(|it| Overruled::parse(it)).collect(),
             tip: branch.and_then(|it| CommitId::new(it.commit.as_deref()?).ok()),
         },
     })
@@ -63,6 +63,8 @@ pub(super) fn record(observed: &Observed, status: &mut GitBranchStatus) {
     status.pull_request_branch =
         (view.branch != BranchRecord::default()).then(|| PullRequestBranch {
             created: view.branch.is_created,
+            rewritten: view.branch.is_rewritten.then_some(true),
+            overruled: view.branch.overruled.iter().map(ToString::to_string).collect(),
             commit: view.branch.tip.as_ref().map(ToString::to_string),
         });
     if let Some(latest) = &view.latest {
@@ -162,10 +164,11 @@ fn of_progress(view: &PullRequestView) -> (Verdict, Reason, String) {
         ),
         PullRequestProgress::Conflict(files) => {
             let cause = format!(
-                "the branch conflicts with {base} in {}: merge {base} into the branch and resolve that",
+                "the branch conflicts with {base} in {}: merge {base} into the branch and resolve that; until then, \
+                 edits of objects that {base} has changed are refused",
                 listed(files)
             );
-            failing(Verdict::Stalled, Reason::Conflict, &cause)
+            (Verdict::Stalled, Reason::Conflict, cause)
         }
         PullRequestProgress::Failing(failure, cause) => {
             let (verdict, reason) = match failure {
