@@ -22,6 +22,8 @@ pub values_file: Option<model::RepoPath>,
     /// When the branch writer accepted it, in wall time.
     pub at: Millis,
     pub state: ChangeState,
+    /// Why a pending change waits for somebody to act.
+    pub held_by: Option<Arc<Cause>>,
 }
 
 /// What was changed.

@@ -7,6 +7,7 @@ mod evidence;
 mod exclude;
 mod helm;
 mod kept;
+mod last_values;
 #[cfg(test)]
 mod tests;
 
@@ -20,6 +21,7 @@ pub(crate) use event::Write;
 pub use evidence::{Origin, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
 pub use helm::{HelmValues, NamedChart, NamedRelease};
+pub use last_values::last_values;
 pub(crate) use kept::Kept;
 
 /// The settings `capture`, `editors`, `exclude` and `helm` of a target.

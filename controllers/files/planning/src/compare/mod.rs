@@ -17,6 +17,6 @@ pub use base::{Findings, SnapshotBase};
 pub(crate) use history::explains;
 pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
-pub use snapshot::{InCommit, Reduction, distrust_lists};
+pub use snapshot::{Difference, InCommit, Reduction, distrust_lists};
 pub(crate) use tip::keep_edits;
 pub use tip::{History, VisitCommit};

@@ -75,6 +75,7 @@ impl BranchState {
             self.settle(numbers, &Outcome::Refused(Arc::new(Cause { remedy, ..Cause::from(*first) })));
         } else if !entries.is_empty() {
             queue.bytes += bytes;
+self.changes.note_held(&numbers, first);
             let kind = DraftKind::Window { author: author.clone(), entries };
             queue.drafts.push(Draft { kind, numbers, bytes, ..Draft::clone(draft) });
         }
@@ -105,18 +106,13 @@ impl BranchState {
             }
             let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
             queue.drafts.sort_by_key(|it| it.id);
-            for mut draft in queue.drafts {
+            for draft in queue.drafts {
                 match &config {
                     None => self.let_go(&key, draft.numbers, DropReason::TargetGone),
                     Some(it) if it.folder != draft.target.folder => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
-                    Some(_) => {
-                        draft.id = self.writes.new_id();
-                        self.applies.record_deferred(&draft);
-                        self.writes.drafts.push_back(Arc::new(draft));
-                    }
-                }
-            }
-            if let Some(target) = self.targets.get_mut(&key) {
+                    Some(_) => self.queue_again(draft),
+}}
+if let Some(target) = self.targets.get_mut(&key) {
                 target.reconsider(UnwrittenKind::Refused);
                 self.waiting.0.insert(key, Queue { attempts: queue.attempts + 1, retried_at: now.monotonic, ..Queue::default() });
             }

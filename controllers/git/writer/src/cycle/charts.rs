@@ -15,6 +15,7 @@ use super::cycle_error::{from_read, from_store};
 use super::inspection::lock;
 use super::order::Cycle;
 use super::{Base, Catalogs, CycleError, Inspection};
+use crate::commit_message::inert;
 use crate::journal::{DeliveryNumber, Numbers};
 use crate::state::{Draft, DraftKind};
 
@@ -121,7 +122,7 @@ impl Cycle<'_> {
         Ok(live)
     }
 
-    /// Remembers the releases whose edits wait, and the chart output that a pull request is to name.
+    /// Remembers the releases whose edits wait.
     pub(super) fn note_releases(&mut self, target: &TargetKey, intents: &[Intent], outcome: &Outcome) {
         for refusal in outcome.refusals().filter(|it| is_waiting(it)) {
             let edits = DecidedActions::capturing(intents).upserts;
@@ -129,14 +130,9 @@ impl Cycle<'_> {
             let folder = self.request.shared.entry(target.clone()).or_default();
             folder.waiting.extend(edit.map(|it| (release_key(it), refusal.clone())));
         }
-        if self.git.proposal.is_some() {
-            // The other decided objects have lost their marks.
-            let output = outcome.decided.upserts.iter().filter(|it| it.applier().is_some());
-            self.git.proposed_output.extend(output.map(|it| it.id().clone()));
         }
-    }
 
-    /// Takes out the queries about chart output, and answers them.
+/// Takes out the queries about chart output, and answers them.
     pub(super) fn answer_for_releases(&mut self, queries: &mut Vec<RemovalQuery>) -> Result<BTreeMap<DeliveryNumber, RemovalAnswer>, CycleError> {
         let mut answers = BTreeMap::new();
         for query in queries.iter().filter(|it| it.target.capture.helm.is_some()) {
@@ -211,7 +207,7 @@ pub(super) fn note_in_message(message: &mut String, reports: &[HelmReport]) {
         let values = report.values.iter().map(|(path, file)| format!("{path} in {file}"));
         let effects = report.side_effects.iter().map(|it| format!("side effect: {} {} {}", it.kind, it.name, it.field));
         for line in values.chain(effects) {
-            let _ = write!(text, "\n- {}", line.trim_end().replace(char::is_control, " "));
+            let _ = write!(text, "\n- {}", inert::text(line.trim_end()));
         }
     }
     message.insert_str(message.find("\n\n").unwrap_or(message.trim_end().len()), &text);

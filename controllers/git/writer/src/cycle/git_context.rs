@@ -145,8 +145,6 @@ pub struct GitContext {
     /// Set if the branch is proposed in pull requests.
     pub(crate) proposal: Option<Arc<Proposal>>,
     pub(super) branch_cache: BranchCache,
-    /// The chart output whose values this process has proposed.
-    pub(super) proposed_output: std::collections::BTreeSet<ResourceId>,
     /// State published for the views.
     pub(super) inspection: Arc<Inspection>,
 }
@@ -245,7 +243,7 @@ impl GitContext {
             ledger: None,
             fence: None,
             proposal: None,
-            proposed_output: std::collections::BTreeSet::new(),
+            
             branch_cache: BranchCache::default(),
             foreign_changes: super::overwrite::ForeignChanges::default(),
             inspection: Arc::default(),

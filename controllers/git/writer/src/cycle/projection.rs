@@ -108,7 +108,7 @@ impl Cycle<'_> {
         };
         let intents = [Intent::Replay(write.actions.clone())];
         let task = super::plan::Task { files: &snapshot.files, doubts: &[], policy: &policy, target: &write.target.key, at: write.closed_at, draft: None };
-        let (outcome, _) = self.plan(task, &intents)?;
+        let (outcome, values) = self.plan(task, &intents)?;
         let refusals = if outcome.folder.is_accepted() {
             let left_out = outcome
                 .decisions
@@ -129,6 +129,7 @@ impl Cycle<'_> {
         } else {
             outcome.folder.issues().to_vec()
         };
+        let write = &self.reworded(write, (&outcome, &snapshot.files, &policy, &values))?;
         let commit = match self.commit_plan(
             write.id,
             &write.message,
