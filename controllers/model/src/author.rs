@@ -103,13 +103,7 @@ impl Author {
         }
         let message = message.trim_end();
         // Git reads trailers from the last paragraph only, so an existing block is extended.
-        let is_trailer = |line: &str| {
-            let token = line.split_once(": ").map_or("", |(token, _)| token);
-            !token.is_empty() && token.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
-        };
-        let last_paragraph = message.rsplit_once("\n\n");
-        let has_trailers = last_paragraph.is_some_and(|(_, last)| last.lines().all(is_trailer));
-        let gap = if has_trailers { "\n" } else { "\n\n" };
+        let gap = if trailers_start(message).is_some() { "\n" } else { "\n\n" };
         format!("{message}{gap}{}\n", trailers.join("\n"))
     }
 
@@ -129,6 +123,16 @@ impl Author {
             Self::Actor(_) => "user",
         }
     }
+}
+
+/// Returns where the blank line before the trailers of a commit message starts, if it has any.
+pub fn trailers_start(message: &str) -> Option<usize> {
+let is_trailer = |line: &str| {
+            let token = line.split_once(": ").map_or("", |(token, _)| token);
+            !token.is_empty() && token.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        };
+let (body, last) = message.trim_end().rsplit_once("\n\n")?;
+last.lines().all(is_trailer).then_some(body.len())
 }
 
 impl Identity {

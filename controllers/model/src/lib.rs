@@ -32,7 +32,7 @@ pub mod time;
 
 pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Leftover, Sharing, Writer};
 pub use applier_owner::ApplierOwner;
-pub use author::{Author, Identity, Signature};
+pub use author::{Author, Identity, Signature, trailers_start};
 pub use capture::Capture;
 pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};
 pub use fence::Fence;

@@ -199,7 +199,7 @@ pub(super) fn sent_numbers(numbers: &Numbers, outcome: &Outcome) -> Numbers {
     }
 }
 
-/// Adds the paths of the written values, and their side effects, below the subject of a commit message.
+/// Adds the paths of the written values, and their side effects, to the end of a commit message, before its trailers.
 pub(super) fn note_in_message(message: &mut String, reports: &[HelmReport]) {
     let mut text = String::new();
     for report in reports.iter().filter(|it| !it.values.is_empty()) {
@@ -210,5 +210,5 @@ pub(super) fn note_in_message(message: &mut String, reports: &[HelmReport]) {
             let _ = write!(text, "\n- {}", inert::text(line.trim_end()));
         }
     }
-    message.insert_str(message.find("\n\n").unwrap_or(message.trim_end().len()), &text);
+    message.insert_str(model::trailers_start(message).unwrap_or(message.trim_end().len()), &text);
 }
