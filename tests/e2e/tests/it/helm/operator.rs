@@ -69,6 +69,18 @@ wait::until_ok("a GitChange with the values' file", wait::GENEROUS, || {
     let log = ["log", "--format=", "--name-only", &format!("{seed}..main"), "--", TARGET, "charts"];
     let files = env.repository.git(&log)?;
     ensure!(files.lines().eq(["releases/web-0.yaml"; 2]), "{files}");
+
+kubectl(&env.admin, "delete deployment web-0")?;
+let is_reported = |env: &TestEnv| {
+    let reasons = kubectl(&env.admin, &format!("get gittarget {TARGET} -o jsonpath={{.status.unwritten.remembered[*].reason}}"))?;
+    ensure!(reasons.trim() == "HelmValues", "{reasons}");
+    Ok(())
+};
+wait::until_ok("the refused deletion", wait::GENEROUS, || is_reported(&env))?;
+env.stop_operator()?;
+env.start_operator()?;
+env.wait_synced(TARGET)?;
+is_reported(&env)?;
     Ok(())
 }
 

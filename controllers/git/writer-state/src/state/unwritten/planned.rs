@@ -263,7 +263,7 @@ impl TargetState {
                 .refusal
                 .object
                 .as_ref()
-                .is_some_and(|id| verdict.retained.contains(id))
+                .is_some_and(|id| verdict.retained.contains(id) || (entry.refusal.code == RefusalCode::HelmValues && !live.contains(id)))
             {
                 let mut entry = Arc::unwrap_or_clone(entry);
                 (entry.kind, entry.refusal) = (
