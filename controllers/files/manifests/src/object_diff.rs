@@ -88,7 +88,13 @@ impl DiffBase<'_> {
             Some(one) => own_lines(&old, one.line as usize, one.name_line as usize, &others),
             None => 0..0,
         };
-        if removes_foreign_line(&lines, &old[own.clone()], !others.is_empty()) {
+        // The values of chart output have no document of their own. A line with several may hold a password.
+let has_several = |line: &Line<'_>| line.tag == ChangeTag::Delete && (line.text.contains(',') || line.text.contains("\\n"));
+let is_shared = match self.policy.edits_helm_values && folder.find(id).is_none() {
+true => lines.iter().any(has_several),
+false => !others.is_empty(),
+};
+if removes_foreign_line(&lines, &old[own.clone()], is_shared) {
             return Ok(format!("{header}Lines shared with other objects differ\n"));
         }
         Ok(header + &hunks(&lines, &own))
@@ -143,7 +149,7 @@ fn own_lines(lines: &[&str], start: usize, name: usize, others: &[usize]) -> Ran
 }
 
 /// Whether a diff would show a line of another object as removed.
-fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], has_other_documents: bool) -> bool {
+fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], is_shared: bool) -> bool {
     let own: HashSet<&str> = own.iter().copied().collect();
     let with_tag = |tag| lines.iter().filter(move |line| line.tag == tag);
     let mut foreign = with_tag(ChangeTag::Delete)
@@ -154,7 +160,7 @@ fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], has_other_documents: b
             && with_tag(ChangeTag::Insert)
                 .any(|added| added.text.trim_end() == line.text.trim_end())
     };
-    foreign.any(|line| has_other_documents || only_gets_a_break(line))
+    foreign.any(|line| is_shared || only_gets_a_break(line))
 }
 
 /// Returns the indexes of the lines between the separators around a line, which is counted from 1.
