@@ -178,6 +178,11 @@ fn unreadable(chart: &str, error: &io::Error) -> Failure {
     unavailable(format!("cannot read the chart {chart}: {error}"))
 }
 
+/// Marks a failure that is not the chart's, and so may pass.
+fn of_machine(failure: Failure) -> Failure {
+Failure { is_passing: true, ..failure }
+}
+
 fn render_failed(message: String, remedy: &str) -> Failure {
     Failure {
         issue: IssueKind::HelmRenderFailed,

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use helm::Failure;
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::render_failed;
+use crate::{of_machine, render_failed};
 
 pub(crate) const RENDER: Limits = Limits {
     seconds: 30,
@@ -61,7 +61,7 @@ impl Helm {
 
     pub(crate) fn command(&self) -> Result<Command, Failure> {
         if self.checked.get().is_none() {
-            self.check()?;
+            self.check().map_err(of_machine)?;
             self.checked.get_or_init(|| ());
         }
         Ok(self.unchecked())
@@ -104,10 +104,10 @@ pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Resul
         .stderr(Stdio::piped());
     let mut running = groups();
     let mut child = command.spawn().map_err(|error| {
-        render_failed(
+        of_machine(render_failed(
             format!("cannot run {}: {error}", command.get_program().display()),
             INSTALL,
-        )
+        ))
     })?;
     let group = Pid::from_child(&child);
     running.push(group);

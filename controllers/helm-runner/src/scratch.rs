@@ -68,10 +68,10 @@ impl Drop for Scratch {
 }
 
 pub(crate) fn failure(error: io::Error) -> Failure {
-    crate::render_failed(
+    crate::of_machine(crate::render_failed(
         format!("cannot use a temporary directory for the chart: {error}"),
         "set TMPDIR to a writable directory with free space",
-    )
+    ))
 }
 
 fn directories() -> MutexGuard<'static, Vec<TempDir>> {

@@ -14,7 +14,7 @@ use crate::{lasting, passing};
 pub(crate) const ARCHIVE_MIB: u64 = 16;
 pub(crate) const CHECK_SERVER: &str = "check that server and the network";
 /// A NetworkPolicy drops packets, and the branch waits meanwhile.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Prepares a request that follows no redirect.
 pub(crate) fn request(url: &Url, deadline: Instant, uses_proxy: bool) -> Result<RequestBuilder, Failure> {
@@ -37,8 +37,9 @@ pub(crate) fn successful(response: Response) -> Result<Response, Failure> {
     let message = format!("{} answers {}", shown(response.url()), response.status());
     match response.status().as_u16() {
         200 => Ok(response),
-        401 | 403 => Err(lasting(message, "name a login for this URL in spec.helm.secretRef")),
-        408 | 429 | 500.. => Err(passing(message, CHECK_SERVER)),
+        401 | 403 => Err(passing(message, "name a valid login for this URL in spec.helm.secretRef")),
+        404 if response.url().path().ends_with("/index.yaml") => Err(passing(message, CHECK_SERVER)),
+408 | 429 | 500.. => Err(passing(message, CHECK_SERVER)),
         _ => Err(lasting(message, "check the chart's repository, name and version")),
     }
 }

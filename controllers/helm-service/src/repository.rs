@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::http::{self, ARCHIVE_MIB, CHECK_SERVER, shown};
 use crate::sources::http_url;
-use crate::{ChartLogin, ChartPrefix, affordable, lasting, text};
+use crate::{ChartLogin, ChartPrefix, affordable, lasting, passing, text};
 
 const INDEX_MIB: u64 = 128;
 /// For what is parsed: a manifest, a token, or the part of an index that may be about the chart.
@@ -58,7 +58,8 @@ impl Download<'_> {
             return Err(http::too_large(url, INDEX_MIB));
         }
         let index = yaml::values(&affordable("its index", index)?).unwrap_or_default().pop().unwrap_or_default();
-        let mut entries = index["entries"][name].as_array().into_iter().flatten();
+        if index.get("entries").is_none() { return Err(passing("the answer is not an index", CHECK_SERVER)); }
+let mut entries = index["entries"][name].as_array().into_iter().flatten();
         let entry = entries.find(|it| text(&it["version"]).trim_start_matches('v') == version);
         let entry = entry.ok_or_else(|| lasting("the index does not list it", CHECK_CHART))?;
         let address = text(&entry["urls"][0]);
@@ -162,7 +163,7 @@ fn entries_with(mut index: impl BufRead, words: [&str; 2]) -> io::Result<Option<
 
 fn json(response: Response, digest: Option<&str>) -> Result<Value, Failure> {
     let bytes = http::body(http::successful(response)?, DOCUMENT_MIB, digest)?;
-    serde_json::from_slice(&bytes).map_err(|_| lasting("the registry does not answer with JSON", CHECK_CHART))
+    serde_json::from_slice(&bytes).map_err(|_| passing("the registry does not answer with JSON", CHECK_SERVER))
 }
 
 fn header<'a>(response: &'a Response, name: &str) -> &'a str {

@@ -27,8 +27,8 @@ impl Session {
         }
     }
 
-    fn download(&mut self, name: &ReleaseName, key: String, get: impl FnOnce(Download<'_>) -> Result<Vec<u8>, Failure>) -> Result<Archive, Failure> {
-        if let Some(failure) = self.failed_downloads.get(&key) {
+    fn download(&mut self, name: &ReleaseName, server: &str, key: String, get: impl FnOnce(Download<'_>) -> Result<Vec<u8>, Failure>) -> Result<Archive, Failure> {
+        if let Some(failure) = self.failed_downloads.get(&key).or(self.failed_downloads.get(server)) {
             return Err(failure.clone());
         }
         let started = Instant::now();
@@ -39,12 +39,14 @@ impl Session {
         };
         let archive = self.service.archive((self.target.clone(), self.login.clone(), key.clone()), || get(download));
         *self.spent.entry(name.clone()).or_default() += started.elapsed();
-        archive.inspect_err(|it| drop(self.failed_downloads.insert(key, it.clone())))
+        // A server that hangs costs a plan one wait, however many charts it has.
+let key = if started.elapsed() >= crate::http::CONNECT_TIMEOUT && archive.as_ref().is_err_and(|it| it.is_passing) { server.to_owned() } else { key };
+archive.inspect_err(|it| drop(self.failed_downloads.insert(key, it.clone())))
     }
 
     fn pull(&mut self, name: &ReleaseName, remote: &Remote<'_>) -> Result<Archive, Failure> {
         let key = format!("{:?}", (remote.repository, remote.name, remote.version));
-        self.download(name, key, |it| it.pull(remote))
+        self.download(name, remote.repository, key, |it| it.pull(remote))
     }
 
     fn deployed_version(&mut self, name: &ReleaseName, chart: &str) -> Result<Option<String>, Failure> {
@@ -65,7 +67,7 @@ impl Session {
             return Ok(None);
         };
         let artifact = Artifact::of(&self.cluster.chart_of(&namespace, &name)?, source, tree)?;
-        self.download(release, artifact.digest.clone(), |it| artifact.download(it.deadline)).map(Some)
+        self.download(release, "source-controller", artifact.digest.clone(), |it| artifact.download(it.deadline)).map(Some)
     }
 
     fn load_source(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {

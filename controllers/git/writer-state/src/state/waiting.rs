@@ -47,7 +47,7 @@ impl BranchState {
     pub(super) fn hold_waiting<'a>(&mut self, now: Now, draft: &Arc<Draft>, refusals: impl IntoIterator<Item = &'a Refusal>) -> Arc<Draft> {
         let waiting = refusals.into_iter().filter(|it| is_waiting(it));
         let waiting = BTreeMap::from_iter(waiting.filter_map(|it| Some((it.object.as_ref()?, it))));
-        let Some(first) = waiting.values().next() else {
+        let Some(first) = waiting.values().next().filter(|_| !self.evictions.contains(draft.id)) else {
             return Arc::clone(draft);
         };
         let used: usize = self.waiting.0.values().map(|it| it.bytes).sum();
@@ -87,7 +87,7 @@ self.changes.note_held(&numbers, first);
     fn retry_at(&self, key: &TargetKey) -> Option<Millis> {
         self.waiting.0.get(key)?.due.filter(|_| {
             self.cycle != CycleState::Runs
-                && !self.is_winding_down()
+                && !self.is_winding_down() && self.targets.get(key).is_some()
                 && self.deferred.count(Some(key)) == 0
                 && self.writes.drafts.iter().all(|it| it.target_key() != key)
         })
@@ -97,20 +97,24 @@ self.changes.note_held(&numbers, first);
         self.waiting.0.keys().filter_map(|it| self.retry_at(it)).min()
     }
 
-    /// Queues the edits that are due, and drops those of targets that have left.
+    /// Drops the edits of an evicted target. Those of one that has only stopped go on waiting.
+pub(super) fn drop_waiting(&mut self, key: &TargetKey) {
+for draft in self.waiting.0.remove(key).unwrap_or_default().drafts {
+self.let_go(key, draft.numbers, DropReason::TargetGone);
+}
+}
+
+/// Queues the edits that are due.
     pub(super) fn retry_waiting(&mut self, now: Now) {
         for key in Vec::from_iter(self.waiting.0.keys().cloned()) {
-            let config = self.targets.config(&key);
-            if config.is_some() && self.retry_at(&key).is_none_or(|at| now.monotonic < at) {
-                continue;
-            }
-            let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
+            let is_due = self.retry_at(&key).is_some_and(|at| at <= now.monotonic);
+let Some(config) = self.targets.config(&key).filter(|_| is_due) else { continue; };
+let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
             queue.drafts.sort_by_key(|it| it.id);
             for draft in queue.drafts {
-                match &config {
-                    None => self.let_go(&key, draft.numbers, DropReason::TargetGone),
-                    Some(it) if it.folder != draft.target.folder => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
-                    Some(_) => self.queue_again(draft),
+                match config.folder == draft.target.folder {
+true => self.queue_again(draft),
+false => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
 }}
 if let Some(target) = self.targets.get_mut(&key) {
                 target.reconsider(UnwrittenKind::Refused);
