@@ -80,8 +80,9 @@ impl Cluster {
         let home = reference["namespace"].as_str().unwrap_or(namespace);
         let missing = || passing(format!("{subject} has no chart yet"), CHECK_RELEASE);
         let read = if spec.get("chartRef").is_some() {
-            if home != namespace {
-                self.check_grant(&format!("the chartRef of {subject}"), &[home])?;
+            // Flux attempts a generation only if it lets the release use that source.
+if home != namespace && release["status"]["lastAttemptedGeneration"] != release["metadata"]["generation"] {
+self.check_grant(&subject, &[home]).map_err(|_| missing())?;
             }
             let resource = match text(&reference["kind"]) {
                 "OCIRepository" => OCI_REPOSITORY,
