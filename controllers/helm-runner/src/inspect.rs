@@ -59,7 +59,7 @@ impl Inspection {
         {
             self.skips_schemas = true;
             self.chart.notes.push(format!(
-                "schema validation is skipped, because values.schema.json of the chart {} may refer to other files or URLs",
+                "schema validation is skipped, because values.schema.json of the chart {} is very large or may refer to other files or URLs",
                 files.name()
             ));
         }
