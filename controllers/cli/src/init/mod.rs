@@ -66,7 +66,10 @@ pub struct Arguments {
     /// The base URL of the Git host's API, if it does not follow from the repository's URL.
     #[arg(long, value_name = "URL", requires = "pull_request")]
     api_url: Option<String>,
-    /// The KubeProvider of this cluster.
+    /// Treat HelmReleases and Applications as plain documents, and leave the output of their charts alone.
+#[arg(long)]
+no_helm: bool,
+/// The KubeProvider of this cluster.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = "gitops-reverser/local", value_parser = reference)]
     kube_provider: Reference,
     /// Mirror Secrets, encrypted for this age recipient (age1…). Defaults to those that .sops.yaml names for the folder's Secrets.
@@ -136,8 +139,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         provider_namespace,
         recipients,
     };
-    let releases = releases::Releases::read(&cluster, &url)?;
-    let target = folder::target(disk.tree(), options, &releases, &mut script)?;
+    let releases = (!arguments.no_helm).then(|| releases::Releases::read(&cluster, &url)).transpose()?;
+    let target = folder::target(disk.tree(), options, releases.as_ref(), &mut script)?;
     let mut mirror = Mirror {
         name,
         prefix: repository_name(&url),

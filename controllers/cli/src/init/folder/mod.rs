@@ -52,7 +52,7 @@ pub(super) struct Target {
 pub(super) fn target(
     tree: FileTree<'_>,
     options: Options,
-    deployed: &Releases<'_>,
+    deployed: Option<&Releases<'_>>,
     script: &mut Script,
 ) -> Result<Target, Problem> {
     let mut joining = Joining {
@@ -60,7 +60,7 @@ pub(super) fn target(
         namespace: None,
     };
     let mut folder = Folder::read(tree, options.path, &joining).map_err(unread)?;
-    let releases = deployed.of(&folder, tree)?;
+    let releases = deployed.map(|it| it.of(&folder, tree)).transpose()?.unwrap_or_default();
     let has_documents = !releases.is_empty() ||
         folder.facts().documents > 0 || folder.renders().any(|(_, it)| !it.objects.is_empty());
     folder.set_usage(Usage {
@@ -91,7 +91,7 @@ pub(super) fn target(
     }
     if !releases.is_empty() {
         spec["helm"] = json!({"values": "Edit"});
-        script.note("Edits of the folder's Helm releases become values. That needs the operator's chart value helmValues.enabled; without it, remove `helm` from the GitTarget.");
+        script.note("Edits of the folder's Helm releases become values. That needs the operator's chart value helmValues.enabled; without it, pass --no-helm.");
     }
     if folder.omits_namespace() {
         script.note(&format!(
@@ -105,7 +105,7 @@ pub(super) fn target(
     }
     let mut watched = watched(
         &folder,
-        deployed.collections(&releases, &joining.catalog, &namespace, script)?,
+        deployed.map(|it| it.collections(&releases, &joining.catalog, &namespace, script)).transpose()?.unwrap_or_default(),
         &joining.catalog,
         &namespace,
         options.namespace.is_some(),
