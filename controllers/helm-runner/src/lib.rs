@@ -142,14 +142,19 @@ impl Program for Runner {
         }
         let chart = self
             .read(&key.0, tree)
-            .and_then(|files| self.renderer.prepare(files, lacks_defaults));
+            .and_then(|files| self.renderer.prepare(files, lacks_defaults)).map_err(for_good);
         self.loaded.insert(key, chart.clone());
         chart
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
-        self.renderer.render(chart, request, &self.settings.capabilities)
+        self.renderer.render(chart, request, &self.settings.capabilities).map_err(for_good)
     }
+}
+
+/// A command tries nothing again.
+fn for_good(failure: Failure) -> Failure {
+Failure { is_passing: false, ..failure }
 }
 
 fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {

@@ -214,7 +214,7 @@ impl Folder {
             chart,
             None,
             Actor::Author,
-            format!("{subject}, and charts are neither rendered nor edited"),
+            format!("{subject}, and Helm values are edited only with spec.helm or --helm"),
             "change the chart's objects in its values, and point spec.path at plain manifests or a kustomization outside of it",
         )
     }
