@@ -125,7 +125,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
                     let is_edit = |it: &&FieldPath| {
                         self.origin(object, &Ownership::default(), it) != Origin::Controller
                     };
-                    Some(fields.iter().filter(is_edit).cloned().collect())
+                    let mut fields = Vec::from_iter(fields.iter().filter(is_edit).cloned());
+self.leave_out_rollback(object, &mut fields, settings, work);
+Some(fields)
                 }
                 _ if owners.managers(&FieldPath::default()).is_empty() => None,
                 (None, Some(Ok(deployed))) => {
@@ -191,7 +193,33 @@ impl<'a, 'p> Reducer<'a, 'p> {
         }
     }
 
-    /// Reports an editor's value that equals the deployed one and not Git's. It may undo an edit that was pulled.
+    /// Takes out the removals that the newest revision explains. Client-side, Helm also removes what only an editor owns.
+fn leave_out_rollback(&mut self, object: &DesiredObject, fields: &mut Vec<FieldPath>, settings: &Settings, work: &Work<'_>) {
+let (group, value) = (work.group, object.value_with_withheld());
+let Some(Deployed::Known { current, older }) = settings.deployed.get(&group.name) else { return; };
+if self.planner.live.is_none() || !super::is_installed(object) || fields.iter().all(|it| it.get(&value).is_some()) {
+return;
+}
+// The newest revision is not the deployed one while Helm waits for the rollout.
+let newest = self.program.deployed_since(&group.release, &group.name, None, self.planner.tree, &mut |_, _| {}).unwrap_or_default();
+let revisions = match newest.first().filter(|it| *it != current) {
+Some(pending) => [Some(current), Some(pending)],
+None => [older.first(), Some(current)],
+};
+let [before, after] = revisions.map(|text| {
+let mut all = text.into_iter().flat_map(|it| manifests(it)).flatten();
+all.find(|it| it.is(object, &group.name.namespace)).map(|it| it.value).unwrap_or_default()
+});
+let is_explained = |it: &mut FieldPath| it.get(&before).is_some() && it.get(&after).or(it.get(&value)).is_none();
+for field in Vec::from_iter(fields.extract_if(.., is_explained)) {
+if !self.is_in_git(object, &field, work) {
+let message = format!("the newest revision of its release removes {}, and Git has it", shown(object, &field));
+self.omit(object, refusal(RefusalCode::GitMayBeAhead, object.id(), &message, "upgrade the release, or remove the field in its values"));
+}
+}
+}
+
+/// Reports an editor's value that equals the deployed one and not Git's. It may undo an edit that was pulled.
     fn report_undone(
         &mut self,
         object: &DesiredObject,

@@ -70,6 +70,23 @@ wait::until_ok("a GitChange with the values' file", wait::GENEROUS, || {
     let files = env.repository.git(&log)?;
     ensure!(files.lines().eq(["releases/web-0.yaml"; 2]), "{files}");
 
+kubectl(&env.admin, "set env deployment/web-0 MODE=fast")?;
+let values = || env.repository.file("main", &releases::values_file("web-0"));
+let wait_values = |text: &str| wait::until_ok(text, wait::GENEROUS, || {
+    ensure!(values()?.contains(text));
+    Ok(())
+});
+wait_values("MODE")?;
+// Two revisions that differ only in a field which kubectl owns.
+for text in [VALUES.replace('2', "5"), values()?] {
+    clone.write(&releases::values_file("web-0"), &text)?;
+    helm.run(Some(&admin), &releases::upgrade(&clone, "web-0", SERVER))?;
+}
+helm.run(Some(&admin), &["rollback", "web-0", "-n", TEAM])?;
+kubectl(&env.admin, "scale deployment web-0 --replicas=6")?;
+wait_values("replicaCount: 6")?;
+ensure!(values()?.contains("MODE"), "the rollback was committed");
+
 kubectl(&env.admin, "delete deployment web-0")?;
 let is_reported = |env: &TestEnv| {
     let reasons = kubectl(&env.admin, &format!("get gittarget {TARGET} -o jsonpath={{.status.unwritten.remembered[*].reason}}"))?;
