@@ -12,6 +12,9 @@ use super::path::items;
 use super::reason::Reason;
 use super::render::{Key, agree, ancestors, at};
 
+/// Shorter texts are equal by chance.
+const SHORTEST_SECRET: usize = 8;
+
 /// Returns the list whose other items are checked. A field of a container does not depend on the other containers.
 pub(super) fn edited_list(field: &FieldPath) -> Option<FieldPath> {
     let list = ancestors(field).find(|it| it.key().is_none())?.parent()?;
@@ -105,7 +108,7 @@ impl<'a> Fidelity<'a> {
             is_random(it) || self.was_in_git(state, it)
         };
         if !(agree(self.rendered, &self.supplied, field) || self.was_in_git(&self.supplied, field))
-            || changed.iter().any(copies_more)
+            || changed.iter().any(copies_more) || self.repeats_hidden_text(field)
             || !self.foreign_items(field).iter().all(is_explained)
         {
             return Some(Reason::Supplied);
@@ -113,7 +116,14 @@ impl<'a> Fidelity<'a> {
         self.applied.into_iter().chain([&self.supplied]).any(|it| self.undoes_git(it, field)).then_some(Reason::GitAhead)
     }
 
-    /// Returns what the applier has in the edited list, and the render lacks.
+    /// Returns whether a field gets a text that hidden values had put elsewhere in the object, as when a key is renamed.
+fn repeats_hidden_text(&self, field: &FieldPath) -> bool {
+let has = |state: &Value, text: &str| texts(state).iter().any(|it| it.contains(text));
+let is_public = |text: &str| self.earlier.iter().chain([&self.rendered]).any(|it| has(it, text));
+self.has_hidden_values && texts(&self.supplied).into_iter().any(|it| it.len() >= SHORTEST_SECRET && has(at(self.target, field), it) && !is_public(it))
+}
+
+/// Returns what the applier has in the edited list, and the render lacks.
     fn foreign_items(&self, field: &FieldPath) -> Vec<FieldPath> {
         let Some(list) = edited_list(field) else {
             return Vec::new();
@@ -150,4 +160,12 @@ impl<'a> Fidelity<'a> {
                     && rendered.contains(it) != target.contains(it)
             })
     }
+}
+
+fn texts(value: &Value) -> Vec<&str> {
+match value {
+Value::String(text) => vec![text],
+Value::Object(map) => map.values().flat_map(texts).collect(),
+other => items(other).iter().flat_map(texts).collect(),
+}
 }

@@ -40,12 +40,13 @@ impl Earlier<'_> {
     }
 
     /// Returns the manifests of the last versions, and of the deployed one.
-    pub(super) fn versions(&self, program: &mut dyn Program) -> Result<Vec<Manifest>, Failure> {
+    pub(super) fn versions(&self, program: &mut dyn Program, ends_with_deployed: bool) -> Result<Vec<Manifest>, Failure> {
         let (commits, mut folder) = (self.live.commits, self.workspace.folder.clone());
         let (mut newer, mut files) = (self.group.release.clone(), self.workspace.tree.files.clone());
         let mut stored = self.workspace.settings.stored_values.get(&self.group.name);
         let (mut found, mut count) = (Vec::new(), 0);
         for commit in std::iter::successors(commits.tip(), |it| commits.parent(it)).take(MAX_COMMITS) {
+if ends_with_deployed && stored.is_none_or(|it| newer.is_within(it)) { break; }
             commits.read(&commit, &mut |tree| {
                 let changed = tree.files.changes_since(&std::mem::replace(&mut files, tree.files.clone()));
                 let is_in_chart = |path| matches!(&newer.chart, ChartSource::Git(chart) if chart.contains(path));
@@ -86,7 +87,7 @@ impl Earlier<'_> {
             let mut held = Vec::new();
             if is_listed && !fields.is_empty() {
                 let deployed = work.applied.iter().find(|it| it["kind"] == now["kind"] && it["metadata"]["name"] == now["metadata"]["name"]);
-                let all = versions.get_or_insert_with(|| self.versions(program)).as_ref().map_err(Failure::clone)?.iter();
+                let all = versions.get_or_insert_with(|| self.versions(program, false)).as_ref().map_err(Failure::clone)?.iter();
                 for old in all.filter(|it| it.is(edit, &self.group.name.namespace)).map(|it| &it.value) {
                     held.extend(fields.extract_if(.., |it| !agree(old, &now, it) && (is_live(old, it) || deployed.is_some_and(|deployed| agree(old, deployed, it)))));
                 }

@@ -217,7 +217,8 @@ impl<'a> Work<'a> {
         let mut found = search(program, &request)?;
         let is_supplied = |it: &FieldOutcome| matches!(&it.verdict, Verdict::Refused(it) if it.code == RefusalCode::SuppliedByApplier);
         if let Some(earlier) = earlier.filter(|_| found.fields.iter().any(is_supplied)) {
-            let earlier = &Vec::from_iter(earlier.versions(program)?.into_iter().map(|it| it.value));
+            // A value that Git had before the deployed version may have moved into a Secret.
+let earlier = &Vec::from_iter(earlier.versions(program, request.has_hidden_values)?.into_iter().map(|it| it.value));
             found = search(program, &Request { earlier, ..request })?;
         }
         self.report.renders = found.renders;
