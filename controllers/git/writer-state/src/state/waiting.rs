@@ -65,6 +65,10 @@ impl BranchState {
                 return false;
             };
             queue.releases.insert(release_key(object), Refusal::clone(refusal));
+// Like an edit from the watch history, it yields to later commits.
+if let Some(commit) = self.base.as_ref().and_then(|it| it.commit.clone()) {
+entry.recovered.get_or_insert(model::Recovered { since: Some(commit), at: None });
+}
             true
         }));
         let (numbers, others) = self.changes.split(&draft.numbers, &entries);
