@@ -22,8 +22,7 @@ pub(super) struct Reducer<'a, 'p> {
     planner: &'a mut Planner<'p>,
     program: &'a mut dyn Program,
     policy: &'a Policy,
-    differences: &'a mut Differences,
-}
+    differences: &'a mut Differences, has_hidden_values: bool, }
 
 /// Whether an object may have an edit, as far as it shows without a manifest.
 pub(super) fn may_be_edited(object: &DesiredObject, policy: &Policy) -> bool {
@@ -85,9 +84,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
         Self {
             planner,
             program,
-            policy,
-            differences,
-        }
+            policy, differences, has_hidden_values: false, }
     }
 
     /// Fills in the edits of a release, and refuses those that no render can prove.
@@ -110,7 +107,8 @@ impl<'a, 'p> Reducer<'a, 'p> {
         );
         let older =
             LazyCell::new(|| Vec::from_iter(older.iter().flat_map(|it| manifests(it)).flatten()));
-        let mut rendered = None;
+        self.has_hidden_values = group.release.has_hidden_values(settings.stored_values.get(&group.name));
+let mut rendered = None;
         let may_differ = group
             .release
             .may_differ_from(settings.stored_values.get(&group.name));
@@ -345,7 +343,9 @@ self.omit(object, refusal(RefusalCode::GitMayBeAhead, object.id(), &message, "up
         let replaced = Vec::from_iter(missing.extract_if(.., |gone| {
             edits.iter().any(|it| may_replace(&old, &live, it, gone))
         }));
-        missing.retain(|it| self.planner.live.is_none() || !self.is_in_git(object, it, work));
+        // The files also lack what hidden values supply.
+let may_be_written = self.planner.live.is_some_and(|it| !(self.has_hidden_values && it.reported.contains(object.id())));
+missing.retain(|it| !may_be_written || !self.is_in_git(object, it, work));
         if let Some(field) = missing
             .first()
             .filter(|_| release.rewriter_of(object).is_none())

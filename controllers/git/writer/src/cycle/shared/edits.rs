@@ -94,7 +94,15 @@ impl<'a> SharedEdits<'a> {
         // Without values, no later snapshot can tell such an edit from a controller's write.
         let without_release = outcome.refusals().filter(|it| it.issue == Some(model::IssueKind::HelmValuesNotWritable) && it.at.is_none());
         fields.extend(without_release.filter_map(|it| Some((it.object.clone()?, model::FieldPath::default()))));
-        for object in upserts(intents)
+        // A removal from chart output leaves no editor behind.
+for object in upserts(intents).filter(|it| helm::carrier::installed_as(it).is_some()) {
+if matches!(refusal_code(object, outcome), Some(RefusalCode::HelmValues | RefusalCode::SuppliedByApplier)) {
+let live = object.value_with_withheld();
+let removed = object.changed_fields().unwrap_or_default().iter().filter(|it| it.get(&live).is_none() && !object.is_sensitive());
+fields.extend(removed.map(|it| (object.id().clone(), it.clone())));
+}
+}
+for object in upserts(intents)
             .filter(|it| refusal_code(it, outcome) == Some(RefusalCode::AppliedElsewhere))
         {
             let changed = object.changed_fields().unwrap_or_default().iter();
