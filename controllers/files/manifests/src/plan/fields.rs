@@ -91,7 +91,7 @@ impl<'a> RenderedFolder<'a> {
     }
 
     /// Returns the identity under which the folder renders an object: a hashed one may have another hash here.
-    fn rendered_id<'i>(&'i self, id: &'i ResourceId) -> &'i ResourceId {
+    pub fn rendered_id<'i>(&'i self, id: &'i ResourceId) -> &'i ResourceId {
         match self.folder.family(id) {
             [only] => only,
             _ => id,

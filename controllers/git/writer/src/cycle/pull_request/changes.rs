@@ -205,7 +205,9 @@ fn list_objects(
             }
             fields = found.shown_in(diff.as_ref().unwrap_or(&DiffSides::default()));
         }
-        changes.objects.insert(id, ObjectChange { operation, fields, authors });
+        // A generated object has had several hashes.
+let listed = changes.objects.entry(new.rendered_id(&id).clone());
+listed.or_insert(ObjectChange { operation, fields, authors: BTreeSet::new() }).authors.extend(authors);
     }
     Ok(())
 }
