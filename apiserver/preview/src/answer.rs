@@ -148,7 +148,8 @@ fn compares_content(planned: &Planned, decision: &Decision, base: DiffBase<'_>) 
     };
     // A build can hold an object that a patch deletes, so a folder with builds may know one that it does not make.
     let has_builds = base.folder.renders().next().is_some();
-    let is_known = has_builds || base.policy.edits_helm_values || folder.find(&planned.id).is_some();
+    let is_known =
+        has_builds || base.policy.edits_helm_values || folder.find(&planned.id).is_some();
     let is_foreign = matches!(
         decision,
         Decision::LeftOut {

@@ -78,14 +78,16 @@ pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, Plan
                 return Ok(input);
             }
             let object = shared_object(mirror, &id, &live.served)?;
-            input.deleted.extend(object.as_ref().and_then(|it| Some((id.clone(), it.applier()?.clone()))));
-            input
-                .intents
-                .push(match object {
-                    // The planner leaves it out, and names its applier.
-                    Some(object) if object.other_applier().is_some() => Intent::Upsert(object),
-                    _ => Intent::Remove { id },
-                });
+            input.deleted.extend(
+                object
+                    .as_ref()
+                    .and_then(|it| Some((id.clone(), it.applier()?.clone()))),
+            );
+            input.intents.push(match object {
+                // The planner leaves it out, and names its applier.
+                Some(object) if object.other_applier().is_some() => Intent::Upsert(object),
+                _ => Intent::Remove { id },
+            });
         }
     }
     Ok(input)

@@ -39,7 +39,10 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
     let mut lookups = Lookups { mirror, input };
     let mut charts = Charts::new(&*mirror.catalogs, &config.key, &policy, &mirror.branch);
     let past = Past::new(&base);
-    let live = Live { deleted: input.deleted.clone(), ..Live::new(&past) };
+    let live = Live {
+        deleted: input.deleted.clone(),
+        ..Live::new(&past)
+    };
     let planner = Planner {
         helm: charts.as_mut().map(Charts::helm),
         live: Some(&live),

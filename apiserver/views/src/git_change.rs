@@ -230,8 +230,11 @@ fn status(row: &Row) -> Status {
     Status {
         state,
         commit: row.commit().map(ToString::to_string),
-        values_file: row.commit().and(row.report.values_file.as_ref()).map(ToString::to_string),
-pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
+        values_file: row
+            .commit()
+            .and(row.report.values_file.as_ref())
+            .map(ToString::to_string),
+        pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
         reason: cause.map(|it| it.reason.clone()),
         message: cause.map(|it| it.message.clone()),
         remedy: cause.map(|it| it.remedy.clone()),

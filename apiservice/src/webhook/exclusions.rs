@@ -10,15 +10,30 @@ const SYSTEM_PREFIXES: [&str; 2] = ["kube-", "gke-"];
 /// Removes the exclusions of system namespaces from the entries, and returns those namespaces.
 pub(super) fn take(webhooks: &mut [ValidatingWebhook]) -> BTreeSet<String> {
     let mut namespaces = BTreeSet::new();
-    for selector in webhooks.iter_mut().filter_map(|it| it.namespace_selector.as_mut()) {
-        let taken = selector.match_expressions.take_if(|all| all.iter().all(is_exclusion));
-        namespaces.extend(taken.into_iter().flatten().filter_map(|it| it.values).flatten());
+    for selector in webhooks
+        .iter_mut()
+        .filter_map(|it| it.namespace_selector.as_mut())
+    {
+        let taken = selector
+            .match_expressions
+            .take_if(|all| all.iter().all(is_exclusion));
+        namespaces.extend(
+            taken
+                .into_iter()
+                .flatten()
+                .filter_map(|it| it.values)
+                .flatten(),
+        );
     }
     namespaces
 }
 
 fn is_exclusion(requirement: &LabelSelectorRequirement) -> bool {
-    let is_system = |name: &String| SYSTEM_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+    let is_system = |name: &String| {
+        SYSTEM_PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+    };
     requirement.key == "kubernetes.io/metadata.name"
         && requirement.operator == "NotIn"
         && requirement.values.iter().flatten().all(is_system)
@@ -37,14 +52,21 @@ mod tests {
     fn only_an_exclusion_of_system_namespaces_is_no_difference() {
         let planned = plan("/path", &BTreeSet::new(), &BTreeMap::new()).webhooks;
         for (key, operator, name, is_tolerated) in [
-            ("kubernetes.io/metadata.name", "NotIn", "gke-gmp-system", true),
+            (
+                "kubernetes.io/metadata.name",
+                "NotIn",
+                "gke-gmp-system",
+                true,
+            ),
             ("kubernetes.io/metadata.name", "NotIn", "shop", false),
             ("kubernetes.io/metadata.name", "In", "gke-gmp-system", false),
             ("team", "NotIn", "gke-gmp-system", false),
         ] {
-            let requirement = json!({"key": key, "operator": operator, "values": ["kube-system", name]});
+            let requirement =
+                json!({"key": key, "operator": operator, "values": ["kube-system", name]});
             let mut stored = planned.clone();
-            stored[0].namespace_selector = serde_json::from_value(json!({"matchExpressions": [requirement]})).unwrap();
+            stored[0].namespace_selector =
+                serde_json::from_value(json!({"matchExpressions": [requirement]})).unwrap();
             assert_eq!(take(&mut stored).contains(name), is_tolerated);
             assert_eq!(stored == planned, is_tolerated);
         }

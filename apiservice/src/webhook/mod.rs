@@ -112,7 +112,8 @@ impl WebhookKeeper {
         let wanted: BTreeSet<Watched> = state.wanted.keys().cloned().collect();
         let coverage = &mut state.coverage;
         let status = match (
-            self.register(&wanted, &mut state.origins, &mut coverage.excluded).await,
+            self.register(&wanted, &mut state.origins, &mut coverage.excluded)
+                .await,
             (self.provider)(),
         ) {
             (Err(RegistrationError::Api(kube::Error::Api(error))), _) if error.code == 409 => {

@@ -47,7 +47,9 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
     }
     let mut report = report(policy, &question.types, disk.tree(), &outcome)?;
     if arguments.helm.is_on() && report.folder.accepted {
-        let settings = arguments.helm.settings(&arguments.repository, &policy.capture)?;
+        let settings = arguments
+            .helm
+            .settings(&arguments.repository, &policy.capture)?;
         let unused = settings.unused_charts(&folder, disk.tree(), question.intents);
         report.diagnostics.extend(unused.map_err(unread)?);
     }
@@ -85,9 +87,17 @@ fn plan_with_helm<'p>(
     let HelmSettings {
         planner: settings,
         mut runner,
-    } = arguments.helm.settings(&arguments.repository, &question.policy.capture)?;
-    runner.capabilities.kube_version.clone_from(&arguments.kube_version);
-    runner.capabilities.api_versions.clone_from(&arguments.api_versions);
+    } = arguments
+        .helm
+        .settings(&arguments.repository, &question.policy.capture)?;
+    runner
+        .capabilities
+        .kube_version
+        .clone_from(&arguments.kube_version);
+    runner
+        .capabilities
+        .api_versions
+        .clone_from(&arguments.api_versions);
     interrupt::install()?;
     let progress = Progress::start("reading the folder".to_owned());
     let planner = Planner {

@@ -51,8 +51,13 @@ pub fn revisions_since<'a>(application: &'a Value, since: Option<&str>) -> Vec<R
     let recent = history.filter(|it| since.is_some() && it["deployedAt"].as_str() >= since);
     let operation = &status["operationState"];
     // A revision that needed no sync may have followed an operation that ended long ago.
-    let is_recent = operation["phase"] != "Succeeded" || (since.is_some() && operation["finishedAt"].as_str() >= since);
-    let mut all = Vec::from_iter(recent.chain(is_recent.then_some(&operation["syncResult"])).map(|it| revision(it, it)));
+    let is_recent = operation["phase"] != "Succeeded"
+        || (since.is_some() && operation["finishedAt"].as_str() >= since);
+    let mut all = Vec::from_iter(
+        recent
+            .chain(is_recent.then_some(&operation["syncResult"]))
+            .map(|it| revision(it, it)),
+    );
     all.push(applied(application));
     all.retain(|it| !it.is_empty());
     all.dedup();
@@ -63,13 +68,16 @@ fn revision<'a>(specs: &'a Value, revisions: &'a Value) -> Revision<'a> {
     let pairs = sources(specs)
         .iter()
         .zip(one_or_many(revisions, "revision"));
-    pairs.filter_map(|(source, revision)| Some((source, revision.as_str()?))).collect()
+    pairs
+        .filter_map(|(source, revision)| Some((source, revision.as_str()?)))
+        .collect()
 }
 
 /// Returns the deployed version of a chart.
 pub fn chart_version<'a>(application: &'a Value, chart: &str) -> Option<&'a str> {
     applied(application)
-        .into_iter().find(|it| it.0["chart"] == chart)
+        .into_iter()
+        .find(|it| it.0["chart"] == chart)
         .map(|it| it.1)
 }
 
@@ -92,7 +100,14 @@ pub fn resources(application: &Value) -> Option<Vec<Value>> {
 ///
 /// # Errors
 /// Fails if its commit or chart cannot be had, or Helm fails.
-pub fn render(application: &Value, revision: &Revision<'_>, release: &Release, program: &mut dyn Program, tree: FileTree<'_>, past: &mut Past<'_>) -> Result<String, Failure> {
+pub fn render(
+    application: &Value,
+    revision: &Revision<'_>,
+    release: &Release,
+    program: &mut dyn Program,
+    tree: FileTree<'_>,
+    past: &mut Past<'_>,
+) -> Result<String, Failure> {
     let mut then = application.clone();
     then["spec"]["sources"] = Value::from_iter(revision.iter().filter_map(|(source, revision)| {
         let mut source = source.as_object()?.clone();
@@ -103,7 +118,8 @@ pub fn render(application: &Value, revision: &Revision<'_>, release: &Release, p
     let mut render = |tree: FileTree<'_>| {
         let all = helm::carrier::of_application(&then, tree).unwrap_or_default();
         let same = all.iter().find(|it| it.name.name == release.name.name);
-        same.ok_or_else(|| failed("the applied revision lacks the release".to_owned()))?.render(program, tree)
+        same.ok_or_else(|| failed("the applied revision lacks the release".to_owned()))?
+            .render(program, tree)
     };
     let commits = Vec::from_iter(revision.iter().flat_map(|it| CommitId::new(it.1)));
     let Some(first) = commits.first() else {

@@ -70,7 +70,7 @@ impl Location<'_> {
                 }
                 if path.join("Chart.yaml").exists() {
                     let rules = fs::read_to_string(path.join(".helmignore")).unwrap_or_default();
-                    
+
                     chart.add_directory(&path, "", &ignore_rules(&rules))?;
                 }
             }
@@ -199,23 +199,40 @@ impl ChartFiles {
         let directory = tree.files.folder(folder).cloned().unwrap_or_default();
         let files = Files::new(&FolderPath::root(), directory);
         let mut links = Vec::new();
-for path in files.paths() {
+        for path in files.paths() {
             let Some(FileEntry::Regular { content, .. }) = files.get(&path) else {
-                links.push(path); continue;
+                links.push(path);
+                continue;
             };
             match tree.contents.read(content).map_err(io::Error::other)? {
                 Content::Bytes(bytes) => self.add(path.as_str(), &bytes[..])?,
                 Content::TooLarge { .. } => {
-                    return Err(io::Error::other(format!("{path} is too large"))); } } }
-let rules = ignore_rules(&String::from_utf8_lossy(self.get(".helmignore").unwrap_or_default()));
-let is_ignored = |path: &str| rules.is_ignored(path, false) || path.match_indices('/').any(|(at, _)| rules.is_ignored(&path[..at], true));
-links.iter().find(|it| !is_ignored(it.as_str())).map_or(Ok(()), |it| Err(irregular(it.as_str())))
+                    return Err(io::Error::other(format!("{path} is too large")));
+                }
+            }
+        }
+        let rules = ignore_rules(&String::from_utf8_lossy(
+            self.get(".helmignore").unwrap_or_default(),
+        ));
+        let is_ignored = |path: &str| {
+            rules.is_ignored(path, false)
+                || path
+                    .match_indices('/')
+                    .any(|(at, _)| rules.is_ignored(&path[..at], true))
+        };
+        links
+            .iter()
+            .find(|it| !is_ignored(it.as_str()))
+            .map_or(Ok(()), |it| Err(irregular(it.as_str())))
     }
 }
 
 /// Helm reads a negation otherwise than Git does. It applies the rules to the copy again.
 fn ignore_rules(text: &str) -> IgnoreRules {
-IgnoreRules::parse(text).ok().filter(|_| !text.lines().any(|it| it.starts_with('!'))).unwrap_or_default()
+    IgnoreRules::parse(text)
+        .ok()
+        .filter(|_| !text.lines().any(|it| it.starts_with('!')))
+        .unwrap_or_default()
 }
 
 pub(crate) fn check_limits(size: u64, depth: usize) -> io::Result<()> {

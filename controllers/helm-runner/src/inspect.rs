@@ -89,7 +89,8 @@ impl Inspection {
 
 fn is_self_contained(schema: &[u8]) -> bool {
     let schema = schema.strip_prefix("\u{feff}".as_bytes()).unwrap_or(schema);
-    schema.len() <= MAX_SCHEMA_BYTES && serde_json::from_slice(schema).is_ok_and(|schema| !points_outside(&schema))
+    schema.len() <= MAX_SCHEMA_BYTES
+        && serde_json::from_slice(schema).is_ok_and(|schema| !points_outside(&schema))
 }
 
 fn points_outside(schema: &Value) -> bool {

@@ -19,9 +19,9 @@ mod scratch;
 mod stored;
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::io;
 
 use helm::{Chart, ChartSource, Failure, Program, ReleaseName, RenderRequest};
 use model::{FileTree, IssueKind};
@@ -142,19 +142,25 @@ impl Program for Runner {
         }
         let chart = self
             .read(&key.0, tree)
-            .and_then(|files| self.renderer.prepare(files, lacks_defaults)).map_err(for_good);
+            .and_then(|files| self.renderer.prepare(files, lacks_defaults))
+            .map_err(for_good);
         self.loaded.insert(key, chart.clone());
         chart
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
-        self.renderer.render(chart, request, &self.settings.capabilities).map_err(for_good)
+        self.renderer
+            .render(chart, request, &self.settings.capabilities)
+            .map_err(for_good)
     }
 }
 
 /// A command tries nothing again.
 fn for_good(failure: Failure) -> Failure {
-Failure { is_passing: false, ..failure }
+    Failure {
+        is_passing: false,
+        ..failure
+    }
 }
 
 fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
@@ -185,7 +191,10 @@ fn unreadable(chart: &str, error: &io::Error) -> Failure {
 
 /// Marks a failure that is not the chart's, and so may pass.
 fn of_machine(failure: Failure) -> Failure {
-Failure { is_passing: true, ..failure }
+    Failure {
+        is_passing: true,
+        ..failure
+    }
 }
 
 fn render_failed(message: String, remedy: &str) -> Failure {

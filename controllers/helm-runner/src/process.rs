@@ -74,7 +74,9 @@ impl Helm {
     fn unchecked(&self) -> Command {
         let mut command = Command::new(&self.program);
         if self.is_confined {
-            command.env_clear().envs(std::env::var_os("PATH").map(|it| ("PATH", it)));
+            command
+                .env_clear()
+                .envs(std::env::var_os("PATH").map(|it| ("PATH", it)));
         }
         command
     }
@@ -145,7 +147,14 @@ fn groups() -> MutexGuard<'static, Vec<Pid>> {
 fn limit_processor_time(process: Pid, limits: &Limits) {
     use rustix::process::{Resource, Rlimit, prlimit};
     let seconds = Some(4 * limits.seconds + 1);
-    let _ended = prlimit(Some(process), Resource::Cpu, Rlimit { current: seconds, maximum: seconds });
+    let _ended = prlimit(
+        Some(process),
+        Resource::Cpu,
+        Rlimit {
+            current: seconds,
+            maximum: seconds,
+        },
+    );
 }
 
 fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Failure>> {

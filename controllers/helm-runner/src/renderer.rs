@@ -36,9 +36,15 @@ impl Capabilities {
         for served in types {
             let api_version = format!("{}/{}", served.type_id.group, served.version);
             let api_version = api_version.trim_start_matches('/');
-            all.extend([api_version.to_owned(), format!("{api_version}/{}", served.kind)]);
+            all.extend([
+                api_version.to_owned(),
+                format!("{api_version}/{}", served.kind),
+            ]);
         }
-        Self { kube_version: Some(kube_version), api_versions: all.into_iter().collect() }
+        Self {
+            kube_version: Some(kube_version),
+            api_versions: all.into_iter().collect(),
+        }
     }
 }
 
@@ -61,7 +67,11 @@ struct ChartCopy {
 
 impl Renderer {
     pub(crate) fn new(helm: Helm) -> Self {
-        Self { helm, copies: BTreeMap::new(), renders: BTreeMap::new() }
+        Self {
+            helm,
+            copies: BTreeMap::new(),
+            renders: BTreeMap::new(),
+        }
     }
 
     /// Creates one for the templates of tenants: with tight limits, bounded disk use and no environment.
@@ -74,7 +84,11 @@ impl Renderer {
     ///
     /// # Errors
     /// Fails if it is no chart, or exceeds a limit.
-    pub fn load_archive(&mut self, archive: &[u8], lacks_defaults: bool) -> Result<Arc<Chart>, Failure> {
+    pub fn load_archive(
+        &mut self,
+        archive: &[u8],
+        lacks_defaults: bool,
+    ) -> Result<Arc<Chart>, Failure> {
         let files = ChartFiles::unpack(archive).map_err(|error| unreadable("archive", &error))?;
         self.prepare(files, lacks_defaults)
     }
@@ -83,7 +97,13 @@ impl Renderer {
     ///
     /// # Errors
     /// Fails if it is no chart, exceeds a limit or lacks a dependency.
-    pub fn load_folder(&mut self, tree: FileTree<'_>, folder: &FolderPath, pull: &Pull<'_>, lacks_defaults: bool) -> Result<Arc<Chart>, Failure> {
+    pub fn load_folder(
+        &mut self,
+        tree: FileTree<'_>,
+        folder: &FolderPath,
+        pull: &Pull<'_>,
+        lacks_defaults: bool,
+    ) -> Result<Arc<Chart>, Failure> {
         let location = Location::Tree(tree, folder.as_str().to_owned());
         self.prepare(dependencies::complete(&location, pull, 0)?, lacks_defaults)
     }
@@ -91,7 +111,10 @@ impl Renderer {
     /// Removes unused copies first and then the largest, so that large charts only displace each other.
     fn make_room(&mut self, size: u64) {
         while self.copies.values().map(|it| it.size).sum::<u64>() + size > DISK_BYTES
-            && let Some((digest, _)) = self.copies.iter().min_by_key(|(_, it)| (it.chart.strong_count() > 0, Reverse(it.size)))
+            && let Some((digest, _)) = self
+                .copies
+                .iter()
+                .min_by_key(|(_, it)| (it.chart.strong_count() > 0, Reverse(it.size)))
         {
             let digest = digest.clone();
             self.copies.remove(&digest);
@@ -114,35 +137,34 @@ impl Renderer {
             copy.chart = Arc::downgrade(&chart);
             return Ok(chart);
         }
-        let sizes = files.iter().map(|(path, bytes)| bytes.len() + BLOCK_BYTES * path.split('/').count());
+        let sizes = files
+            .iter()
+            .map(|(path, bytes)| bytes.len() + BLOCK_BYTES * path.split('/').count());
         let size = (sizes.sum::<usize>() + 2 * BLOCK_BYTES) as u64;
         if self.helm.is_confined {
             check_limits(size, 0).map_err(|error| unreadable(&chart.name, &error))?;
             self.make_room(size);
         }
         let directory = Scratch::new()?;
-            // The values files of releases often lie in the chart, and may have passwords.
-            let reads_files = chart
-                .templates
-                .iter()
-                .any(|it| it.1.contains(".Files"));
-            let is_needed = |path: &str| {
-                reads_files
-                    || path.contains('/')
-                    || matches!(path, "values.yaml" | "values.schema.json")
-                    || !["values", "secrets"].iter().any(|it| path.starts_with(it))
-            };
-            for (path, bytes) in files.iter().filter(|it| is_needed(it.0)) {
-                directory.write(&format!("chart/{path}"), bytes)?;
-            }
-            let copy = ChartCopy {
-                directory,
-chart: Arc::downgrade(&chart),
-size,
-                lacks_defaults,
-                skips_schemas: found.skips_schemas,
-            };
-            self.copies.insert(chart.digest.clone(), copy);
+        // The values files of releases often lie in the chart, and may have passwords.
+        let reads_files = chart.templates.iter().any(|it| it.1.contains(".Files"));
+        let is_needed = |path: &str| {
+            reads_files
+                || path.contains('/')
+                || matches!(path, "values.yaml" | "values.schema.json")
+                || !["values", "secrets"].iter().any(|it| path.starts_with(it))
+        };
+        for (path, bytes) in files.iter().filter(|it| is_needed(it.0)) {
+            directory.write(&format!("chart/{path}"), bytes)?;
+        }
+        let copy = ChartCopy {
+            directory,
+            chart: Arc::downgrade(&chart),
+            size,
+            lacks_defaults,
+            skips_schemas: found.skips_schemas,
+        };
+        self.copies.insert(chart.digest.clone(), copy);
         Ok(chart)
     }
 
@@ -202,9 +224,20 @@ size,
     ///
     /// # Errors
     /// Fails if Helm is missing, rejects the values or exceeds a limit.
-    pub fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>, capabilities: &Capabilities) -> Result<String, Failure> {
+    pub fn render(
+        &mut self,
+        chart: &Chart,
+        request: &RenderRequest<'_>,
+        capabilities: &Capabilities,
+    ) -> Result<String, Failure> {
         let Some(copy) = self.copies.get(&chart.digest) else {
-            return Err(Failure { is_passing: true, ..unavailable(format!("other charts have displaced the chart {}", chart.name)) });
+            return Err(Failure {
+                is_passing: true,
+                ..unavailable(format!(
+                    "other charts have displaced the chart {}",
+                    chart.name
+                ))
+            });
         };
         let values = if copy.lacks_defaults {
             input::over_defaults(chart, request.values)
@@ -234,7 +267,13 @@ size,
                 ),
                 ..failure
             })?;
-        if self.renders.iter().map(|it| it.0.len() + it.1.len()).sum::<usize>() > CACHE_BYTES {
+        if self
+            .renders
+            .iter()
+            .map(|it| it.0.len() + it.1.len())
+            .sum::<usize>()
+            > CACHE_BYTES
+        {
             self.renders.clear();
         }
         if !request.prints_values {

@@ -18,8 +18,14 @@ pub fn clean_up() {
 /// Removes what a killed process with our id has left. In a container, every start has the same id.
 pub(crate) fn remove_leftovers() {
     let own = directories();
-    for entry in fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten() {
-        if entry.file_name().to_string_lossy().starts_with(&prefix()) && own.iter().all(|it| it.path() != entry.path()) {
+    for entry in fs::read_dir(std::env::temp_dir())
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
+        if entry.file_name().to_string_lossy().starts_with(&prefix())
+            && own.iter().all(|it| it.path() != entry.path())
+        {
             drop(fs::remove_dir_all(entry.path()));
         }
     }
@@ -37,10 +43,7 @@ impl Scratch {
         let mut builder = tempfile::Builder::new();
         #[cfg(unix)]
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-        let directory = builder
-            .prefix(&prefix())
-            .tempdir()
-            .map_err(failure)?;
+        let directory = builder.prefix(&prefix()).tempdir().map_err(failure)?;
         let path = directory.path().to_owned();
         all.push(directory);
         Ok(Self(path))

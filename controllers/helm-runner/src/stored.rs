@@ -24,14 +24,20 @@ pub struct StoredRelease {
 impl StoredRelease {
     /// Returns the chart's version as its repository has it. Flux appends the digest of an artifact.
     pub fn version_of(&self, release: &Release) -> &str {
-        let parts = self.chart_version.split_once('+').filter(|_| release.owner.is_some());
+        let parts = self
+            .chart_version
+            .split_once('+')
+            .filter(|_| release.owner.is_some());
         parts.map_or(&self.chart_version, |it| it.0)
     }
 }
 
 /// Returns the revision of a release that a Secret of this name holds.
 pub fn revision_of(release: &str, secret: &str) -> Option<u64> {
-    secret.strip_prefix(&format!("sh.helm.release.v1.{release}.v"))?.parse().ok()
+    secret
+        .strip_prefix(&format!("sh.helm.release.v1.{release}.v"))?
+        .parse()
+        .ok()
 }
 
 /// Decodes a Secret's `data`, whose key `release` is JSON, compressed and then encoded in base64 twice.

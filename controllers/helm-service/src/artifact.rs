@@ -18,9 +18,14 @@ pub(crate) struct Artifact {
 
 impl Artifact {
     /// Reads an object's artifact, if it is the chart that Git names.
-    pub(crate) fn of(object: &Value, source: &ChartSource, tree: FileTree<'_>) -> Result<Self, Failure> {
+    pub(crate) fn of(
+        object: &Value,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Self, Failure> {
         let (metadata, artifact) = (&object["metadata"], &object["status"]["artifact"]);
-        let [kind, namespace, name] = [&object["kind"], &metadata["namespace"], &metadata["name"]].map(text);
+        let [kind, namespace, name] =
+            [&object["kind"], &metadata["namespace"], &metadata["name"]].map(text);
         let subject = format!("{kind} {namespace}/{name}");
         let Ok(url) = Url::parse(text(&artifact["url"])) else {
             return Err(passing(format!("{subject} has no artifact"), CHECK_RELEASE));
@@ -28,12 +33,26 @@ impl Artifact {
         // Whoever can write this status must not get the artifact of another object.
         let own = url.join(&format!("/{}/{namespace}/{name}", kind.to_lowercase()));
         if !own.is_ok_and(|it| ChartPrefix(it).covers(&url)) || url.query().is_some() {
-            return Err(lasting(format!("the artifact of {subject} has an unexpected URL"), CHECK_RELEASE));
+            return Err(lasting(
+                format!("the artifact of {subject} has an unexpected URL"),
+                CHECK_RELEASE,
+            ));
         }
-        if object["status"]["observedGeneration"] != metadata["generation"] || !is_named(object, source, tree) {
-            return Err(passing(format!("{subject} has the revision {}, and Git names another chart or version", text(&artifact["revision"])), "let Flux apply the newest commit"));
+        if object["status"]["observedGeneration"] != metadata["generation"]
+            || !is_named(object, source, tree)
+        {
+            return Err(passing(
+                format!(
+                    "{subject} has the revision {}, and Git names another chart or version",
+                    text(&artifact["revision"])
+                ),
+                "let Flux apply the newest commit",
+            ));
         }
-        Ok(Self { url, digest: text(&artifact["digest"]).to_owned() })
+        Ok(Self {
+            url,
+            digest: text(&artifact["digest"]).to_owned(),
+        })
     }
 
     pub(crate) fn download(&self, deadline: Instant) -> Result<Vec<u8>, Failure> {
@@ -46,19 +65,33 @@ impl Artifact {
 }
 
 fn is_named(object: &Value, source: &ChartSource, tree: FileTree<'_>) -> bool {
-    let (spec, revision) = (&object["spec"], text(&object["status"]["artifact"]["revision"]));
+    let (spec, revision) = (
+        &object["spec"],
+        text(&object["status"]["artifact"]["revision"]),
+    );
     // The revision is `VERSION`, `VERSION+BUILD`, `TAG@DIGEST` or `DIGEST`.
     let has = |version: &str| {
         revision.split('@').any(|it| {
-            let rest = it.trim_start_matches('v').strip_prefix(version.trim_start_matches('v'));
+            let rest = it
+                .trim_start_matches('v')
+                .strip_prefix(version.trim_start_matches('v'));
             rest.is_some_and(|it| it.is_empty() || it.starts_with('+'))
         })
     };
     let is_live = |in_git: &str, live: &str| in_git == live || in_git.contains("${");
     match source {
         ChartSource::Remote { name, version, .. } => {
-            let chart = spec["chart"].as_str().or(text(&spec["url"]).rsplit('/').next());
-            let asked = [&spec["version"], &spec["ref"]["digest"], &spec["ref"]["semver"], &spec["ref"]["tag"]].into_iter().find_map(Value::as_str);
+            let chart = spec["chart"]
+                .as_str()
+                .or(text(&spec["url"]).rsplit('/').next());
+            let asked = [
+                &spec["version"],
+                &spec["ref"]["digest"],
+                &spec["ref"]["semver"],
+                &spec["ref"]["tag"],
+            ]
+            .into_iter()
+            .find_map(Value::as_str);
             is_live(name, chart.unwrap_or_default())
                 && match version.as_deref().unwrap_or("*") {
                     version if is_pinned(version) => has(version),
@@ -66,21 +99,29 @@ fn is_named(object: &Value, source: &ChartSource, tree: FileTree<'_>) -> bool {
                 }
         }
         ChartSource::Git(folder) | ChartSource::GitTemplates(folder) => {
-            let steps = |path: &str| Vec::from_iter(path.split('/').filter(|it| !["", "."].contains(it))).join("/");
-            steps(text(&spec["chart"])) == steps(folder.as_str()) && version_in(tree, folder).is_some_and(|it| has(&it))
+            let steps = |path: &str| {
+                Vec::from_iter(path.split('/').filter(|it| !["", "."].contains(it))).join("/")
+            };
+            steps(text(&spec["chart"])) == steps(folder.as_str())
+                && version_in(tree, folder).is_some_and(|it| has(&it))
         }
         // Only a chart in another Git repository or a bucket has no version that Git could pin.
-        ChartSource::Unknown(_) => ["GitRepository", "Bucket"].contains(&text(&spec["sourceRef"]["kind"])),
+        ChartSource::Unknown(_) => {
+            ["GitRepository", "Bucket"].contains(&text(&spec["sourceRef"]["kind"]))
+        }
     }
 }
 
 fn version_in(tree: FileTree<'_>, folder: &FolderPath) -> Option<String> {
-    let FileEntry::Regular { content, .. } = tree.files.get(&folder.join("Chart.yaml").ok()?)? else {
+    let FileEntry::Regular { content, .. } = tree.files.get(&folder.join("Chart.yaml").ok()?)?
+    else {
         return None;
     };
     let Content::Bytes(bytes) = tree.contents.read(content).ok()? else {
         return None;
     };
     let documents = yaml::values(&String::from_utf8_lossy(&bytes)).ok()?;
-    documents.iter().find_map(|it| Some(it["version"].as_str()?.to_owned()))
+    documents
+        .iter()
+        .find_map(|it| Some(it["version"].as_str()?.to_owned()))
 }

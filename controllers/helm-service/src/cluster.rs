@@ -1,6 +1,8 @@
 //! Reads the objects that describe a release, as far as the target's grants reach.
 
-use applier_api::client::{Api, ApiError, HELM_CHART, HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY, Reference, Resource};
+use applier_api::client::{
+    Api, ApiError, HELM_CHART, HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY, Reference, Resource,
+};
 use applier_api::source::Source;
 use applier_api::{describe, locate};
 use helm::Failure;
@@ -29,21 +31,40 @@ impl Cluster {
     pub(crate) fn capabilities(&self) -> Result<Capabilities, Failure> {
         let version = block_on(self.api.version()).map_err(failure)?;
         match &(self.types)()[..] {
-            [] => Err(passing("the cluster's kinds are not known yet", CHECK_CLUSTER)),
+            [] => Err(passing(
+                "the cluster's kinds are not known yet",
+                CHECK_CLUSTER,
+            )),
             types => Ok(Capabilities::of(version, types)),
         }
     }
 
     /// Fails unless one of the namespaces is granted.
     pub(crate) fn check_grant(&self, subject: &str, namespaces: &[&str]) -> Result<(), Failure> {
-        if namespaces.iter().flat_map(|it| Namespace::new(*it)).any(|it| self.grant.namespaces.allows(&it)) {
+        if namespaces
+            .iter()
+            .flat_map(|it| Namespace::new(*it))
+            .any(|it| self.grant.namespaces.allows(&it))
+        {
             return Ok(());
         }
-        Err(lasting(format!("{subject} is in a namespace that the target may not mirror"), "grant that namespace in the KubeProvider"))
+        Err(lasting(
+            format!("{subject} is in a namespace that the target may not mirror"),
+            "grant that namespace in the KubeProvider",
+        ))
     }
 
-    pub(crate) fn get(&self, resource: Resource, namespace: &str, name: &str) -> Result<Value, ApiError> {
-        block_on(self.api.get(&Reference { resource, namespace: namespace.to_owned(), name: name.to_owned() }))
+    pub(crate) fn get(
+        &self,
+        resource: Resource,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Value, ApiError> {
+        block_on(self.api.get(&Reference {
+            resource,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        }))
     }
 
     /// Returns the Application that a mark names; `None` if it is gone.
@@ -52,11 +73,22 @@ impl Cluster {
         for applier in block_on(locate::candidates(&self.api, owner)).map_err(failure)? {
             let read = match block_on(self.api.get(&Reference::of_applier(&applier))) {
                 Err(ApiError::NotFound(_)) => continue,
-                Ok(it) if describe::mark(&applier, &it) != *owner && owner.to_string() != applier.to_string() => continue,
+                Ok(it)
+                    if describe::mark(&applier, &it) != *owner
+                        && owner.to_string() != applier.to_string() =>
+                {
+                    continue;
+                }
                 read => unless_passing(read.map_err(failure))?,
             };
             let granted = read.and_then(|it| {
-                self.check_grant(&owner.to_string(), &[&applier.namespace, text(&it["spec"]["destination"]["namespace"])])?;
+                self.check_grant(
+                    &owner.to_string(),
+                    &[
+                        &applier.namespace,
+                        text(&it["spec"]["destination"]["namespace"]),
+                    ],
+                )?;
                 Ok(it)
             });
             match granted {
@@ -67,7 +99,10 @@ impl Cluster {
         match (found.len(), denial) {
             (0, Some(denial)) => Err(denial),
             (0 | 1, _) => Ok(found.pop()),
-            _ => Err(lasting(format!("{owner} exists in several namespaces"), "rename one of them")),
+            _ => Err(lasting(
+                format!("{owner} exists in several namespaces"),
+                "rename one of them",
+            )),
         }
     }
 
@@ -76,18 +111,27 @@ impl Cluster {
         let release = self.get(HELM_RELEASE, namespace, name).map_err(failure)?;
         let (spec, subject) = (&release["spec"], format!("HelmRelease {namespace}/{name}"));
         self.check_grant(&subject, &[namespace, text(&spec["targetNamespace"])])?;
-        let reference = spec.get("chartRef").unwrap_or(&spec["chart"]["spec"]["sourceRef"]);
+        let reference = spec
+            .get("chartRef")
+            .unwrap_or(&spec["chart"]["spec"]["sourceRef"]);
         let home = reference["namespace"].as_str().unwrap_or(namespace);
         let missing = || passing(format!("{subject} has no chart yet"), CHECK_RELEASE);
         let read = if spec.get("chartRef").is_some() {
             // Flux attempts a generation only if it lets the release use that source.
-if home != namespace && release["status"]["lastAttemptedGeneration"] != release["metadata"]["generation"] {
-self.check_grant(&subject, &[home]).map_err(|_| missing())?;
+            if home != namespace
+                && release["status"]["lastAttemptedGeneration"] != release["metadata"]["generation"]
+            {
+                self.check_grant(&subject, &[home]).map_err(|_| missing())?;
             }
             let resource = match text(&reference["kind"]) {
                 "OCIRepository" => OCI_REPOSITORY,
                 "HelmChart" => HELM_CHART,
-                other => return Err(lasting(format!("the chart of {subject} comes from an unsupported {other}"), "make the change in Git")),
+                other => {
+                    return Err(lasting(
+                        format!("the chart of {subject} comes from an unsupported {other}"),
+                        "make the change in Git",
+                    ));
+                }
             };
             self.get(resource, home, text(&reference["name"]))
         } else {
@@ -112,14 +156,23 @@ self.check_grant(&subject, &[home]).map_err(|_| missing())?;
                     let url = RepositoryUrl::new(&Source::new(text(&source["repoURL"]), "").url);
                     url.is_ok_and(|url| self.repository.as_ref().is_some_and(|it| url.reaches(it)))
                 };
-                Ok(Vec::from_iter(self.application(owner)?.filter(|it| application::sources(&it["spec"]).iter().any(is_ours))))
+                Ok(Vec::from_iter(self.application(owner)?.filter(|it| {
+                    application::sources(&it["spec"]).iter().any(is_ours)
+                })))
             }
             ApplierOwner::HelmRelease { namespace, name } => {
                 let chart = self.chart_of(namespace, name)?;
                 let source = &chart["spec"]["sourceRef"];
                 let mut objects = Vec::new();
                 if source["kind"] == HELM_REPOSITORY.kind {
-                    objects.push(self.get(HELM_REPOSITORY, text(&chart["metadata"]["namespace"]), text(&source["name"])).map_err(failure)?);
+                    objects.push(
+                        self.get(
+                            HELM_REPOSITORY,
+                            text(&chart["metadata"]["namespace"]),
+                            text(&source["name"]),
+                        )
+                        .map_err(failure)?,
+                    );
                 }
                 objects.push(chart);
                 Ok(objects)
@@ -131,8 +184,15 @@ self.check_grant(&subject, &[home]).map_err(|_| missing())?;
 
 pub(crate) fn failure(error: ApiError) -> Failure {
     match error {
-        ApiError::Unavailable(..) | ApiError::Conflict(_) => passing(error.to_string(), CHECK_CLUSTER),
-        ApiError::Forbidden(..) => lasting(error.to_string(), "let the identity of the KubeProvider read it"),
-        ApiError::NotFound(_) | ApiError::Rejected(..) => lasting(error.to_string(), "make the change in Git"),
+        ApiError::Unavailable(..) | ApiError::Conflict(_) => {
+            passing(error.to_string(), CHECK_CLUSTER)
+        }
+        ApiError::Forbidden(..) => lasting(
+            error.to_string(),
+            "let the identity of the KubeProvider read it",
+        ),
+        ApiError::NotFound(_) | ApiError::Rejected(..) => {
+            lasting(error.to_string(), "make the change in Git")
+        }
     }
 }

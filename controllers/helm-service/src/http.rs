@@ -17,8 +17,16 @@ pub(crate) const CHECK_SERVER: &str = "check that server and the network";
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Prepares a request that follows no redirect.
-pub(crate) fn request(url: &Url, deadline: Instant, uses_proxy: bool) -> Result<RequestBuilder, Failure> {
-    let mut client = Client::builder().redirect(reqwest::redirect::Policy::none()).user_agent("gitops-reverser").connect_timeout(CONNECT_TIMEOUT).gzip(url.path().ends_with("/index.yaml"));
+pub(crate) fn request(
+    url: &Url,
+    deadline: Instant,
+    uses_proxy: bool,
+) -> Result<RequestBuilder, Failure> {
+    let mut client = Client::builder()
+        .redirect(reqwest::redirect::Policy::none())
+        .user_agent("gitops-reverser")
+        .connect_timeout(CONNECT_TIMEOUT)
+        .gzip(url.path().ends_with("/index.yaml"));
     if !uses_proxy {
         client = client.no_proxy();
     }
@@ -26,21 +34,33 @@ pub(crate) fn request(url: &Url, deadline: Instant, uses_proxy: bool) -> Result<
         client = client.tls_certs_only([]);
     }
     let client = client.build().map_err(|error| broken(url, &error))?;
-    Ok(client.get(url.clone()).timeout(deadline.saturating_duration_since(Instant::now())))
+    Ok(client
+        .get(url.clone())
+        .timeout(deadline.saturating_duration_since(Instant::now())))
 }
 
 pub(crate) fn send(request: RequestBuilder, url: &Url) -> Result<Response, Failure> {
-    request.send().map_err(|error| broken(url, &error.without_url()))
+    request
+        .send()
+        .map_err(|error| broken(url, &error.without_url()))
 }
 
 pub(crate) fn successful(response: Response) -> Result<Response, Failure> {
     let message = format!("{} answers {}", shown(response.url()), response.status());
     match response.status().as_u16() {
         200 => Ok(response),
-        401 | 403 => Err(passing(message, "name a valid login for this URL in spec.helm.secretRef")),
-        404 if response.url().path().ends_with("/index.yaml") => Err(passing(message, CHECK_SERVER)),
-408 | 429 | 500.. => Err(passing(message, CHECK_SERVER)),
-        _ => Err(lasting(message, "check the chart's repository, name and version")),
+        401 | 403 => Err(passing(
+            message,
+            "name a valid login for this URL in spec.helm.secretRef",
+        )),
+        404 if response.url().path().ends_with("/index.yaml") => {
+            Err(passing(message, CHECK_SERVER))
+        }
+        408 | 429 | 500.. => Err(passing(message, CHECK_SERVER)),
+        _ => Err(lasting(
+            message,
+            "check the chart's repository, name and version",
+        )),
     }
 }
 
@@ -48,12 +68,17 @@ pub(crate) fn successful(response: Response) -> Result<Response, Failure> {
 pub(crate) fn body(response: Response, mib: u64, digest: Option<&str>) -> Result<Vec<u8>, Failure> {
     let (url, mut bytes) = (response.url().clone(), Vec::new());
     let mut limited = response.take((mib << 20) + 1);
-    limited.read_to_end(&mut bytes).map_err(|error| broken(&url, &error))?;
+    limited
+        .read_to_end(&mut bytes)
+        .map_err(|error| broken(&url, &error))?;
     if limited.limit() == 0 {
         return Err(too_large(&url, mib));
     }
     if digest.is_some_and(|it| !has_digest(&bytes, it)) {
-        return Err(lasting(format!("{} does not have the announced SHA-2 digest", shown(&url)), "publish the chart again"));
+        return Err(lasting(
+            format!("{} does not have the announced SHA-2 digest", shown(&url)),
+            "publish the chart again",
+        ));
     }
     Ok(bytes)
 }
@@ -70,7 +95,10 @@ fn has_digest(bytes: &[u8], digest: &str) -> bool {
 }
 
 pub(crate) fn too_large(url: &Url, mib: u64) -> Failure {
-    lasting(format!("{} is larger than {mib} MiB", shown(url)), "make the change in Git")
+    lasting(
+        format!("{} is larger than {mib} MiB", shown(url)),
+        "make the change in Git",
+    )
 }
 
 pub(crate) fn broken(url: &Url, mut error: &dyn Error) -> Failure {
@@ -78,7 +106,10 @@ pub(crate) fn broken(url: &Url, mut error: &dyn Error) -> Failure {
     while let Some(cause) = error.source() {
         error = cause;
     }
-    passing(format!("the request for {} failed: {error}", shown(url)), CHECK_SERVER)
+    passing(
+        format!("the request for {} failed: {error}", shown(url)),
+        CHECK_SERVER,
+    )
 }
 
 /// Leaves out the login and the query.

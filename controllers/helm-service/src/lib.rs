@@ -69,23 +69,38 @@ impl Service {
     }
 
     /// Returns the program for one plan. Use it on a thread of the runtime that may block.
-    pub fn program(self: Arc<Self>, target: TargetKey, cluster: Cluster, login: Option<ChartLogin>) -> Box<dyn Program> {
+    pub fn program(
+        self: Arc<Self>,
+        target: TargetKey,
+        cluster: Cluster,
+        login: Option<ChartLogin>,
+    ) -> Box<dyn Program> {
         Box::new(session::Session::new(self, target, cluster, login))
     }
 
     /// Waits for the renderer. `None` if the deadline comes first.
-    fn in_turn<T>(&self, tenant: &Namespace, deadline: Instant, work: impl FnOnce(&mut Renderer) -> T) -> Option<T> {
+    fn in_turn<T>(
+        &self,
+        tenant: &Namespace,
+        deadline: Instant,
+        work: impl FnOnce(&mut Renderer) -> T,
+    ) -> Option<T> {
         let place = {
             let mut places = lock(&self.places);
             places.retain(|_, it| Arc::strong_count(it) > 1);
             Arc::clone(places.entry(tenant.clone()).or_default())
         };
         let turn = async { (place.lock().await, self.renderer.lock().await) };
-        let (_place, mut renderer) = block_on(tokio::time::timeout_at(deadline.into(), turn)).ok()?;
+        let (_place, mut renderer) =
+            block_on(tokio::time::timeout_at(deadline.into(), turn)).ok()?;
         Some(work(&mut renderer))
     }
 
-    fn archive(&self, key: ArchiveKey, download: impl FnOnce() -> Result<Vec<u8>, Failure>) -> Result<Archive, Failure> {
+    fn archive(
+        &self,
+        key: ArchiveKey,
+        download: impl FnOnce() -> Result<Vec<u8>, Failure>,
+    ) -> Result<Archive, Failure> {
         lock(&self.archives).retain(|it| it.1.elapsed() < CACHE_AGE);
         if let Some(known) = lock(&self.archives).iter().find(|it| it.0 == key) {
             return Ok(Arc::clone(&known.2));
@@ -93,7 +108,9 @@ impl Service {
         let archive = Archive::from(download()?);
         let mut all = lock(&self.archives);
         all.push_back((key, Instant::now(), Arc::clone(&archive)));
-        while all.len() > CACHE_ENTRIES || all.iter().map(|it| it.2.len()).sum::<usize>() > CACHE_BYTES {
+        while all.len() > CACHE_ENTRIES
+            || all.iter().map(|it| it.2.len()).sum::<usize>() > CACHE_BYTES
+        {
             all.pop_front();
         }
         Ok(archive)
@@ -119,7 +136,10 @@ fn lasting(message: impl Into<String>, remedy: &str) -> Failure {
 }
 
 fn passing(message: impl Into<String>, remedy: &str) -> Failure {
-    Failure { is_passing: true, ..lasting(message, remedy) }
+    Failure {
+        is_passing: true,
+        ..lasting(message, remedy)
+    }
 }
 
 /// Passes on a text that the operator can afford to parse.
@@ -129,7 +149,10 @@ fn affordable(subject: &str, text: String) -> Result<String, Failure> {
     }
     Err(Failure {
         issue: IssueKind::HelmRenderFailed,
-        ..lasting(format!("{subject} has more than {MAX_NODES} keys and values"), "use `kubectl reverser pull --helm`")
+        ..lasting(
+            format!("{subject} has more than {MAX_NODES} keys and values"),
+            "use `kubectl reverser pull --helm`",
+        )
     })
 }
 

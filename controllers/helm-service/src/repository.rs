@@ -18,7 +18,10 @@ const INDEX_MIB: u64 = 128;
 const DOCUMENT_MIB: u64 = 4;
 const MAX_REDIRECTS: usize = 5;
 const ACCEPT: &str = "application/vnd.oci.image.manifest.v1+json, */*";
-const CHART_LAYERS: [&str; 2] = ["application/vnd.cncf.helm.chart.content.v1.tar+gzip", "application/tar+gzip"];
+const CHART_LAYERS: [&str; 2] = [
+    "application/vnd.cncf.helm.chart.content.v1.tar+gzip",
+    "application/tar+gzip",
+];
 const CHECK_CHART: &str = "check the chart's repository, name and version";
 
 /// The download of one chart.
@@ -30,19 +33,30 @@ pub(crate) struct Download<'a> {
 
 impl Download<'_> {
     pub(crate) fn pull(&self, remote: &Remote<'_>) -> Result<Vec<u8>, Failure> {
-        self.find(remote).map_err(|failure| Failure { message: format!("cannot download {remote}: {}", failure.message), ..failure })
+        self.find(remote).map_err(|failure| Failure {
+            message: format!("cannot download {remote}: {}", failure.message),
+            ..failure
+        })
     }
 
     fn find(&self, remote: &Remote<'_>) -> Result<Vec<u8>, Failure> {
         let Some(version) = remote.version.filter(|it| helm_runner::is_pinned(it)) else {
-            return Err(lasting("its exact version is not known", "pin the version, or commit Chart.lock for a dependency"));
+            return Err(lasting(
+                "its exact version is not known",
+                "pin the version, or commit Chart.lock for a dependency",
+            ));
         };
         let repository = match remote.repository {
             it if it.contains("://") || it.starts_with('@') => it.to_owned(),
             // Argo CD names a registry without a scheme.
             it => format!("oci://{it}"),
         };
-        let url = http_url(&repository).ok_or_else(|| lasting("its repository is not an http, https or oci URL", CHECK_CHART))?;
+        let url = http_url(&repository).ok_or_else(|| {
+            lasting(
+                "its repository is not an http, https or oci URL",
+                CHECK_CHART,
+            )
+        })?;
         match repository.starts_with("oci://") {
             true => self.of_registry(below(&url, remote.name), version),
             false => self.of_index(&below(&url, "index.yaml"), remote.name, version),
@@ -52,14 +66,20 @@ impl Download<'_> {
     fn of_index(&self, url: &Url, name: &str, version: &str) -> Result<Vec<u8>, Failure> {
         let version = version.trim_start_matches('v');
         let mut body = http::successful(self.get(url, None)?)?.take(INDEX_MIB << 20);
-        let index = entries_with(BufReader::new(&mut body), [name, version]).map_err(|error| http::broken(url, &error))?;
+        let index = entries_with(BufReader::new(&mut body), [name, version])
+            .map_err(|error| http::broken(url, &error))?;
         let index = index.ok_or_else(|| http::too_large(url, DOCUMENT_MIB))?;
         if body.limit() == 0 {
             return Err(http::too_large(url, INDEX_MIB));
         }
-        let index = yaml::values(&affordable("its index", index)?).unwrap_or_default().pop().unwrap_or_default();
-        if index.get("entries").is_none() { return Err(passing("the answer is not an index", CHECK_SERVER)); }
-let mut entries = index["entries"][name].as_array().into_iter().flatten();
+        let index = yaml::values(&affordable("its index", index)?)
+            .unwrap_or_default()
+            .pop()
+            .unwrap_or_default();
+        if index.get("entries").is_none() {
+            return Err(passing("the answer is not an index", CHECK_SERVER));
+        }
+        let mut entries = index["entries"][name].as_array().into_iter().flatten();
         let entry = entries.find(|it| text(&it["version"]).trim_start_matches('v') == version);
         let entry = entry.ok_or_else(|| lasting("the index does not list it", CHECK_CHART))?;
         let address = text(&entry["urls"][0]);
@@ -70,7 +90,11 @@ let mut entries = index["entries"][name].as_array().into_iter().flatten();
             return self.of_registry(chart, tag);
         }
         let digest = entry["digest"].as_str().filter(|it| !it.is_empty());
-        http::body(http::successful(self.get(&joined(url, address)?, None)?)?, ARCHIVE_MIB, digest)
+        http::body(
+            http::successful(self.get(&joined(url, address)?, None)?)?,
+            ARCHIVE_MIB,
+            digest,
+        )
     }
 
     fn of_registry(&self, mut chart: Url, version: &str) -> Result<Vec<u8>, Failure> {
@@ -89,20 +113,41 @@ let mut entries = index["entries"][name].as_array().into_iter().flatten();
         let manifest = json(response, version.starts_with("sha256:").then_some(version))?;
         let mut layers = manifest["layers"].as_array().into_iter().flatten();
         let layer = layers.find(|it| CHART_LAYERS.contains(&text(&it["mediaType"])));
-        let digest = text(&layer.ok_or_else(|| lasting("it is not a Helm chart", CHECK_CHART))?["digest"]);
+        let digest =
+            text(&layer.ok_or_else(|| lasting("it is not a Helm chart", CHECK_CHART))?["digest"]);
         let blob = self.get(&below(&chart, &format!("blobs/{digest}")), token.as_deref())?;
         http::body(http::successful(blob)?, ARCHIVE_MIB, Some(digest))
     }
 
     fn token(&self, chart: &Url, challenge: &str) -> Result<String, Failure> {
-        let parameter = |name: &str| challenge.split_once(&format!("{name}=\""))?.1.split('"').next();
+        let parameter = |name: &str| {
+            challenge
+                .split_once(&format!("{name}=\""))?
+                .1
+                .split('"')
+                .next()
+        };
         let mut realm = joined(chart, parameter("realm").unwrap_or_default())?;
-        let scope = format!("repository:{}:pull", chart.path().trim_start_matches("/v2/"));
-        realm.query_pairs_mut().append_pair("scope", &scope).extend_pairs(parameter("service").map(|it| ("service", it)));
+        let scope = format!(
+            "repository:{}:pull",
+            chart.path().trim_start_matches("/v2/")
+        );
+        realm
+            .query_pairs_mut()
+            .append_pair("scope", &scope)
+            .extend_pairs(parameter("service").map(|it| ("service", it)));
         // A registry's login is for its token service too, unless that is another server.
-        let login = self.login.filter(|it| it.url.covers(chart) && realm.origin() == chart.origin());
-        let login = login.map(|it| ChartLogin { url: ChartPrefix(realm.clone()), ..it.clone() });
-        let download = Download { login: login.as_ref().or(self.login), ..*self };
+        let login = self
+            .login
+            .filter(|it| it.url.covers(chart) && realm.origin() == chart.origin());
+        let login = login.map(|it| ChartLogin {
+            url: ChartPrefix(realm.clone()),
+            ..it.clone()
+        });
+        let download = Download {
+            login: login.as_ref().or(self.login),
+            ..*self
+        };
         let answer = json(download.get(&realm, None)?, None)?;
         Ok(text(answer.get("token").unwrap_or(&answer["access_token"])).to_owned())
     }
@@ -116,7 +161,10 @@ let mut entries = index["entries"][name].as_array().into_iter().flatten();
         let mut url = first.clone();
         for _ in 0..=MAX_REDIRECTS {
             if !self.allows(&url) {
-                return Err(lasting(format!("{} is not an allowed chart source", shown(&url)), "ask the administrator to add it to helmValues.chartSources, or keep the chart in Git"));
+                return Err(lasting(
+                    format!("{} is not an allowed chart source", shown(&url)),
+                    "ask the administrator to add it to helmValues.chartSources, or keep the chart in Git",
+                ));
             }
             let mut request = http::request(&url, self.deadline, true)?.header("accept", ACCEPT);
             if let Some(token) = token.filter(|_| url.origin() == first.origin()) {
@@ -130,7 +178,10 @@ let mut entries = index["entries"][name].as_array().into_iter().flatten();
             }
             url = joined(&url, header(&response, "location"))?;
         }
-        Err(lasting(format!("{} redirects too often", shown(first)), CHECK_SERVER))
+        Err(lasting(
+            format!("{} redirects too often", shown(first)),
+            CHECK_SERVER,
+        ))
     }
 }
 
@@ -140,12 +191,16 @@ fn entries_with(mut index: impl BufRead, words: [&str; 2]) -> io::Result<Option<
     let (mut kept, mut item) = (String::new(), None);
     while (kept.len() as u64) < DOCUMENT_MIB << 20 {
         let mut line = Vec::new();
-        index.by_ref().take(DOCUMENT_MIB << 20).read_until(b'\n', &mut line)?;
+        index
+            .by_ref()
+            .take(DOCUMENT_MIB << 20)
+            .read_until(b'\n', &mut line)?;
         let line = String::from_utf8_lossy(&line);
         let content = line.trim_start();
         let indent = line.len() - content.len();
         let is_blank = !line.is_empty() && (content.is_empty() || content.starts_with('#'));
-        if let Some((start, _)) = item.take_if(|it: &mut (usize, usize)| !is_blank && indent <= it.1)
+        if let Some((start, _)) =
+            item.take_if(|it: &mut (usize, usize)| !is_blank && indent <= it.1)
             && !words.iter().all(|it| kept[start..].contains(it))
         {
             kept.truncate(start);
@@ -163,11 +218,16 @@ fn entries_with(mut index: impl BufRead, words: [&str; 2]) -> io::Result<Option<
 
 fn json(response: Response, digest: Option<&str>) -> Result<Value, Failure> {
     let bytes = http::body(http::successful(response)?, DOCUMENT_MIB, digest)?;
-    serde_json::from_slice(&bytes).map_err(|_| passing("the registry does not answer with JSON", CHECK_SERVER))
+    serde_json::from_slice(&bytes)
+        .map_err(|_| passing("the registry does not answer with JSON", CHECK_SERVER))
 }
 
 fn header<'a>(response: &'a Response, name: &str) -> &'a str {
-    response.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
+    response
+        .headers()
+        .get(name)
+        .and_then(|it| it.to_str().ok())
+        .unwrap_or_default()
 }
 
 fn below(url: &Url, path: &str) -> Url {
@@ -177,5 +237,6 @@ fn below(url: &Url, path: &str) -> Url {
 }
 
 fn joined(url: &Url, reference: &str) -> Result<Url, Failure> {
-    url.join(reference).map_err(|_| lasting(format!("{} names an invalid URL", shown(url)), CHECK_SERVER))
+    url.join(reference)
+        .map_err(|_| lasting(format!("{} names an invalid URL", shown(url)), CHECK_SERVER))
 }

@@ -21,9 +21,15 @@ impl FromStr for ChartPrefix {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let is_bare = |url: &Url| url.username().is_empty() && url.password().or(url.query()).or(url.fragment()).is_none() && !text.contains('*');
+        let is_bare = |url: &Url| {
+            url.username().is_empty()
+                && url.password().or(url.query()).or(url.fragment()).is_none()
+                && !text.contains('*')
+        };
         let url = http_url(text).filter(is_bare);
-        url.map(Self).ok_or_else(|| "an http://, https:// or oci:// URL without a login, query or wildcard".to_owned())
+        url.map(Self).ok_or_else(|| {
+            "an http://, https:// or oci:// URL without a login, query or wildcard".to_owned()
+        })
     }
 }
 
@@ -33,7 +39,12 @@ impl ChartPrefix {
         self.0.origin() == url.origin()
             && below.is_some_and(|it| {
                 // Some servers decode a path before they resolve it.
-                (it.is_empty() || it.starts_with('/')) && !it.to_lowercase().replace("%25", "%").replace("%2e", ".").contains("..")
+                (it.is_empty() || it.starts_with('/'))
+                    && !it
+                        .to_lowercase()
+                        .replace("%25", "%")
+                        .replace("%2e", ".")
+                        .contains("..")
             })
     }
 }

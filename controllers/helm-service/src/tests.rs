@@ -15,18 +15,34 @@ const DIGEST: &str = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb41
 
 fn answer(path: &str, request: &str) -> String {
     let ok = |body: &str| format!("200 OK\r\n\r\n{body}");
-    let entry = |(at, url)| format!("  - name: web\n\n    urls:\n    - {url}\n    version: 1.0.{at}\n    digest: {DIGEST}\n");
+    let entry = |(at, url)| {
+        format!(
+            "  - name: web\n\n    urls:\n    - {url}\n    version: 1.0.{at}\n    digest: {DIGEST}\n"
+        )
+    };
     match path {
         "/a/index.yaml" => {
-            let entries = String::from_iter(["web.tgz", "/ab/web.tgz", "moved", "down", "other"].iter().enumerate().map(entry));
-            ok(&format!("entries:\n  db:\n  - not: [parsed\n  web:\n{entries}"))
+            let entries = String::from_iter(
+                ["web.tgz", "/ab/web.tgz", "moved", "down", "other"]
+                    .iter()
+                    .enumerate()
+                    .map(entry),
+            );
+            ok(&format!(
+                "entries:\n  db:\n  - not: [parsed\n  web:\n{entries}"
+            ))
         }
         "/a/moved" => "302 Found\r\nLocation: /ab/web.tgz?signature=heron\r\n\r\n".into(),
         "/a/down" => "503 Unavailable\r\n\r\n".into(),
         "/a/other" => ok("abd"),
         "/token" => ok(r#"{"token": "t"}"#),
-        _ if path.starts_with("/v2") && !request.contains("Bearer t") => "401 No\r\nWWW-Authenticate: Bearer realm=\"/token\"\r\n\r\n".into(),
-        "/v2/web/manifests/1.0.0" => ok(&json!({"layers": [{"mediaType": "application/tar+gzip", "digest": DIGEST}]}).to_string()),
+        _ if path.starts_with("/v2") && !request.contains("Bearer t") => {
+            "401 No\r\nWWW-Authenticate: Bearer realm=\"/token\"\r\n\r\n".into()
+        }
+        "/v2/web/manifests/1.0.0" => ok(
+            &json!({"layers": [{"mediaType": "application/tar+gzip", "digest": DIGEST}]})
+                .to_string(),
+        ),
         _ => ok("abc"),
     }
 }
@@ -42,14 +58,30 @@ fn pull(repository: &str, version: &str, allowed: &[&str]) -> (Result<Vec<u8>, F
             let lines = BufReader::new(&stream).lines().map(Result::unwrap);
             let request: String = lines.take_while(|it| !it.is_empty()).collect();
             let path = request.split([' ', '?']).nth(1).unwrap();
-            log.send(path.to_owned() + if request.contains("Basic") { "+" } else { "" }).unwrap();
+            log.send(path.to_owned() + if request.contains("Basic") { "+" } else { "" })
+                .unwrap();
             write!(stream, "HTTP/1.0 {}", answer(path, &request)).unwrap();
         }
     });
-    let sources: Vec<ChartPrefix> = allowed.iter().map(|it| format!("http://{host}{it}").parse().unwrap()).collect();
-    let login = ChartLogin { url: sources[0].clone(), username: "me".into(), password: "heron".to_owned().into() };
-    let download = repository::Download { sources: &sources, login: Some(&login), deadline: Instant::now() + CACHE_AGE };
-    let result = download.pull(&Remote { repository: &repository.replace("HOST", &host), name: "web", version: Some(version) });
+    let sources: Vec<ChartPrefix> = allowed
+        .iter()
+        .map(|it| format!("http://{host}{it}").parse().unwrap())
+        .collect();
+    let login = ChartLogin {
+        url: sources[0].clone(),
+        username: "me".into(),
+        password: "heron".to_owned().into(),
+    };
+    let download = repository::Download {
+        sources: &sources,
+        login: Some(&login),
+        deadline: Instant::now() + CACHE_AGE,
+    };
+    let result = download.pull(&Remote {
+        repository: &repository.replace("HOST", &host),
+        name: "web",
+        version: Some(version),
+    });
     (result, Vec::from_iter(requests.try_iter()).join(" "))
 }
 
@@ -65,8 +97,15 @@ fn only_allowed_urls_are_requested_and_only_an_outage_passes() {
         ("2.0.0", "/a", "does not list", "/a/index.yaml+"),
     ] {
         let (result, seen) = pull("http://HOST/a", version, &[allowed]);
-        let Failure { message, is_passing, .. } = result.unwrap_err();
-        assert!(message.contains(problem) && !message.contains("heron"), "{message}");
+        let Failure {
+            message,
+            is_passing,
+            ..
+        } = result.unwrap_err();
+        assert!(
+            message.contains(problem) && !message.contains("heron"),
+            "{message}"
+        );
         assert_eq!((is_passing, &*seen), (version == "1.0.3", requests));
     }
 }
@@ -92,21 +131,38 @@ fn a_prefix_ends_at_a_path_boundary() {
     let covers = |url: &str| prefix.covers(&url.parse().unwrap());
     assert!(covers("https://A.example:443/v2/team/web"));
     assert!(!covers("http://a.example/v2/team/web"));
-    for rest in [".b.example/v2/team", "@b.example/v2/team", ":1/v2/team", "/v2/teams", "/v2/team/../b", "/v2/team/%2E.%2fb"] {
+    for rest in [
+        ".b.example/v2/team",
+        "@b.example/v2/team",
+        ":1/v2/team",
+        "/v2/teams",
+        "/v2/team/../b",
+        "/v2/team/%2E.%2fb",
+    ] {
         assert!(!covers(&format!("https://a.example{rest}")), "{rest}");
     }
 }
 
 #[test]
 fn an_artifact_is_the_objects_own_and_has_the_version_in_git() {
-    for (namespace, version, is_passing) in [("shop", "1.2.30", None), ("shop", "1.x", None), ("shop", "1.2.3", Some(true)), ("shop", "2.x", Some(true)), ("bank", "1.x", Some(false))] {
+    for (namespace, version, is_passing) in [
+        ("shop", "1.2.30", None),
+        ("shop", "1.x", None),
+        ("shop", "1.2.3", Some(true)),
+        ("shop", "2.x", Some(true)),
+        ("bank", "1.x", Some(false)),
+    ] {
         let object = json!({
             "kind": "HelmChart",
             "metadata": {"namespace": namespace, "name": "web"},
             "spec": {"chart": "web", "version": "1.x"},
             "status": {"artifact": {"revision": "1.2.30+1", "url": "http://a.example/helmchart/shop/web/a.tgz"}},
         });
-        let source = ChartSource::Remote { repository: String::new(), name: "web".into(), version: Some(version.into()) };
+        let source = ChartSource::Remote {
+            repository: String::new(),
+            name: "web".into(),
+            version: Some(version.into()),
+        };
         let found = artifact::Artifact::of(&object, &source, FilesInMemory::default().tree());
         assert_eq!(found.err().map(|it| it.is_passing), is_passing, "{version}");
     }
@@ -114,15 +170,30 @@ fn an_artifact_is_the_objects_own_and_has_the_version_in_git() {
 
 #[test]
 fn release_secrets_outside_the_grant_are_not_requested() {
-    let cluster = Cluster { api: Api(None), is_own: true, types: Box::new(Vec::new), grant: Default::default(), repository: None };
-    let name = helm::ReleaseName { namespace: "bank".into(), name: "web".into() };
-    let failure = releases::Revisions::list(&cluster, "", &name).err().unwrap();
+    let cluster = Cluster {
+        api: Api(None),
+        is_own: true,
+        types: Box::new(Vec::new),
+        grant: Default::default(),
+        repository: None,
+    };
+    let name = helm::ReleaseName {
+        namespace: "bank".into(),
+        name: "web".into(),
+    };
+    let failure = releases::Revisions::list(&cluster, "", &name)
+        .err()
+        .unwrap();
     assert!(failure.message.contains("may not mirror"));
 }
 
 #[test]
 fn aliases_and_all_documents_count_towards_the_size_of_a_render() {
-    let document = format!("---\na: &a [{}]\nb: [{}]\n", "0,".repeat(400), "*a,".repeat(300));
+    let document = format!(
+        "---\na: &a [{}]\nb: [{}]\n",
+        "0,".repeat(400),
+        "*a,".repeat(300)
+    );
     assert!(affordable("it", document.repeat(2)).is_err());
     assert!(affordable("it", document).is_ok());
 }

@@ -92,7 +92,10 @@ impl Author {
         let mut trailers = Vec::new();
         if let Self::Actor(identity) = self {
             if identity.is_mapped {
-                trailers.push(format!("Kubernetes-user: {}", identity.printable_username()));
+                trailers.push(format!(
+                    "Kubernetes-user: {}",
+                    identity.printable_username()
+                ));
             }
             if let Some(impersonator) = &identity.impersonated_by {
                 trailers.push(format!("Impersonated-by: {}", clean(impersonator)));
@@ -103,7 +106,11 @@ impl Author {
         }
         let message = message.trim_end();
         // Git reads trailers from the last paragraph only, so an existing block is extended.
-        let gap = if trailers_start(message).is_some() { "\n" } else { "\n\n" };
+        let gap = if trailers_start(message).is_some() {
+            "\n"
+        } else {
+            "\n\n"
+        };
         format!("{message}{gap}{}\n", trailers.join("\n"))
     }
 
@@ -127,12 +134,12 @@ impl Author {
 
 /// Returns where the blank line before the trailers of a commit message starts, if it has any.
 pub fn trailers_start(message: &str) -> Option<usize> {
-let is_trailer = |line: &str| {
-            let token = line.split_once(": ").map_or("", |(token, _)| token);
-            !token.is_empty() && token.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
-        };
-let (body, last) = message.trim_end().rsplit_once("\n\n")?;
-last.lines().all(is_trailer).then_some(body.len())
+    let is_trailer = |line: &str| {
+        let token = line.split_once(": ").map_or("", |(token, _)| token);
+        !token.is_empty() && token.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+    };
+    let (body, last) = message.trim_end().rsplit_once("\n\n")?;
+    last.lines().all(is_trailer).then_some(body.len())
 }
 
 impl Identity {

@@ -76,7 +76,11 @@ fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
 fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
     if object.applier().is_none() {
         let capture = &mirror.config.capture;
-        return capture.bars_document(object) != Some(Bar::Helm) || capture.helm.as_ref().is_some_and(|it| names_release_of(it, object));
+        return capture.bars_document(object) != Some(Bar::Helm)
+            || capture
+                .helm
+                .as_ref()
+                .is_some_and(|it| names_release_of(it, object));
     }
     let lookup = mirror
         .appliers
@@ -88,6 +92,13 @@ fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
 
 fn names_release_of(helm: &HelmValues, object: &DesiredObject) -> bool {
     let value = object.value();
-    let has = |key: &str, text: &str| value.get("metadata").is_some_and(|it| it["annotations"][key] == text);
-    helm.releases.iter().any(|it| has("meta.helm.sh/release-name", &it.name) && has("meta.helm.sh/release-namespace", &it.namespace))
+    let has = |key: &str, text: &str| {
+        value
+            .get("metadata")
+            .is_some_and(|it| it["annotations"][key] == text)
+    };
+    helm.releases.iter().any(|it| {
+        has("meta.helm.sh/release-name", &it.name)
+            && has("meta.helm.sh/release-namespace", &it.namespace)
+    })
 }

@@ -201,7 +201,14 @@ impl Settings {
             resolver: None,
             unused_redis: !flags.redis.redis_addr.is_empty() && !uses_redis,
             git: git(&flags.git),
-            helm: flags.helm.helm_program.clone().map(|program| supervisor::HelmSettings { program, chart_sources: flags.helm.helm_chart_sources.0.clone() }),
+            helm: flags
+                .helm
+                .helm_program
+                .clone()
+                .map(|program| supervisor::HelmSettings {
+                    program,
+                    chart_sources: flags.helm.helm_chart_sources.0.clone(),
+                }),
             api: api(&flags.api, &identity)?,
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),
             commit_request_ttl: flags.saves.commit_request_ttl,

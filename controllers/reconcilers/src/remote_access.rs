@@ -390,7 +390,7 @@ mod tests {
             sensitivity: model::Sensitivity::default(),
             allow_git_http,
             receiver_enabled: false,
-        helm_enabled: false,
+            helm_enabled: false,
             commit_request_ttl: Duration::ZERO,
             default_known_hosts: None,
             allow_missing_known_hosts: false,

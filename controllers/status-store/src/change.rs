@@ -15,8 +15,8 @@ pub struct ChangeReport {
     /// The resourceVersion of the change or snapshot.
     pub resource_version: String,
     pub author: Author,
-/// Where an edit of chart output is written.
-pub values_file: Option<model::RepoPath>,
+    /// Where an edit of chart output is written.
+    pub values_file: Option<model::RepoPath>,
     /// The first of the changed fields, in their display form. Empty for the whole object, or until they are known.
     pub fields: Vec<String>,
     /// When the branch writer accepted it, in wall time.

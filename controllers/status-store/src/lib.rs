@@ -34,7 +34,8 @@ pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, So
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use publish::{Publisher, Reader};
 pub use pull_request_view::{
-    BranchRecord, Overruled, PullRequestFailure, PullRequestLink, PullRequestProgress, PullRequestView,
+    BranchRecord, Overruled, PullRequestFailure, PullRequestLink, PullRequestProgress,
+    PullRequestView,
 };
 pub use shared_view::{ReadRequest, SharedView};
 pub use source_view::{

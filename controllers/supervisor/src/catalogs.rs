@@ -132,7 +132,12 @@ impl Catalogs for CatalogsByTarget {
         let cluster = helm_service::Cluster {
             api: helm_service::Api(known.map(|it| it.connection.client())),
             is_own: known.is_some_and(|it| it.connection.is_own_cluster()),
-            types: Box::new(move || catalog.as_ref().map(|it| it.now().types.clone()).unwrap_or_default()),
+            types: Box::new(move || {
+                catalog
+                    .as_ref()
+                    .map(|it| it.now().types.clone())
+                    .unwrap_or_default()
+            }),
             grant: access.grant,
             repository: access.repository,
         };

@@ -7,7 +7,11 @@ use model::{FolderPath, RepoPath};
 
 /// Returns `spec.helm` if it has `values: Edit`.
 pub fn helm(target: &GitTarget) -> Option<&crd::Helm> {
-    target.spec.helm.as_ref().filter(|it| it.values == Some(crd::HelmValues::Edit))
+    target
+        .spec
+        .helm
+        .as_ref()
+        .filter(|it| it.values == Some(crd::HelmValues::Edit))
 }
 
 pub(crate) fn read(target: &GitTarget, problems: &mut Vec<String>) -> Option<HelmValues> {
@@ -16,29 +20,54 @@ pub(crate) fn read(target: &GitTarget, problems: &mut Vec<String>) -> Option<Hel
     let mut releases = Vec::<NamedRelease>::new();
     for (index, it) in helm.releases.iter().flatten().enumerate() {
         match release(it, &folder) {
-            Ok(_) if releases.iter().any(|known| known.name == it.name && known.namespace == it.namespace) => {
-                problems.push(format!("spec.helm.releases[{index}]: {}/{} is listed twice; remove one", it.namespace, it.name));
+            Ok(_)
+                if releases
+                    .iter()
+                    .any(|known| known.name == it.name && known.namespace == it.namespace) =>
+            {
+                problems.push(format!(
+                    "spec.helm.releases[{index}]: {}/{} is listed twice; remove one",
+                    it.namespace, it.name
+                ));
             }
             Ok(release) => releases.push(release),
             Err(problem) => problems.push(format!("spec.helm.releases[{index}].{problem}")),
         }
     }
-    Some(HelmValues { allows_side_effects: helm.side_effects == Some(SideEffects::Allow), releases })
+    Some(HelmValues {
+        allows_side_effects: helm.side_effects == Some(SideEffects::Allow),
+        releases,
+    })
 }
 
 fn release(release: &PlainRelease, folder: &FolderPath) -> Result<NamedRelease, String> {
     let chart = match (release.repository.clone(), release.version.clone()) {
-        (Some(repository), Some(version)) => NamedChart::Remote { repository, name: release.chart.clone(), version },
-        (None, None) => NamedChart::Git(FolderPath::new(&release.chart).map_err(|error| format!("chart: {error}"))?),
+        (Some(repository), Some(version)) => NamedChart::Remote {
+            repository,
+            name: release.chart.clone(),
+            version,
+        },
+        (None, None) => NamedChart::Git(
+            FolderPath::new(&release.chart).map_err(|error| format!("chart: {error}"))?,
+        ),
         _ => return Err("version: set both repository and version, or neither".to_owned()),
     };
     let files = release.values_files.iter().map(RepoPath::new);
-    let values_files = files.collect::<Result<Vec<_>, _>>().map_err(|error| format!("valuesFiles: {error}"))?;
+    let values_files = files
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(|error| format!("valuesFiles: {error}"))?;
     let has_chart = matches!(&chart, NamedChart::Git(at) if at == folder || at.as_repo_path().is_some_and(|it| folder.contains(it)));
     if !has_chart && !values_files.iter().any(|it| folder.contains(it)) {
-        return Err(format!("valuesFiles: no file is in the folder {folder}; name one, relative to the root of the repository"));
+        return Err(format!(
+            "valuesFiles: no file is in the folder {folder}; name one, relative to the root of the repository"
+        ));
     }
-    Ok(NamedRelease { namespace: release.namespace.clone(), name: release.name.clone(), chart, values_files })
+    Ok(NamedRelease {
+        namespace: release.namespace.clone(),
+        name: release.name.clone(),
+        chart,
+        values_files,
+    })
 }
 
 #[cfg(test)]

@@ -133,7 +133,9 @@ impl<C: Cluster> TestEnv<C> {
         if values["helmValues"]["enabled"] == true {
             // The chart names the Helm of the image.
             let helm = testkit::tools::helm::program()?;
-            chart.args.push(format!("--helm-program={}", helm.display()));
+            chart
+                .args
+                .push(format!("--helm-program={}", helm.display()));
         }
         installation::install(&admin, &chart)?;
         let operator_kubeconfig =

@@ -60,12 +60,28 @@ data:
 /// Writes both charts into a working tree.
 pub fn write_charts(clone: &GitClone) -> Result<()> {
     [
-        (SERVER, "Chart.yaml", "apiVersion: v2\nname: server\nversion: 1.0.0\n"),
-        (SERVER, "values.yaml", "replicaCount: 1\nimage:\n  tag: v1\nextraEnv: []\nbanner: false\n"),
+        (
+            SERVER,
+            "Chart.yaml",
+            "apiVersion: v2\nname: server\nversion: 1.0.0\n",
+        ),
+        (
+            SERVER,
+            "values.yaml",
+            "replicaCount: 1\nimage:\n  tag: v1\nextraEnv: []\nbanner: false\n",
+        ),
         (SERVER, "templates/deployment.yaml", DEPLOYMENT),
         (SERVER, "templates/others.yaml", OTHERS),
-        (PANEL, "Chart.yaml", "apiVersion: v2\nname: panel\nversion: 1.0.0\n"),
-        (PANEL, "values.yaml", "data:\n  color: white\n  size: small\n"),
+        (
+            PANEL,
+            "Chart.yaml",
+            "apiVersion: v2\nname: panel\nversion: 1.0.0\n",
+        ),
+        (
+            PANEL,
+            "values.yaml",
+            "data:\n  color: white\n  size: small\n",
+        ),
         (PANEL, "templates/panel.yaml", CONFIG_MAP),
     ]
     .iter()
@@ -82,7 +98,9 @@ pub fn upgrade(clone: &GitClone, name: &str, chart: &str) -> Vec<String> {
     let path = |file: &str| clone.path().join(file).display().to_string();
     let words = format!("upgrade --install --disable-openapi-validation -n {TEAM} {name} -f");
     let words = words.split(' ').map(str::to_owned);
-    words.chain([path(&values_file(name)), path(chart)]).collect()
+    words
+        .chain([path(&values_file(name)), path(chart)])
+        .collect()
 }
 
 /// Returns an entry of `spec.helm.releases`.

@@ -29,7 +29,10 @@ struct Files {
 impl FileServer {
     /// Serves the files directly in that directory.
     pub fn start(directory: &Path) -> Result<Self> {
-        let files = Arc::new(Files { directory: directory.to_owned(), is_available: AtomicBool::new(true) });
+        let files = Arc::new(Files {
+            directory: directory.to_owned(),
+            is_available: AtomicBool::new(true),
+        });
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let server = HttpServer::start(address, None, Arc::<Files>::clone(&files))?;
         Ok(Self { server, files })
@@ -42,7 +45,9 @@ impl FileServer {
 
     /// While it is not available, the server answers 503.
     pub fn set_available(&self, is_available: bool) {
-        self.files.is_available.store(is_available, Ordering::SeqCst);
+        self.files
+            .is_available
+            .store(is_available, Ordering::SeqCst);
     }
 }
 
@@ -50,7 +55,9 @@ impl Handler for Files {
     fn answer(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response> {
         let name = request.uri().path().rsplit('/').next().unwrap_or_default();
         let (status, body) = match fs::read(self.directory.join(name)) {
-            _ if !self.is_available.load(Ordering::SeqCst) => (StatusCode::SERVICE_UNAVAILABLE, Vec::new()),
+            _ if !self.is_available.load(Ordering::SeqCst) => {
+                (StatusCode::SERVICE_UNAVAILABLE, Vec::new())
+            }
             Ok(body) => (StatusCode::OK, body),
             Err(_) => (StatusCode::NOT_FOUND, Vec::new()),
         };

@@ -91,7 +91,9 @@ fn history<C: Cluster>(env: &TestEnv<C>, edits: &Commits) -> Result<()> {
         &edits.deleted_by_bob,
     ];
     ensure!(
-        commits.lines().eq(wanted.into_iter().chain(&edits.scaled_by_alice)),
+        commits
+            .lines()
+            .eq(wanted.into_iter().chain(&edits.scaled_by_alice)),
         "the branch should have one commit for each edit and has: {commits}"
     );
     let merges = git(&["rev-list", "--min-parents=2", "main"])?;

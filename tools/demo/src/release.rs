@@ -25,32 +25,53 @@ pub(super) fn install<C: Cluster>(env: &TestEnv<C>) -> Result<()> {
     clone.commit("Add the shop")?;
     clone.push()?;
     let administrator = env.control_plane.administrator();
-    Helm::new()?.run(Some(administrator), &releases::upgrade(&clone, NAME, SERVER))?;
+    Helm::new()?.run(
+        Some(administrator),
+        &releases::upgrade(&clone, NAME, SERVER),
+    )?;
     for line in [
         "create role deployer --verb=get,list,patch,update --resource=deployments,deployments/scale",
         "create rolebinding deployer --role=deployer --user=alice --user=bob",
     ] {
-        env.admin.run(&Vec::from_iter(line.split(' ').chain(["-n", TEAM])))?;
+        env.admin
+            .run(&Vec::from_iter(line.split(' ').chain(["-n", TEAM])))?;
     }
     let target = releases::target(&[releases::entry(NAME, SERVER)], &["deployments"]);
     env.admin.apply_all(&target).map(drop)
 }
 
 /// Scales the Deployment, and returns the commit.
-pub(super) fn scale<C: Cluster>(env: &mut TestEnv<C>, alice: &Editor, interrupt: &Interrupt) -> Result<String> {
+pub(super) fn scale<C: Cluster>(
+    env: &mut TestEnv<C>,
+    alice: &Editor,
+    interrupt: &Interrupt,
+) -> Result<String> {
     heading("alice scales a Deployment that Helm installed");
-    say(&format!("Git has no manifest of it, only a chart and {}:", releases::values_file(NAME)));
+    say(&format!(
+        "Git has no manifest of it, only a chart and {}:",
+        releases::values_file(NAME)
+    ));
     say("");
     quote(VALUES);
     env.wait_ready(releases::TARGET)?;
-    one_commit(env, interrupt, &|| alice.run(&["scale", "deployment", NAME, "-n", TEAM, "--replicas=3"]))
+    one_commit(env, interrupt, &|| {
+        alice.run(&["scale", "deployment", NAME, "-n", TEAM, "--replicas=3"])
+    })
 }
 
 pub(super) fn check<C: Cluster>(env: &TestEnv<C>, commit: &str) -> Result<()> {
     let file = releases::values_file(NAME);
-    let shown = env.repository.git(&["show", "--name-only", "--format=%an", commit])?;
-    ensure!(shown.split_whitespace().eq(["alice", &file]), "the commit should be alice's, of {file}, and is: {shown}");
+    let shown = env
+        .repository
+        .git(&["show", "--name-only", "--format=%an", commit])?;
+    ensure!(
+        shown.split_whitespace().eq(["alice", &file]),
+        "the commit should be alice's, of {file}, and is: {shown}"
+    );
     let values = env.repository.file("main", &file)?;
-    ensure!(values == VALUES.replace('2', "3"), "only the count should differ in the values:\n{values}");
+    ensure!(
+        values == VALUES.replace('2', "3"),
+        "only the count should differ in the values:\n{values}"
+    );
     Ok(())
 }

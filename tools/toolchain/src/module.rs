@@ -66,7 +66,10 @@ fn source(tool: Tool) -> Source {
             "controlplane/flux-kustomize",
             "github.com/fluxcd/kustomize-controller",
         ),
-        Tool::HelmController => pinned("controlplane/flux-helm", "github.com/fluxcd/helm-controller"),
+        Tool::HelmController => pinned(
+            "controlplane/flux-helm",
+            "github.com/fluxcd/helm-controller",
+        ),
         Tool::ArgoCd => pinned("controlplane/argocd", "github.com/argoproj/argo-cd/v3/cmd"),
         Tool::Actionlint => pinned(
             "controlplane/actionlint",

@@ -39,7 +39,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
         "the image is made of this machine's libraries, so it needs Linux: use `docker build`"
     );
     let buildah = machine::install("buildah", "buildah")?;
-    let helm = arguments.helm.clone().map_or_else(toolchain::helm::version_4, Ok)?;
+    let helm = arguments
+        .helm
+        .clone()
+        .map_or_else(toolchain::helm::version_4, Ok)?;
     let binary = build::binary_or_release(arguments.binary.as_deref())?;
     let default = build::target_directory()?.join("gitops-reverser.oci.tar");
     let output = arguments.output.as_ref().unwrap_or(&default);
@@ -62,7 +65,13 @@ pub(crate) fn build_for_tests() -> Result<()> {
     run(&arguments).map(drop)
 }
 
-fn package(buildah: &Path, programs: [&Path; 2], tag: &str, output: &Path, scratch: &Path) -> Result<()> {
+fn package(
+    buildah: &Path,
+    programs: [&Path; 2],
+    tag: &str,
+    output: &Path,
+    scratch: &Path,
+) -> Result<()> {
     let context = scratch.join("build");
     let assemble = root().join("image/rootfs.sh");
     succeeds(

@@ -55,7 +55,11 @@ impl HelmFlags {
     /// Checks the named files. `root` is that of the repository. The flags replace the same settings of a target.
     pub(crate) fn settings(&self, root: &Path, capture: &Capture) -> Result<HelmSettings, String> {
         let root = root.canonicalize().unwrap_or_else(|_| root.to_owned());
-        let mut planner = capture.helm.as_ref().map(carrier::Settings::from).unwrap_or_default();
+        let mut planner = capture
+            .helm
+            .as_ref()
+            .map(carrier::Settings::from)
+            .unwrap_or_default();
         let mut runner = helm_runner::Settings::default();
         for (release, path) in &self.helm_chart {
             let chart = Path::new(path)
@@ -107,7 +111,11 @@ impl HelmFlags {
                     .map(|it| values_file(&root, &it.1))
                     .collect::<Result<_, _>>()?,
             };
-            add(&mut planner.releases, release, runner.charts.contains_key(key) || runner.charts.contains_key(name));
+            add(
+                &mut planner.releases,
+                release,
+                runner.charts.contains_key(key) || runner.charts.contains_key(name),
+            );
         }
         planner.allows_side_effects |= self.helm_side_effects;
         runner.program.clone_from(&self.helm_program);
@@ -118,7 +126,10 @@ impl HelmFlags {
 
 /// Adds a release of the flags, or gives their chart and files to the target's release of that name.
 fn add(releases: &mut Vec<PlainRelease>, flagged: PlainRelease, has_chart: bool) {
-    let is_same = |it: &PlainRelease| it.name == flagged.name && (flagged.namespace.is_none() || flagged.namespace == it.namespace);
+    let is_same = |it: &PlainRelease| {
+        it.name == flagged.name
+            && (flagged.namespace.is_none() || flagged.namespace == it.namespace)
+    };
     if !releases.iter().any(is_same) {
         return releases.push(flagged);
     }
@@ -167,7 +178,11 @@ mod tests {
         for name in ["a.yaml", "b.yaml"] {
             std::fs::write(root.path().join(name), "").unwrap();
         }
-        let releases = flags.settings(root.path(), &Capture::default()).unwrap().planner.releases;
+        let releases = flags
+            .settings(root.path(), &Capture::default())
+            .unwrap()
+            .planner
+            .releases;
         assert_eq!(releases.len(), 1);
         assert_eq!(releases[0].chart, ChartSource::Git(FolderPath::root()));
         assert!(

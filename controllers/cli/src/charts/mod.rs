@@ -19,11 +19,21 @@ use crate::progress::Progress;
 
 impl HelmSettings {
     /// Returns a note for each `--helm-chart` whose release neither a document nor one of the objects names.
-    pub(crate) fn unused_charts(&self, folder: &Folder, tree: FileTree<'_>, mut intents: Vec<Intent>) -> Result<Vec<String>, ReadError> {
+    pub(crate) fn unused_charts(
+        &self,
+        folder: &Folder,
+        tree: FileTree<'_>,
+        mut intents: Vec<Intent>,
+    ) -> Result<Vec<String>, ReadError> {
         let objects = Vec::from_iter(intents.iter_mut().flat_map(|it| it.objects_mut().to_vec()));
         let mut names = Vec::new();
         for release in helm::carrier::releases(folder, tree, &self.planner)? {
-            let marked = Vec::from_iter(objects.iter().filter(|it| release.marks(it)).map(|it| release.name_for(it)));
+            let marked = Vec::from_iter(
+                objects
+                    .iter()
+                    .filter(|it| release.marks(it))
+                    .map(|it| release.name_for(it)),
+            );
             if marked.is_empty() && release.file.is_some() {
                 names.push(release.name);
             }
@@ -31,7 +41,10 @@ impl HelmSettings {
         }
         let is_used = |key: &str| {
             let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-            names.iter().any(|it| it.name == name && (namespace.is_empty() || ["", namespace].contains(&&*it.namespace)))
+            names.iter().any(|it| {
+                it.name == name
+                    && (namespace.is_empty() || ["", namespace].contains(&&*it.namespace))
+            })
         };
         let unused = self.runner.charts.keys().filter(|it| !is_used(it));
         Ok(unused.map(|key| format!("--helm-chart {key}: neither the folder nor the objects have a release of this name; correct or remove the flag")).collect())

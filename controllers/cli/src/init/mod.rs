@@ -67,9 +67,9 @@ pub struct Arguments {
     #[arg(long, value_name = "URL", requires = "pull_request")]
     api_url: Option<String>,
     /// Treat HelmReleases and Applications as plain documents, and leave the output of their charts alone.
-#[arg(long)]
-no_helm: bool,
-/// The KubeProvider of this cluster.
+    #[arg(long)]
+    no_helm: bool,
+    /// The KubeProvider of this cluster.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = "gitops-reverser/local", value_parser = reference)]
     kube_provider: Reference,
     /// Mirror Secrets, encrypted for this age recipient (age1…). Defaults to those that .sops.yaml names for the folder's Secrets.
@@ -139,7 +139,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         provider_namespace,
         recipients,
     };
-    let releases = (!arguments.no_helm).then(|| releases::Releases::read(&cluster, &url)).transpose()?;
+    let releases = (!arguments.no_helm)
+        .then(|| releases::Releases::read(&cluster, &url))
+        .transpose()?;
     let target = folder::target(disk.tree(), options, releases.as_ref(), &mut script)?;
     let mut mirror = Mirror {
         name,

@@ -33,14 +33,25 @@ type Kind = [String; 3];
 impl<'a> Releases<'a> {
     pub(super) fn read(cluster: &'a Cluster, url: &RepositoryUrl) -> Result<Self, Problem> {
         let api = applier_api::client::Api(Some(cluster.client.clone()));
-        let applications = cluster.block_on(applications(&api)).map_err(anyhow::Error::msg)?;
+        let applications = cluster
+            .block_on(applications(&api))
+            .map_err(anyhow::Error::msg)?;
         let is_ours = |source: &Value| {
             let source = Source::new(&text(&source["repoURL"]), "");
             RepositoryUrl::new(&source.url).is_ok_and(|it| it.id() == url.id())
         };
-        let ours = applications.iter().filter(|it| sources(it).iter().any(|it| is_ours(it.1)));
-        let settings = Settings { cluster_objects: ours.cloned().collect(), ..Settings::default() };
-        Ok(Self { cluster: Some(cluster), applications, settings })
+        let ours = applications
+            .iter()
+            .filter(|it| sources(it).iter().any(|it| is_ours(it.1)));
+        let settings = Settings {
+            cluster_objects: ours.cloned().collect(),
+            ..Settings::default()
+        };
+        Ok(Self {
+            cluster: Some(cluster),
+            applications,
+            settings,
+        })
     }
 
     pub(super) fn of(&self, folder: &Folder, tree: FileTree<'_>) -> Result<Vec<Release>, Problem> {
@@ -48,12 +59,21 @@ impl<'a> Releases<'a> {
     }
 
     /// Returns the namespaces and types of the releases' objects, except Secrets, whose edits never become values.
-    pub(super) fn collections(&self, releases: &[Release], catalog: &TypeCatalog, own: &Namespace, script: &mut Script) -> Result<BTreeSet<(Option<Namespace>, TypeId)>, Problem> {
+    pub(super) fn collections(
+        &self,
+        releases: &[Release],
+        catalog: &TypeCatalog,
+        own: &Namespace,
+        script: &mut Script,
+    ) -> Result<BTreeSet<(Option<Namespace>, TypeId)>, Problem> {
         let (mut found, mut unknown) = (BTreeSet::new(), Vec::new());
         for release in releases {
             let home = Namespace::new(&release.name.namespace).unwrap_or_else(|_| own.clone());
             let kinds = match &release.storage_namespace {
-                Some(at) => self.stored(Namespace::new(at).as_ref().unwrap_or(own), &release.name.name)?,
+                Some(at) => self.stored(
+                    Namespace::new(at).as_ref().unwrap_or(own),
+                    &release.name.name,
+                )?,
                 None => self.synced(release),
             };
             if kinds.is_empty() {
@@ -61,7 +81,9 @@ impl<'a> Releases<'a> {
                 found.extend(default_types().map(|it| (Some(home.clone()), it)));
             }
             found.extend(kinds.iter().filter_map(|[group, kind, namespace]| {
-                let known = catalog.find(group, kind).filter(|it| it.type_id != secrets())?;
+                let known = catalog
+                    .find(group, kind)
+                    .filter(|it| it.type_id != secrets())?;
                 let namespace = Namespace::new(namespace).unwrap_or_else(|_| home.clone());
                 Some((known.namespaced.then_some(namespace), known.type_id.clone()))
             }));
@@ -78,8 +100,13 @@ impl<'a> Releases<'a> {
             return Ok(Vec::new());
         };
         let api = kube::Api::<Secret>::namespaced(cluster.client.clone(), namespace.as_str());
-        let deployed = ListParams::default().labels(&format!("owner=helm,status=deployed,name={name}"));
-        let Lookup::Found(list) = lookup("the Secrets of a release", cluster.block_on(api.list(&deployed)))? else {
+        let deployed =
+            ListParams::default().labels(&format!("owner=helm,status=deployed,name={name}"));
+        let Lookup::Found(list) = lookup(
+            "the Secrets of a release",
+            cluster.block_on(api.list(&deployed)),
+        )?
+        else {
             return Ok(Vec::new());
         };
         let manifests = list.iter().filter_map(|it| {
@@ -88,7 +115,11 @@ impl<'a> Releases<'a> {
         });
         let kind = |it: &Value| {
             let version = text(&it["apiVersion"]);
-            [version.split_once('/').unwrap_or_default().0.to_owned(), text(&it["kind"]), text(&it["metadata"]["namespace"])]
+            [
+                version.split_once('/').unwrap_or_default().0.to_owned(),
+                text(&it["kind"]),
+                text(&it["metadata"]["namespace"]),
+            ]
         };
         Ok(manifests.flatten().map(|it| kind(&it.value)).collect())
     }
@@ -97,9 +128,17 @@ impl<'a> Releases<'a> {
         let Some(ApplierOwner::ArgoCd { instance }) = &release.owner else {
             return Vec::new();
         };
-        let named = self.applications.iter().filter(|it| it["metadata"]["name"] == **instance);
-        let resources = named.filter_map(|it| it["status"]["resources"].as_array()).flatten();
-        resources.filter(|it| it["hook"] != true).map(|it| ["group", "kind", "namespace"].map(|key| text(&it[key]))).collect()
+        let named = self
+            .applications
+            .iter()
+            .filter(|it| it["metadata"]["name"] == **instance);
+        let resources = named
+            .filter_map(|it| it["status"]["resources"].as_array())
+            .flatten();
+        resources
+            .filter(|it| it["hook"] != true)
+            .map(|it| ["group", "kind", "namespace"].map(|key| text(&it[key])))
+            .collect()
     }
 }
 

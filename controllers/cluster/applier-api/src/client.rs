@@ -241,16 +241,30 @@ impl Api {
     }
 
     /// Lists the metadata of the Secrets of a Helm release.
-    pub async fn release_secrets(&self, namespace: &str, name: &str) -> Result<Vec<Value>, ApiError> {
-        let secrets = Reference { resource: SECRET, namespace: namespace.to_owned(), name: format!("sh.helm.release.v1.{name}") };
+    pub async fn release_secrets(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Vec<Value>, ApiError> {
+        let secrets = Reference {
+            resource: SECRET,
+            namespace: namespace.to_owned(),
+            name: format!("sh.helm.release.v1.{name}"),
+        };
         let params = ListParams::default().labels(&format!("owner=helm,name={name}"));
-        let page = self.send(&secrets, secrets.request()?.list_metadata(&params)).await?;
-        Ok(items(&page["items"]).map(|it| it["metadata"].clone()).collect())
+        let page = self
+            .send(&secrets, secrets.request()?.list_metadata(&params))
+            .await?;
+        Ok(items(&page["items"])
+            .map(|it| it["metadata"].clone())
+            .collect())
     }
 
     /// Returns the version of the API server.
     pub async fn version(&self) -> Result<String, ApiError> {
-        let request = http::Request::get("/version").body(Vec::new()).map_err(kube::core::request::Error::BuildRequest);
+        let request = http::Request::get("/version")
+            .body(Vec::new())
+            .map_err(kube::core::request::Error::BuildRequest);
         let answer = self.send(&"the cluster's version", request).await?;
         Ok(text(&answer["gitVersion"]).unwrap_or_default().to_owned())
     }

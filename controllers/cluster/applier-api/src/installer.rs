@@ -29,7 +29,12 @@ pub async fn read(api: &Api, owner: &ApplierOwner) -> Result<Installer, String> 
     let get = async |reference: Reference| readable(api.get(&reference).await);
     match owner {
         ApplierOwner::HelmRelease { namespace, name } => {
-            let found = get(Reference { resource: HELM_RELEASE, namespace: namespace.clone(), name: name.clone() }).await?;
+            let found = get(Reference {
+                resource: HELM_RELEASE,
+                namespace: namespace.clone(),
+                name: name.clone(),
+            })
+            .await?;
             Ok(found.map_or(Installer::Unknown, |it| Installer::AppliedBy(mark_on(&it))))
         }
         ApplierOwner::ArgoCd { .. } => {
@@ -50,21 +55,35 @@ pub async fn read(api: &Api, owner: &ApplierOwner) -> Result<Installer, String> 
 /// # Errors
 /// Returns why the request failed for another reason.
 pub async fn applications(api: &Api) -> Result<Vec<Value>, String> {
-    let listed = api.list(APPLICATION, |it| has_chart(it).then(|| it.clone())).await;
+    let listed = api
+        .list(APPLICATION, |it| has_chart(it).then(|| it.clone()))
+        .await;
     Ok(readable(listed)?.unwrap_or_default())
 }
 
 /// Returns the sources of an Application, each with its index among `spec.sources`.
 pub fn sources(application: &Value) -> Vec<(Option<usize>, &Value)> {
     let spec = &application["spec"];
-    let several = Vec::from_iter(items(&spec["sources"]).enumerate().map(|(index, it)| (Some(index), it)));
-    if several.is_empty() { vec![(None, &spec["source"])] } else { several }
+    let several = Vec::from_iter(
+        items(&spec["sources"])
+            .enumerate()
+            .map(|(index, it)| (Some(index), it)),
+    );
+    if several.is_empty() {
+        vec![(None, &spec["source"])]
+    } else {
+        several
+    }
 }
 
 fn has_chart(application: &Value) -> bool {
     let status = &application["status"];
-    items(&status["sourceTypes"]).chain([&status["sourceType"]]).any(|it| it == "Helm")
-        || sources(application).iter().any(|(_, it)| text(&it["chart"]).is_some() || it["helm"].is_object())
+    items(&status["sourceTypes"])
+        .chain([&status["sourceType"]])
+        .any(|it| it == "Helm")
+        || sources(application)
+            .iter()
+            .any(|(_, it)| text(&it["chart"]).is_some() || it["helm"].is_object())
 }
 
 fn of_application(application: &Value) -> Installer {
@@ -91,13 +110,21 @@ pub fn values_sources(application: &Value, folder: &FolderPath) -> Vec<(Option<u
     let (all, mut found) = (sources(application), Vec::new());
     for chart in &all {
         let names = items(&chart.1["helm"]["valueFiles"]).filter_map(text);
-        for name in names.filter(|it| of_source(chart.1, it).is_some_and(|file| folder.contains(&file))) {
+        for name in
+            names.filter(|it| of_source(chart.1, it).is_some_and(|file| folder.contains(&file)))
+        {
             let holder = match name.strip_prefix('$').and_then(|it| it.split_once('/')) {
                 Some((reference, _)) => all.iter().find(|it| it.1["ref"] == reference),
                 None => Some(chart),
             };
             found.extend(holder.and_then(|(index, it)| {
-                Some((*index, Source::new(text(&it["repoURL"])?, describe::argocd_branch(&it["targetRevision"]))))
+                Some((
+                    *index,
+                    Source::new(
+                        text(&it["repoURL"])?,
+                        describe::argocd_branch(&it["targetRevision"]),
+                    ),
+                ))
             }));
         }
     }
@@ -125,14 +152,20 @@ mod tests {
 
     #[test]
     fn an_application_with_a_chart_names_its_own_applier() {
-        let annotations = json!({"argocd.argoproj.io/tracking-id": "root:argoproj.io/Application:argocd/web"});
+        let annotations =
+            json!({"argocd.argoproj.io/tracking-id": "root:argoproj.io/Application:argocd/web"});
         let mut application = json!({
             "apiVersion": "argoproj.io/v1alpha1", "kind": "Application",
             "metadata": {"name": "web", "namespace": "argocd", "annotations": annotations},
         });
         assert_eq!(of_application(&application), Installer::NoCarrier);
         application["status"]["sourceType"] = "Helm".into();
-        let root = ApplierOwner::ArgoCd { instance: "root".to_owned() };
-        assert_eq!(of_application(&application), Installer::AppliedBy(Some(root)));
+        let root = ApplierOwner::ArgoCd {
+            instance: "root".to_owned(),
+        };
+        assert_eq!(
+            of_application(&application),
+            Installer::AppliedBy(Some(root))
+        );
     }
 }

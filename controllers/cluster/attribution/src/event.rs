@@ -163,13 +163,20 @@ struct Event<'a> {
     finished_at: Option<Micros>,
 }
 
-fn extract(event: Json<'_>, routing: Routing<'_>, uid_cap: usize, mapping: &AuthorMapping) -> Extracted {
+fn extract(
+    event: Json<'_>,
+    routing: Routing<'_>,
+    uid_cap: usize,
+    mapping: &AuthorMapping,
+) -> Extracted {
     let mut event = Event::read(event);
     if event.is_dry_run().is_none() {
         // Without its response, the request is weak evidence that any identified request overrules.
         event.response = Json::default();
     }
-    let fact = event.admit().and_then(|()| event.fact(routing, uid_cap, mapping));
+    let fact = event
+        .admit()
+        .and_then(|()| event.fact(routing, uid_cap, mapping));
     let without_uids = match fact.as_ref().map(|fact| &fact.action) {
         Ok(Action::DeleteCollection { uids: None, .. }) => {
             let items = event.response.get("items");
@@ -292,7 +299,12 @@ impl<'a> Event<'a> {
         }
     }
 
-    fn fact(&self, routing: Routing<'_>, uid_cap: usize, mapping: &AuthorMapping) -> Result<Fact, Dropped> {
+    fn fact(
+        &self,
+        routing: Routing<'_>,
+        uid_cap: usize,
+        mapping: &AuthorMapping,
+    ) -> Result<Fact, Dropped> {
         let route = match routing {
             Routing::Named(route) => route.to_owned(),
             Routing::Annotation(key) => self.annotations.get(key).string(),

@@ -27,9 +27,11 @@ impl FromStr for AuthorMapping {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let rules: Vec<Rule<String>> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let rules: Vec<Rule<String>> =
+            serde_json::from_str(text).map_err(|error| error.to_string())?;
         let rules = (1..).zip(rules).map(|(number, rule)| {
-            rule.compile().map_err(|error| format!("rule {number}: {error}"))
+            rule.compile()
+                .map_err(|error| format!("rule {number}: {error}"))
         });
         rules.collect::<Result<_, _>>().map(Self)
     }
@@ -42,7 +44,10 @@ impl AuthorMapping {
 
     /// `extra` returns the user's value for a key. The username stays as it is.
     pub(crate) fn apply(&self, user: Identity, extra: &dyn Fn(&str) -> Option<String>) -> Identity {
-        self.0.iter().find_map(|rule| rule.apply(&user, extra)).unwrap_or(user)
+        self.0
+            .iter()
+            .find_map(|rule| rule.apply(&user, extra))
+            .unwrap_or(user)
     }
 }
 
@@ -55,14 +60,21 @@ impl Rule<String> {
             extra.insert(key, whole(&pattern)?);
         }
         let mut groups = BTreeSet::new();
-        for group in extra.values().chain([&username]).flat_map(Regex::capture_names).flatten() {
+        for group in extra
+            .values()
+            .chain([&username])
+            .flat_map(Regex::capture_names)
+            .flatten()
+        {
             if !groups.insert(group) {
                 return Err(format!("two groups are named {group}"));
             }
         }
         for template in name.iter().chain(&email) {
             if expand(template, |group| groups.contains(group).then_some("x")).is_none() {
-                return Err(format!("{template:?} is empty, or has a {{GROUP}} that no (?<GROUP>...) defines"));
+                return Err(format!(
+                    "{template:?} is empty, or has a {{GROUP}} that no (?<GROUP>...) defines"
+                ));
             }
         }
         match &email {
@@ -70,7 +82,12 @@ impl Rule<String> {
             Some(text) if !text.contains('{') && !Identity::is_usable_email(text) => {
                 Err(format!("{text:?} is not an email address"))
             }
-            _ => Ok(Rule { username, extra, name, email }),
+            _ => Ok(Rule {
+                username,
+                extra,
+                name,
+                email,
+            }),
         }
     }
 }
@@ -85,7 +102,10 @@ impl Rule<Regex> {
             groups.extend(captures(pattern, &value)?);
         }
         let fill = |template: &str| expand(template, |group| groups.get(group).map(String::as_str));
-        let mut mapped = Identity { is_mapped: true, ..user.clone() };
+        let mut mapped = Identity {
+            is_mapped: true,
+            ..user.clone()
+        };
         if let Some(name) = &self.name {
             mapped.display_name = Some(fill(name)?);
         }
@@ -109,7 +129,13 @@ fn whole(pattern: &str) -> Result<Regex, String> {
 fn captures<'a>(pattern: &'a Regex, text: &str) -> Option<BTreeMap<&'a str, String>> {
     let found = pattern.captures(text)?;
     let value = |group: &str| found.name(group).map_or("", |it| it.as_str()).to_owned();
-    Some(pattern.capture_names().flatten().map(|group| (group, value(group))).collect())
+    Some(
+        pattern
+            .capture_names()
+            .flatten()
+            .map(|group| (group, value(group)))
+            .collect(),
+    )
 }
 
 /// Replaces each `{GROUP}`. Returns `None` for an unknown group, and for a blank or overlong result.
@@ -140,13 +166,18 @@ mod tests {
         let mapping: AuthorMapping = rules.to_string().parse().unwrap();
         for (username, sessions, expected) in [
             ("sso/jo", vec!["jo@a.org"], Some("jo jo@a.org")),
-            ("sso/jo", vec!["jo@a.org.test"], Some("Role sso roles@a.org")),
+            (
+                "sso/jo",
+                vec!["jo@a.org.test"],
+                Some("Role sso roles@a.org"),
+            ),
             ("sso/jo", vec!["j o@a.org"], Some("Role sso roles@a.org")),
             ("sso/jo", vec![], Some("Role sso roles@a.org")),
             ("ci/jo", vec!["jo@a.org"], Some("Role ci roles@a.org")),
             ("not-sso/jo", vec!["jo@a.org"], None),
         ] {
-            let user = json!({"username": username, "extra": {"sessionName": sessions}}).to_string();
+            let user =
+                json!({"username": username, "extra": {"sessionName": sessions}}).to_string();
             let author = Author::Actor(crate::user::identity(Json(&user), &mapping).unwrap());
             let Some(expected) = expected else {
                 assert_eq!(author, Author::Actor(Identity::named(username)));
@@ -154,7 +185,10 @@ mod tests {
             };
             let Signature { name, email } = author.signature(&Signature::default());
             assert_eq!(format!("{name} {email}"), expected);
-            assert_eq!(author.with_trailer("a"), format!("a\n\nKubernetes-user: {username}\n"));
+            assert_eq!(
+                author.with_trailer("a"),
+                format!("a\n\nKubernetes-user: {username}\n")
+            );
         }
     }
 
@@ -170,14 +204,26 @@ mod tests {
     fn a_rule_that_cannot_work_is_refused() {
         for (rule, expected) in [
             (json!({"name": "a"}), "missing field `username`"),
-            (json!({"username": "a", "mail": "a"}), "unknown field `mail`"),
+            (
+                json!({"username": "a", "mail": "a"}),
+                "unknown field `mail`",
+            ),
             (json!({"username": "a"}), "rule 1: it has neither"),
-            (json!({"username": "a)|(b", "name": "a"}), "expression: unopened group"),
+            (
+                json!({"username": "a)|(b", "name": "a"}),
+                "expression: unopened group",
+            ),
             (json!({"username": "a", "name": "{b}"}), "{GROUP}"),
             (json!({"username": "a", "email": "a"}), "not an email"),
-            (json!({"username": "(?<a>.)", "extra": {"k": "(?<a>.)"}}), "two groups"),
+            (
+                json!({"username": "(?<a>.)", "extra": {"k": "(?<a>.)"}}),
+                "two groups",
+            ),
         ] {
-            let error = json!([rule]).to_string().parse::<AuthorMapping>().unwrap_err();
+            let error = json!([rule])
+                .to_string()
+                .parse::<AuthorMapping>()
+                .unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -227,7 +227,12 @@ impl Endpoint {
         };
         // Patches are embedded as clients sent them, so invalid UTF-8 must not fail the batch.
         let body = into_text(body);
-        let events = read_list(&body, routing, self.settings.collection_uid_cap, &self.settings.author_mapping);
+        let events = read_list(
+            &body,
+            routing,
+            self.settings.collection_uid_cap,
+            &self.settings.author_mapping,
+        );
         let mut extraction = Extraction::default();
         for event in events.map_err(|_| Rejection::Undecodable)? {
             extraction.events += 1;

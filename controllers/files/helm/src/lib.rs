@@ -8,5 +8,7 @@ mod program;
 pub mod search;
 mod values;
 
-pub use program::{Chart, ChartSource, Failure, Installed, Past, Program, ReleaseName, RenderRequest};
+pub use program::{
+    Chart, ChartSource, Failure, Installed, Past, Program, ReleaseName, RenderRequest,
+};
 pub use values::{Parameter, Values};

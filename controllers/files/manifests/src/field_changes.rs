@@ -89,7 +89,11 @@ impl DiffSides {
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn of(tree: FileTree<'_>, edits: &[FileEdit], catalog: &TypeCatalog) -> Result<Self, ReadError> {
+    pub fn of(
+        tree: FileTree<'_>,
+        edits: &[FileEdit],
+        catalog: &TypeCatalog,
+    ) -> Result<Self, ReadError> {
         let mut sides = Self::default();
         for edit in edits.iter().take(MAX_SEARCHED) {
             let redacted = redacted_diff::diff_file(tree, edit, catalog)?;
@@ -159,7 +163,9 @@ fn short(value: &Value) -> Option<String> {
 fn has_word(text: &str, word: &str) -> bool {
     let continues = |c: char| c.is_alphanumeric() || "._-".contains(c);
     let mut found = text.match_indices(word);
-    found.any(|(at, _)| !text[..at].ends_with(continues) && !text[at + word.len()..].starts_with(continues))
+    found.any(|(at, _)| {
+        !text[..at].ends_with(continues) && !text[at + word.len()..].starts_with(continues)
+    })
 }
 
 #[cfg(test)]
@@ -179,16 +185,34 @@ mod tests {
             "long": long, "url": "db://u:p@h",
         });
         let path = RepoPath::new("a.yaml").unwrap();
-        let files = FilesInMemory::from_iter([(path.clone(), *b"name: web\ntag: 1.3\na: off\ngone: 7\n")]);
-        let text = format!("name: web\ntag: 1.4\na: on\nb: hunters\nlong: {long}\nurl: db://u:p@h\n");
+        let files =
+            FilesInMemory::from_iter([(path.clone(), *b"name: web\ntag: 1.3\na: off\ngone: 7\n")]);
+        let text =
+            format!("name: web\ntag: 1.4\na: on\nb: hunters\nlong: {long}\nurl: db://u:p@h\n");
         let shown = |held_secret| {
-            let edit = FileEdit { path: path.clone(), content: FileContent::Plain(text.clone().into()), held_secret };
+            let edit = FileEdit {
+                path: path.clone(),
+                content: FileContent::Plain(text.clone().into()),
+                held_secret,
+            };
             let diff = DiffSides::of(files.tree(), &[edit], &TypeCatalog::default()).unwrap();
-            let fields = FieldChanges::between(&old, &new).shown_in(&diff).into_iter();
-            let print = |it: FieldChange| format!("{}={}>{};", it.name, it.old.unwrap_or_default(), it.new.unwrap_or_default());
+            let fields = FieldChanges::between(&old, &new)
+                .shown_in(&diff)
+                .into_iter();
+            let print = |it: FieldChange| {
+                format!(
+                    "{}={}>{};",
+                    it.name,
+                    it.old.unwrap_or_default(),
+                    it.new.unwrap_or_default()
+                )
+            };
             fields.map(print).collect::<String>()
         };
-        assert_eq!(shown(false), "env A=off>on;env B=>;gone=7>;image=web:1.3>web:1.4;long=>;url=>;");
+        assert_eq!(
+            shown(false),
+            "env A=off>on;env B=>;gone=7>;image=web:1.3>web:1.4;long=>;url=>;"
+        );
         assert_eq!(shown(true), "env A=>;env B=>;gone=>;image=>;long=>;url=>;");
     }
 }

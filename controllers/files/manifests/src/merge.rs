@@ -43,12 +43,22 @@ fn documents(text: &str) -> Option<Vec<Value>> {
 
 fn identity(document: &Value) -> String {
     let metadata = &document["metadata"];
-    json!([document["apiVersion"], document["kind"], metadata["namespace"], metadata["name"]]).to_string()
+    json!([
+        document["apiVersion"],
+        document["kind"],
+        metadata["namespace"],
+        metadata["name"]
+    ])
+    .to_string()
 }
 
 /// Returns everything that may be a comment.
 fn comments(text: &str) -> BTreeSet<&str> {
-    let found = text.lines().filter_map(|line| line.trim_start().strip_prefix('#').or_else(|| Some(line.split_once(" #")?.1)));
+    let found = text.lines().filter_map(|line| {
+        line.trim_start()
+            .strip_prefix('#')
+            .or_else(|| Some(line.split_once(" #")?.1))
+    });
     found.collect()
 }
 
@@ -84,14 +94,24 @@ fn merge_field(name: &str, [base, ours, theirs]: [Option<&Value>; 3]) -> Option<
         (None | Some(Value::Object(_)), Value::Object(ours), Value::Object(theirs)) => {
             let mut merged = Map::new();
             for key in BTreeSet::from_iter(ours.keys().chain(theirs.keys())) {
-                let sides = [base.and_then(|it| it.get(key)), ours.get(key), theirs.get(key)];
+                let sides = [
+                    base.and_then(|it| it.get(key)),
+                    ours.get(key),
+                    theirs.get(key),
+                ];
                 merged.extend(merge_field(key, sides)?.map(|value| (key.clone(), value)));
             }
             merged.into()
         }
-        (None, Value::Array(ours), Value::Array(theirs)) => merge_list(name, [&[], ours, theirs])?.into(),
-        (Some(Value::Array(base)), Value::Array(ours), Value::Array(theirs)) => merge_list(name, [base, ours, theirs])?.into(),
-        (Some(Value::String(base)), Value::String(ours), Value::String(theirs)) if base.contains('\n') => {
+        (None, Value::Array(ours), Value::Array(theirs)) => {
+            merge_list(name, [&[], ours, theirs])?.into()
+        }
+        (Some(Value::Array(base)), Value::Array(ours), Value::Array(theirs)) => {
+            merge_list(name, [base, ours, theirs])?.into()
+        }
+        (Some(Value::String(base)), Value::String(ours), Value::String(theirs))
+            if base.contains('\n') =>
+        {
             merge_lines(base, ours, theirs)?.into()
         }
         _ => return None,
@@ -111,7 +131,8 @@ fn merge_list(name: &str, lists: [&[Value]; 3]) -> Option<Vec<Value>> {
 fn merge_items(lists: [&[Value]; 3], key: &dyn Fn(&Value) -> String) -> Option<Vec<Value>> {
     let [base, ours, theirs] = lists.map(|items| by_key(items, key));
     let (base, ours, theirs) = (base?, ours?, theirs?);
-    let [old_order, our_order, mut order] = lists.map(|items| Vec::from_iter(items.iter().map(key)));
+    let [old_order, our_order, mut order] =
+        lists.map(|items| Vec::from_iter(items.iter().map(key)));
     let kept = old_order.iter().filter(|it| ours.contains_key(*it));
     if kept.ne(our_order.iter().filter(|it| base.contains_key(*it))) {
         return None;
@@ -134,7 +155,10 @@ fn merge_items(lists: [&[Value]; 3], key: &dyn Fn(&Value) -> String) -> Option<V
 }
 
 /// Returns `None` unless the keys are unique.
-fn by_key<'a>(items: &'a [Value], key: &dyn Fn(&Value) -> String) -> Option<BTreeMap<String, &'a Value>> {
+fn by_key<'a>(
+    items: &'a [Value],
+    key: &dyn Fn(&Value) -> String,
+) -> Option<BTreeMap<String, &'a Value>> {
     let found = BTreeMap::from_iter(items.iter().map(|item| (key(item), item)));
     (found.len() == items.len()).then_some(found)
 }

@@ -89,12 +89,14 @@ impl DiffBase<'_> {
             None => 0..0,
         };
         // The values of chart output have no document of their own. A line with several may hold a password.
-let has_several = |line: &Line<'_>| line.tag == ChangeTag::Delete && (line.text.contains(',') || line.text.contains("\\n"));
-let is_shared = match self.policy.edits_helm_values && folder.find(id).is_none() {
-true => lines.iter().any(has_several),
-false => !others.is_empty(),
-};
-if removes_foreign_line(&lines, &old[own.clone()], is_shared) {
+        let has_several = |line: &Line<'_>| {
+            line.tag == ChangeTag::Delete && (line.text.contains(',') || line.text.contains("\\n"))
+        };
+        let is_shared = match self.policy.edits_helm_values && folder.find(id).is_none() {
+            true => lines.iter().any(has_several),
+            false => !others.is_empty(),
+        };
+        if removes_foreign_line(&lines, &old[own.clone()], is_shared) {
             return Ok(format!("{header}Lines shared with other objects differ\n"));
         }
         Ok(header + &hunks(&lines, &own))

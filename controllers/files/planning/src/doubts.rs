@@ -84,7 +84,8 @@ pub(crate) fn report(doubts: &[Doubt], mut trial: Outcome, outcome: &mut Outcome
         }
         if same.contains(id)
             || refused.contains(id)
-            || (unproven.contains(id) && !matches!(doubt.reason, Reason::Missing | Reason::Overruled))
+            || (unproven.contains(id)
+                && !matches!(doubt.reason, Reason::Missing | Reason::Overruled))
         {
             continue;
         }

@@ -45,10 +45,16 @@ pub(crate) fn parse_as<T>(
 /// Returns whether a text has more keys and values than this, with its aliases expanded. It reads no further.
 pub fn has_more_nodes(text: &str, limit: usize) -> bool {
     let prepared = crate::text::Prepared::new(text);
-    parse_within(&prepared.body, prepared.padded, limit, drop).is_err_and(|it| it.problem == TOO_MANY_NODES)
+    parse_within(&prepared.body, prepared.padded, limit, drop)
+        .is_err_and(|it| it.problem == TOO_MANY_NODES)
 }
 
-fn parse_within<T>(text: &str, padded: bool, nodes: usize, mut convert: impl FnMut(Document) -> T) -> Result<Vec<T>, SyntaxError> {
+fn parse_within<T>(
+    text: &str,
+    padded: bool,
+    nodes: usize,
+    mut convert: impl FnMut(Document) -> T,
+) -> Result<Vec<T>, SyntaxError> {
     if let Some(offset) = text.find(BYTE_ORDER_MARK) {
         // Readers disagree whether it is part of a key, a separator or nothing.
         return Err(SyntaxError {
@@ -63,7 +69,10 @@ fn parse_within<T>(text: &str, padded: bool, nodes: usize, mut convert: impl FnM
         lines: Lines::new(text),
         anchors: HashMap::new(),
         problem: None,
-        size: Size { nodes: MAX_NODES.saturating_sub(nodes), bytes: 0 },
+        size: Size {
+            nodes: MAX_NODES.saturating_sub(nodes),
+            bytes: 0,
+        },
     };
     let mut documents = Vec::new();
     loop {
@@ -161,10 +170,7 @@ impl<E: Events> Builder<'_, E> {
             return Err(self.error(offset, &problem));
         }
         if self.size.nodes > MAX_NODES {
-            return Err(self.error(
-                offset,
-                TOO_MANY_NODES,
-            ));
+            return Err(self.error(offset, TOO_MANY_NODES));
         }
         Ok(())
     }

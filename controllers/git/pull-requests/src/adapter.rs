@@ -38,7 +38,9 @@ fn latest(candidates: impl IntoIterator<Item = Candidate>) -> Option<Candidate> 
 
 fn first_missing<'a>(wanted: &'a [String], confirmed: &[String]) -> Option<&'a String> {
     let confirmed = Vec::from_iter(confirmed.iter().map(|name| name.to_lowercase()));
-    wanted.iter().find(|name| !confirmed.contains(&name.to_lowercase()))
+    wanted
+        .iter()
+        .find(|name| !confirmed.contains(&name.to_lowercase()))
 }
 
 impl<A: HostApi> Adapter<A> {
@@ -127,7 +129,10 @@ impl<A: HostApi> Adapter<A> {
         {
             return Ok(open);
         }
-        let body = self.api.with_defaults(A::create_body(branches, new)).await?;
+        let body = self
+            .api
+            .with_defaults(A::create_body(branches, new))
+            .await?;
         match self
             .api
             .client()
@@ -231,9 +236,15 @@ impl<A: HostApi> Host for Adapter<A> {
         })
     }
 
-    fn update<'a>(&'a self, number: u64, title: Option<&'a str>, description: &'a str) -> Call<'a, ()> {
+    fn update<'a>(
+        &'a self,
+        number: u64,
+        title: Option<&'a str>,
+        description: &'a str,
+    ) -> Call<'a, ()> {
         Box::pin(async move {
-            let mut fields = Value::from_iter([(A::DESCRIPTION.trim_start_matches('/'), description)]);
+            let mut fields =
+                Value::from_iter([(A::DESCRIPTION.trim_start_matches('/'), description)]);
             if let Some(title) = title {
                 fields["title"] = String::from_iter(title.chars().take(MAX_TITLE_CHARS)).into();
             }

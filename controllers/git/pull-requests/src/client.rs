@@ -74,7 +74,10 @@ impl Client {
     }
 
     pub(crate) fn with_login_remedy(self, login_remedy: &'static str) -> Self {
-        Self { login_remedy, ..self }
+        Self {
+            login_remedy,
+            ..self
+        }
     }
 
     /// Reads the repository's settings.

@@ -78,10 +78,16 @@ pub(crate) fn texts(value: Value, pointer: &str) -> Result<Vec<String>> {
 
 /// Iterates over a list that hosts omit or set to null when it is empty.
 pub(crate) fn items(value: &Value) -> std::slice::Iter<'_, Value> {
-    value.as_array().map(Vec::as_slice).unwrap_or_default().iter()
+    value
+        .as_array()
+        .map(Vec::as_slice)
+        .unwrap_or_default()
+        .iter()
 }
 
 /// Reads one string from each item that has it.
 pub(crate) fn names(value: &Value, key: &str) -> Vec<String> {
-    items(value).filter_map(|item| item[key].as_str().map(str::to_owned)).collect()
+    items(value)
+        .filter_map(|item| item[key].as_str().map(str::to_owned))
+        .collect()
 }

@@ -83,7 +83,12 @@ pub trait Host: Send + Sync {
     fn request_reviews<'a>(&'a self, number: u64, reviewers: &'a [String]) -> Call<'a, ()>;
 
     /// Replaces the description, and the title if one is given.
-    fn update<'a>(&'a self, number: u64, title: Option<&'a str>, description: &'a str) -> Call<'a, ()>;
+    fn update<'a>(
+        &'a self,
+        number: u64,
+        title: Option<&'a str>,
+        description: &'a str,
+    ) -> Call<'a, ()>;
 
     /// Closes a pull request without merging it.
     fn close(&self, number: u64) -> Call<'_, ()>;

@@ -77,12 +77,17 @@ impl Attempt {
     /// # Errors
     /// Fails if the commit is missing or the store is damaged.
     pub fn snapshot_of(&mut self, commit: &CommitId) -> Result<TreeSnapshot, StoreError> {
-        self.snapshots.read(&self.objects, Some(commit), &FolderPath::root())
+        self.snapshots
+            .read(&self.objects, Some(commit), &FolderPath::root())
     }
 
     /// Returns the first parent of a commit that the store has.
     pub fn parent_of(&self, commit: &CommitId) -> Option<CommitId> {
-        store::header(&self.objects, commit).ok()?.parents.into_iter().next()
+        store::header(&self.objects, commit)
+            .ok()?
+            .parents
+            .into_iter()
+            .next()
     }
 
     /// Adds one commit with these edits, atomically. Returns `None` if they change nothing.

@@ -47,7 +47,9 @@ pub use remote::{PushOutcome, PushRequest, Remote};
 pub use sign::{NewSigningKey, SigningFailed, SigningKey, SigningKeyError};
 pub use snapshot::TreeSnapshot;
 pub use ssh::SshRemote;
-pub use store::{CommitHeader, Divergence, History, HistoryEnd, Merge, MergedTree, Resolver, Store};
+pub use store::{
+    CommitHeader, Divergence, History, HistoryEnd, Merge, MergedTree, Resolver, Store,
+};
 
 #[cfg(test)]
 mod tests {

@@ -260,9 +260,9 @@ pub struct Details {
     #[serde(with = "crate::record::as_pairs")]
     pub opaque: BTreeMap<ResourceId, manifests::plan::OpaqueValues>,
     /// The file that got the values for each edit of chart output.
-#[serde(default, with = "crate::record::as_pairs")]
-pub values_files: BTreeMap<ResourceId, model::RepoPath>,
-/// The objects whose replica count an autoscaler has changed.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub values_files: BTreeMap<ResourceId, model::RepoPath>,
+    /// The objects whose replica count an autoscaler has changed.
     pub scaled: BTreeSet<ResourceId>,
     /// How many documents the folder had before. Counted only if the plan removes one.
     #[serde(default)]

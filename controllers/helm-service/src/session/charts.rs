@@ -15,33 +15,63 @@ use crate::repository::Download;
 use crate::{Archive, lasting};
 
 impl Session {
-    pub(super) fn chart(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
+    pub(super) fn chart(
+        &mut self,
+        release: &ReleaseName,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
         match self.artifact(release, source, tree) {
-            Ok(Some(archive)) => self.in_turn(release, |it| it.load_archive(&archive, matches!(source, ChartSource::GitTemplates(_)))),
-            Ok(None) => self.load_source(release, source, tree),
-            Err(first) => self.load_source(release, source, tree).map_err(|second| Failure {
-                message: format!("{}; {}", first.message, second.message),
-                is_passing: first.is_passing || second.is_passing,
-                ..first
+            Ok(Some(archive)) => self.in_turn(release, |it| {
+                it.load_archive(&archive, matches!(source, ChartSource::GitTemplates(_)))
             }),
+            Ok(None) => self.load_source(release, source, tree),
+            Err(first) => self
+                .load_source(release, source, tree)
+                .map_err(|second| Failure {
+                    message: format!("{}; {}", first.message, second.message),
+                    is_passing: first.is_passing || second.is_passing,
+                    ..first
+                }),
         }
     }
 
-    fn download(&mut self, name: &ReleaseName, server: &str, key: String, get: impl FnOnce(Download<'_>) -> Result<Vec<u8>, Failure>) -> Result<Archive, Failure> {
-        if let Some(failure) = self.failed_downloads.get(&key).or(self.failed_downloads.get(server)) {
+    fn download(
+        &mut self,
+        name: &ReleaseName,
+        server: &str,
+        key: String,
+        get: impl FnOnce(Download<'_>) -> Result<Vec<u8>, Failure>,
+    ) -> Result<Archive, Failure> {
+        if let Some(failure) = self
+            .failed_downloads
+            .get(&key)
+            .or(self.failed_downloads.get(server))
+        {
             return Err(failure.clone());
         }
         let started = Instant::now();
         let download = Download {
-            deadline: self.deadline()?.min(started + self.time_left(name)?.min(DOWNLOAD_TIME)),
+            deadline: self
+                .deadline()?
+                .min(started + self.time_left(name)?.min(DOWNLOAD_TIME)),
             sources: &self.service.sources,
             login: self.login.as_ref(),
         };
-        let archive = self.service.archive((self.target.clone(), self.login.clone(), key.clone()), || get(download));
+        let archive = self.service.archive(
+            (self.target.clone(), self.login.clone(), key.clone()),
+            || get(download),
+        );
         *self.spent.entry(name.clone()).or_default() += started.elapsed();
         // A server that hangs costs a plan one wait, however many charts it has.
-let key = if started.elapsed() >= crate::http::CONNECT_TIMEOUT && archive.as_ref().is_err_and(|it| it.is_passing) { server.to_owned() } else { key };
-archive.inspect_err(|it| drop(self.failed_downloads.insert(key, it.clone())))
+        let key = if started.elapsed() >= crate::http::CONNECT_TIMEOUT
+            && archive.as_ref().is_err_and(|it| it.is_passing)
+        {
+            server.to_owned()
+        } else {
+            key
+        };
+        archive.inspect_err(|it| drop(self.failed_downloads.insert(key, it.clone())))
     }
 
     fn pull(&mut self, name: &ReleaseName, remote: &Remote<'_>) -> Result<Archive, Failure> {
@@ -49,60 +79,123 @@ archive.inspect_err(|it| drop(self.failed_downloads.insert(key, it.clone())))
         self.download(name, remote.repository, key, |it| it.pull(remote))
     }
 
-    fn deployed_version(&mut self, name: &ReleaseName, chart: &str) -> Result<Option<String>, Failure> {
+    fn deployed_version(
+        &mut self,
+        name: &ReleaseName,
+        chart: &str,
+    ) -> Result<Option<String>, Failure> {
         let Some(release) = self.selected.clone() else {
             return Ok(None);
         };
         Ok(match self.history(&release, name)? {
             History::Secrets(mut all) => Some(all.take_current()?.version_of(&release).to_owned()),
-            History::Application(live) => application::chart_version(&live, chart).map(str::to_owned),
+            History::Application(live) => {
+                application::chart_version(&live, chart).map(str::to_owned)
+            }
             History::None => None,
         })
     }
 
     /// Returns `None` unless Flux installs the release in the operator's cluster.
-    fn artifact(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Option<Archive>, Failure> {
-        let owner = self.selected.as_ref().and_then(|it| self.owner(it, release));
-        let Some(ApplierOwner::HelmRelease { namespace, name }) = owner.filter(|_| self.cluster.is_own) else {
+    fn artifact(
+        &mut self,
+        release: &ReleaseName,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Option<Archive>, Failure> {
+        let owner = self
+            .selected
+            .as_ref()
+            .and_then(|it| self.owner(it, release));
+        let Some(ApplierOwner::HelmRelease { namespace, name }) =
+            owner.filter(|_| self.cluster.is_own)
+        else {
             return Ok(None);
         };
         let artifact = Artifact::of(&self.cluster.chart_of(&namespace, &name)?, source, tree)?;
-        self.download(release, "source-controller", artifact.digest.clone(), |it| artifact.download(it.deadline)).map(Some)
+        self.download(
+            release,
+            "source-controller",
+            artifact.digest.clone(),
+            |it| artifact.download(it.deadline),
+        )
+        .map(Some)
     }
 
-    fn load_source(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
+    fn load_source(
+        &mut self,
+        release: &ReleaseName,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
         match source {
             ChartSource::Git(folder) => self.load_folder(release, tree, folder, false),
             ChartSource::GitTemplates(folder) => self.load_folder(release, tree, folder, true),
-            ChartSource::Remote { repository, name, version } => {
+            ChartSource::Remote {
+                repository,
+                name,
+                version,
+            } => {
                 let version = match version {
                     Some(pinned) if is_pinned(pinned) => version.clone(),
                     _ => self.deployed_version(release, name)?,
                 };
-                let archive = self.pull(release, &Remote { repository, name, version: version.as_deref() })?;
+                let archive = self.pull(
+                    release,
+                    &Remote {
+                        repository,
+                        name,
+                        version: version.as_deref(),
+                    },
+                )?;
                 self.in_turn(release, |it| it.load_archive(&archive, false))
             }
-            ChartSource::Unknown(reason) => Err(lasting(format!("the chart of release {} is not known: {reason}", release.name), BY_HAND)),
+            ChartSource::Unknown(reason) => Err(lasting(
+                format!(
+                    "the chart of release {} is not known: {reason}",
+                    release.name
+                ),
+                BY_HAND,
+            )),
         }
     }
 
     /// Leaves its turn for each dependency that has to be downloaded.
-    fn load_folder(&mut self, release: &ReleaseName, tree: FileTree<'_>, folder: &FolderPath, lacks_defaults: bool) -> Result<Arc<Chart>, Failure> {
+    fn load_folder(
+        &mut self,
+        release: &ReleaseName,
+        tree: FileTree<'_>,
+        folder: &FolderPath,
+        lacks_defaults: bool,
+    ) -> Result<Arc<Chart>, Failure> {
         let mut pulled = BTreeMap::<_, Archive>::new();
         loop {
             let missing = Cell::new(None);
             let pull = |repository: &str, name: &str, version: Option<&str>| {
-                let key = (repository.to_owned(), name.to_owned(), version.map(str::to_owned));
+                let key = (
+                    repository.to_owned(),
+                    name.to_owned(),
+                    version.map(str::to_owned),
+                );
                 pulled.get(&key).map(|it| it.to_vec()).ok_or_else(|| {
                     missing.set(Some(key));
                     busy()
                 })
             };
-            let chart = self.in_turn(release, |it| it.load_folder(tree, folder, &pull, lacks_defaults));
+            let chart = self.in_turn(release, |it| {
+                it.load_folder(tree, folder, &pull, lacks_defaults)
+            });
             let Some(key) = missing.take() else {
                 return chart;
             };
-            let archive = self.pull(release, &Remote { repository: &key.0, name: &key.1, version: key.2.as_deref() })?;
+            let archive = self.pull(
+                release,
+                &Remote {
+                    repository: &key.0,
+                    name: &key.1,
+                    version: key.2.as_deref(),
+                },
+            )?;
             pulled.insert(key, archive);
         }
     }

@@ -38,31 +38,67 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    pub(crate) fn new(service: Arc<Service>, target: TargetKey, cluster: Cluster, login: Option<ChartLogin>) -> Self {
-        Self { service, target, cluster, login, deadline: None, spent: BTreeMap::new(), selected: None, marks: BTreeSet::new(), capabilities: None, failed_downloads: BTreeMap::new() }
+    pub(crate) fn new(
+        service: Arc<Service>,
+        target: TargetKey,
+        cluster: Cluster,
+        login: Option<ChartLogin>,
+    ) -> Self {
+        Self {
+            service,
+            target,
+            cluster,
+            login,
+            deadline: None,
+            spent: BTreeMap::new(),
+            selected: None,
+            marks: BTreeSet::new(),
+            capabilities: None,
+            failed_downloads: BTreeMap::new(),
+        }
     }
 
     /// Returns the end of the plan's time, if the plan can go on.
     fn deadline(&mut self) -> Result<Instant, Failure> {
         if self.cluster.api.0.is_none() {
-            return Err(passing("the target's source cluster is not connected", "check the target's status"));
+            return Err(passing(
+                "the target's source cluster is not connected",
+                "check the target's status",
+            ));
         }
         let now = Instant::now();
-        Some(*self.deadline.get_or_insert(now + PLAN_TIME)).filter(|it| *it > now).ok_or_else(busy)
+        Some(*self.deadline.get_or_insert(now + PLAN_TIME))
+            .filter(|it| *it > now)
+            .ok_or_else(busy)
     }
 
     fn time_left(&self, name: &ReleaseName) -> Result<Duration, Failure> {
         let spent = self.spent.get(name).copied().unwrap_or_default();
         RELEASE_TIME.checked_sub(spent).ok_or_else(|| Failure {
             issue: IssueKind::HelmRenderFailed,
-            ..lasting(format!("release {} took more than {} seconds", name.name, RELEASE_TIME.as_secs()), BY_HAND)
+            ..lasting(
+                format!(
+                    "release {} took more than {} seconds",
+                    name.name,
+                    RELEASE_TIME.as_secs()
+                ),
+                BY_HAND,
+            )
         })
     }
 
-    fn in_turn<T>(&mut self, name: &ReleaseName, work: impl FnOnce(&mut Renderer) -> Result<T, Failure>) -> Result<T, Failure> {
+    fn in_turn<T>(
+        &mut self,
+        name: &ReleaseName,
+        work: impl FnOnce(&mut Renderer) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         self.time_left(name)?;
         let deadline = self.deadline()?;
-        let turn = self.service.in_turn(&self.target.namespace, deadline, |it| (Instant::now(), work(it)));
+        let turn = self
+            .service
+            .in_turn(&self.target.namespace, deadline, |it| {
+                (Instant::now(), work(it))
+            });
         let (started, result) = turn.ok_or_else(busy)?;
         *self.spent.entry(name.clone()).or_default() += started.elapsed();
         result.map_err(|mut failure| {
@@ -79,8 +115,13 @@ impl Session {
     fn owner(&self, release: &Release, name: &ReleaseName) -> Option<ApplierOwner> {
         let mut owner = release.owner.clone()?;
         let mut marks = self.marks.iter().filter(|mark| match (&owner, mark) {
-            (ApplierOwner::HelmRelease { namespace, name }, ApplierOwner::HelmRelease { name: marked, .. }) => namespace.is_empty() && name == marked,
-            (ApplierOwner::ArgoCd { .. }, _) => application::name(&owner) == application::name(mark),
+            (
+                ApplierOwner::HelmRelease { namespace, name },
+                ApplierOwner::HelmRelease { name: marked, .. },
+            ) => namespace.is_empty() && name == marked,
+            (ApplierOwner::ArgoCd { .. }, _) => {
+                application::name(&owner) == application::name(mark)
+            }
             _ => false,
         });
         if let (Some(only), None) = (marks.next(), marks.next()) {
@@ -96,12 +137,23 @@ impl Session {
 
     fn history(&mut self, release: &Release, name: &ReleaseName) -> Result<History<'_>, Failure> {
         self.deadline()?;
-        Ok(match (release.storage_namespace.as_deref(), self.owner(release, name)) {
-            (Some(""), Some(ApplierOwner::HelmRelease { namespace, .. })) => History::Secrets(Revisions::list(&self.cluster, &namespace, name)?),
-            (Some(storage), _) => History::Secrets(Revisions::list(&self.cluster, storage, name)?),
-            (None, Some(owner)) => History::Application(self.cluster.application(&owner)?.unwrap_or_default()),
-            (None, None) => History::None,
-        })
+        Ok(
+            match (
+                release.storage_namespace.as_deref(),
+                self.owner(release, name),
+            ) {
+                (Some(""), Some(ApplierOwner::HelmRelease { namespace, .. })) => {
+                    History::Secrets(Revisions::list(&self.cluster, &namespace, name)?)
+                }
+                (Some(storage), _) => {
+                    History::Secrets(Revisions::list(&self.cluster, storage, name)?)
+                }
+                (None, Some(owner)) => {
+                    History::Application(self.cluster.application(&owner)?.unwrap_or_default())
+                }
+                (None, None) => History::None,
+            },
+        )
     }
 }
 
@@ -119,25 +171,54 @@ impl Program for Session {
         self.selected = Some(release.clone());
     }
 
-    fn load(&mut self, release: &ReleaseName, source: &ChartSource, tree: FileTree<'_>) -> Result<Arc<Chart>, Failure> {
+    fn load(
+        &mut self,
+        release: &ReleaseName,
+        source: &ChartSource,
+        tree: FileTree<'_>,
+    ) -> Result<Arc<Chart>, Failure> {
         self.deadline()?;
         self.chart(release, source, tree)
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
-        let capabilities = self.capabilities.take().map_or_else(|| self.cluster.capabilities(), Ok)?;
-        let output = self.in_turn(request.release, |it| affordable("the chart's output", it.render(chart, request, &capabilities)?));
+        let capabilities = self
+            .capabilities
+            .take()
+            .map_or_else(|| self.cluster.capabilities(), Ok)?;
+        let output = self.in_turn(request.release, |it| {
+            affordable(
+                "the chart's output",
+                it.render(chart, request, &capabilities)?,
+            )
+        });
         self.capabilities = Some(capabilities);
         output
     }
 
-    fn installed(&mut self, release: &Release, name: &ReleaseName, tree: FileTree<'_>, past: &mut Past<'_>) -> Result<Installed, Failure> {
-        let only = |deployed| Installed { deployed: Some(deployed), values: None };
+    fn installed(
+        &mut self,
+        release: &Release,
+        name: &ReleaseName,
+        tree: FileTree<'_>,
+        past: &mut Past<'_>,
+    ) -> Result<Installed, Failure> {
+        let only = |deployed| Installed {
+            deployed: Some(deployed),
+            values: None,
+        };
         let read = match self.history(release, name) {
             Ok(History::Secrets(all)) => all.installed(),
             Ok(History::Application(live)) => match application::applied(&live) {
                 revision if revision.is_empty() => Err(never_synced()),
-                revision => application::render(&live, &revision, release, self, tree, past).map(|current| only(Deployed::Known { current, older: Vec::new() })),
+                revision => application::render(&live, &revision, release, self, tree, past).map(
+                    |current| {
+                        only(Deployed::Known {
+                            current,
+                            older: Vec::new(),
+                        })
+                    },
+                ),
             },
             Ok(History::None) => Ok(Installed::default()),
             Err(failure) => Err(failure),
@@ -145,13 +226,25 @@ impl Program for Session {
         Ok(unless_passing(read)?.unwrap_or_else(|it| only(Deployed::Unreadable(it.message))))
     }
 
-    fn deployed_since(&mut self, release: &Release, name: &ReleaseName, since: Option<&str>, tree: FileTree<'_>, past: &mut Past<'_>) -> Result<Vec<String>, Failure> {
+    fn deployed_since(
+        &mut self,
+        release: &Release,
+        name: &ReleaseName,
+        since: Option<&str>,
+        tree: FileTree<'_>,
+        past: &mut Past<'_>,
+    ) -> Result<Vec<String>, Failure> {
         match self.history(release, name)? {
             History::Secrets(all) => all.since(since),
-            History::Application(live) if live.is_null() || is_terminating(&live) => Ok(vec![String::new()]),
+            History::Application(live) if live.is_null() || is_terminating(&live) => {
+                Ok(vec![String::new()])
+            }
             History::Application(live) => match &application::revisions_since(&live, since)[..] {
                 [] => Err(never_synced()),
-                all => all.iter().map(|it| application::render(&live, it, release, self, tree, past)).collect(),
+                all => all
+                    .iter()
+                    .map(|it| application::render(&live, it, release, self, tree, past))
+                    .collect(),
             },
             History::None => Ok(Vec::new()),
         }
@@ -164,7 +257,9 @@ impl Program for Session {
             self.deadline()?;
             match self.cluster.objects_of(owner) {
                 // The problem of a HelmRelease shows when its chart is loaded, and must not hold up other releases.
-                Err(failure) if failure.is_passing && application::name(owner).is_some() => return Err(failure),
+                Err(failure) if failure.is_passing && application::name(owner).is_some() => {
+                    return Err(failure);
+                }
                 found => objects.extend(found.unwrap_or_default()),
             }
         }
@@ -173,9 +268,15 @@ impl Program for Session {
 }
 
 fn busy() -> Failure {
-    passing("Helm is busy with other releases", "look for slow charts if this lasts")
+    passing(
+        "Helm is busy with other releases",
+        "look for slow charts if this lasts",
+    )
 }
 
 fn never_synced() -> Failure {
-    lasting("its Application has no applied revision", "sync the Application")
+    lasting(
+        "its Application has no applied revision",
+        "sync the Application",
+    )
 }

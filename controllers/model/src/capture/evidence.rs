@@ -42,7 +42,9 @@ impl Capture {
     /// Returns who made a write. One with neither an author nor a field manager counts as an editor's.
     pub fn writer(&self, author: &Author, manager: Option<&str>) -> Origin {
         let user = username(author);
-        if manager.is_some_and(|it| APPLIERS.contains(&it) || (self.helm.is_some() && HELM.contains(&it))) {
+        if manager
+            .is_some_and(|it| APPLIERS.contains(&it) || (self.helm.is_some() && HELM.contains(&it)))
+        {
             Origin::Applier
         } else if self.is_editor(author) || manager.is_some_and(|it| self.lists(it)) {
             Origin::Editor

@@ -25,5 +25,9 @@ pub struct NamedRelease {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NamedChart {
     Git(FolderPath),
-    Remote { repository: String, name: String, version: String },
+    Remote {
+        repository: String,
+        name: String,
+        version: String,
+    },
 }

@@ -27,15 +27,22 @@ pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
         }
         values = reduced.value().into();
         if fields.is_empty() || reduced.changed_fields().is_none_or(|it| !it.is_empty()) {
-            left[at] = Some(Change::Upsert { object: Arc::new(reduced), operation: *operation });
+            left[at] = Some(Change::Upsert {
+                object: Arc::new(reduced),
+                operation: *operation,
+            });
         }
         match (object.changed_fields(), earlier.clone().next_back()) {
             (Some(changed), _) => fields.extend_from_slice(changed),
-            (None, Some(before)) => fields.extend(diff_by_name(&before.value().into(), &object.value().into())),
+            (None, Some(before)) => {
+                fields.extend(diff_by_name(&before.value().into(), &object.value().into()))
+            }
             (None, None) => {}
         }
         // The other values are encrypted, and a document cannot keep one of those without its key.
-        fields.retain(|it| !object.is_sensitive() || it.starts_with(&FieldPath::of_keys(&["metadata"])));
+        fields.retain(|it| {
+            !object.is_sensitive() || it.starts_with(&FieldPath::of_keys(&["metadata"]))
+        });
         fields.sort();
         fields.dedup();
     }
@@ -51,10 +58,12 @@ fn state(change: &Change) -> Option<&DesiredObject> {
 
 /// Returns whether a change leaves anything of the one before it.
 fn continues(before: &Change, after: &Change) -> bool {
-    state(before).zip(state(after)).is_some_and(|(before, after)| match after.changed_fields() {
-        Some(fields) => !fields.contains(&FieldPath::default()),
-        None => before.uid == after.uid && before.changed.is_none(),
-    })
+    state(before)
+        .zip(state(after))
+        .is_some_and(|(before, after)| match after.changed_fields() {
+            Some(fields) => !fields.contains(&FieldPath::default()),
+            None => before.uid == after.uid && before.changed.is_none(),
+        })
 }
 
 impl DesiredObject {
@@ -64,9 +73,18 @@ impl DesiredObject {
         if let Some(write) = &mut object.write {
             let texts = std::mem::take(&mut write.texts).into_iter();
             write.texts.extend(texts.filter_map(|text| {
-                let edits_it = |it: &&Self| it.changed_fields().is_none_or(|all| all.iter().any(|it| text.field.starts_with(it)));
+                let edits_it = |it: &&Self| {
+                    it.changed_fields()
+                        .is_none_or(|all| all.iter().any(|it| text.field.starts_with(it)))
+                };
                 match earlier.clone().find(edits_it) {
-                    Some(first) => first.write.as_ref()?.texts.iter().find(|it| it.field == text.field).cloned(),
+                    Some(first) => first
+                        .write
+                        .as_ref()?
+                        .texts
+                        .iter()
+                        .find(|it| it.field == text.field)
+                        .cloned(),
                     None => Some(text),
                 }
             }));

@@ -21,8 +21,8 @@ pub(crate) use event::Write;
 pub use evidence::{Origin, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
 pub use helm::{HelmValues, NamedChart, NamedRelease};
-pub use last_values::last_values;
 pub(crate) use kept::Kept;
+pub use last_values::last_values;
 
 /// The settings `capture`, `editors`, `exclude` and `helm` of a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -23,8 +23,8 @@ use crate::sanitize::copies::SensitiveValues;
 pub use diff::{Difference, diff, diff_by_name};
 pub use masked::{MaskedValue, masked_values};
 pub use merge::{copies_other_fields, copy_fields, may_replace, put};
-pub(crate) use ownership::{APPLIERS, HELM};
 pub use ownership::Ownership;
+pub(crate) use ownership::{APPLIERS, HELM};
 pub use replaced::{Replaced, as_edit, replaced_values};
 pub use writer::{classify_change, classify_removal, classify_write};
 

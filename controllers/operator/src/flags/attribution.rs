@@ -8,7 +8,9 @@ use attribution::AuthorMapping;
 use clap::ArgAction::Set;
 use clap::{Args, ValueEnum};
 
-use super::value::{Disallowed, duration, go_bool, name_or_empty, positive_count, positive_duration, trimmed};
+use super::value::{
+    Disallowed, duration, go_bool, name_or_empty, positive_count, positive_duration, trimmed,
+};
 use super::{BOOL, Flags};
 
 /// Author attribution from admission reviews and audit events.
@@ -76,7 +78,9 @@ pub enum Transport {
 }
 
 fn author_mapping(text: &str) -> Result<AuthorMapping, Disallowed> {
-    text.parse().map_err(|error| Disallowed { allowed: format!("a JSON list of valid rules ({error})") })
+    text.parse().map_err(|error| Disallowed {
+        allowed: format!("a JSON list of valid rules ({error})"),
+    })
 }
 
 /// Checks whether attribution or its listener is mentioned. `given` says whether a flag is on the command line.

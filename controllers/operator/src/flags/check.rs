@@ -68,7 +68,11 @@ fn chart_sources_need_helm(flags: &Flags) -> Option<JointProblem> {
     if flags.helm.helm_program.is_some() || flags.helm.helm_chart_sources.0.is_empty() {
         return None;
     }
-    problem(&["--helm-chart-sources", "--helm-program"], None, "an empty list, unless --helm-program is set")
+    problem(
+        &["--helm-chart-sources", "--helm-program"],
+        None,
+        "an empty list, unless --helm-program is set",
+    )
 }
 
 fn pod_ip(environment: &Environment) -> Option<JointProblem> {
@@ -198,11 +202,18 @@ fn route_annotation_needs_attribution(flags: &Flags) -> Option<JointProblem> {
 
 fn mapping_needs_authors(flags: &Flags) -> Option<JointProblem> {
     let own = &flags.attribution;
-    if own.author_mapping.is_empty() || own.author_attribution || !own.author_admission_webhook.is_empty() {
+    if own.author_mapping.is_empty()
+        || own.author_attribution
+        || !own.author_admission_webhook.is_empty()
+    {
         return None;
     }
     problem(
-        &["--author-mapping", "--author-admission-webhook", "--author-attribution"],
+        &[
+            "--author-mapping",
+            "--author-admission-webhook",
+            "--author-attribution",
+        ],
         "rules".to_owned(),
         "no rules while neither admission reviews nor audit events name authors",
     )

@@ -33,8 +33,13 @@ impl Attribution {
             );
         }
         let audit = running.start_audit(settings, metrics).await?;
-        let new_source =
-            |_| AdmissionSource::new(settings.attribution_limits, settings.author_mapping.clone(), metrics.attribution.clone());
+        let new_source = |_| {
+            AdmissionSource::new(
+                settings.attribution_limits,
+                settings.author_mapping.clone(),
+                metrics.attribution.clone(),
+            )
+        };
         let admission = settings.admission_webhook.as_ref().map(new_source);
         running.resolver = Resolver::new(audit, admission, metrics.attribution.clone());
         if running.resolver.is_none() {

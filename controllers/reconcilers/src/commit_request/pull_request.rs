@@ -103,8 +103,8 @@ mod tests {
                 branch: BranchRecord {
                     is_created: true,
                     tip: tip.map(commit),
-                ..BranchRecord::default()
-},
+                    ..BranchRecord::default()
+                },
                 ..PullRequestView::default()
             };
             search_step(&mut tips, &view)

@@ -2,9 +2,7 @@
 
 use crds::GitBranch;
 use crds::conditions::{ConditionType, Reason};
-use crds::git_branch::{
-    GitBranchStatus, PullRequest, PullRequestBranch, PullRequestState,
-};
+use crds::git_branch::{GitBranchStatus, PullRequest, PullRequestBranch, PullRequestState};
 use kube::Resource;
 use model::{CommitId, RepoPath, RepositoryId};
 use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
@@ -36,7 +34,11 @@ pub(super) fn order(observed: &Observed, repository: &RepositoryId) -> Option<Pu
         recorded_branch: BranchRecord {
             is_created: branch.is_some_and(|it| it.created),
             is_rewritten: branch.is_some_and(|it| it.rewritten == Some(true)),
-            overruled: branch.iter().flat_map(|it| &it.overruled).filter_map(|it| Overruled::parse(it)).collect(),
+            overruled: branch
+                .iter()
+                .flat_map(|it| &it.overruled)
+                .filter_map(|it| Overruled::parse(it))
+                .collect(),
             tip: branch.and_then(|it| CommitId::new(it.commit.as_deref()?).ok()),
         },
     })
@@ -64,7 +66,12 @@ pub(super) fn record(observed: &Observed, status: &mut GitBranchStatus) {
         (view.branch != BranchRecord::default()).then(|| PullRequestBranch {
             created: view.branch.is_created,
             rewritten: view.branch.is_rewritten.then_some(true),
-            overruled: view.branch.overruled.iter().map(ToString::to_string).collect(),
+            overruled: view
+                .branch
+                .overruled
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             commit: view.branch.tip.as_ref().map(ToString::to_string),
         });
     if let Some(latest) = &view.latest {

@@ -16,7 +16,12 @@ use crate::place::NamespacedName;
 pub(super) type HelmAccess = Result<Option<ChartLogin>, TargetProblem>;
 
 /// No Secret is read for a target that is not admitted. A running one keeps its login while the API server fails.
-pub(super) async fn access(context: &Context, place: &NamespacedName, target: &Arc<GitTarget>, running: Option<&MirrorOrder>) -> Result<HelmAccess, Failure> {
+pub(super) async fn access(
+    context: &Context,
+    place: &NamespacedName,
+    target: &Arc<GitTarget>,
+    running: Option<&MirrorOrder>,
+) -> Result<HelmAccess, Failure> {
     let Some(helm) = target_config::helm(target) else {
         return Ok(Ok(None));
     };
@@ -35,12 +40,19 @@ pub(super) async fn access(context: &Context, place: &NamespacedName, target: &A
     };
     let login = match secret {
         Ok(Some(secret)) => login(&secret),
-        Ok(None) => Err("does not exist; create it with the keys url, username and password".to_owned()),
-        Err(failure) if failure.is_forbidden() => Err("may not be read; grant the operator get on it".to_owned()),
+        Ok(None) => {
+            Err("does not exist; create it with the keys url, username and password".to_owned())
+        }
+        Err(failure) if failure.is_forbidden() => {
+            Err("may not be read; grant the operator get on it".to_owned())
+        }
         Err(failure) => return running.map(|it| Ok(it.chart_login.clone())).ok_or(failure),
     };
     Ok(login.map(Some).map_err(|problem| {
-        TargetProblem::InvalidConfig(vec![format!("spec.helm.secretRef: Secret {} {problem}", reference.name)])
+        TargetProblem::InvalidConfig(vec![format!(
+            "spec.helm.secretRef: Secret {} {problem}",
+            reference.name
+        )])
     }))
 }
 
@@ -48,12 +60,21 @@ fn login(secret: &Secret) -> Result<ChartLogin, String> {
     let text = |key: &str| {
         let bytes = secret.data.as_ref().and_then(|it| it.get(key));
         // A value from a file ends with a line break.
-        let text = bytes.and_then(|it| Some(str::from_utf8(&it.0).ok()?.trim_end_matches(['\r', '\n'])));
-        text.filter(|it| !it.is_empty()).map(str::to_owned).ok_or_else(|| format!("has no text under the key {key}; add it"))
+        let text =
+            bytes.and_then(|it| Some(str::from_utf8(&it.0).ok()?.trim_end_matches(['\r', '\n'])));
+        text.filter(|it| !it.is_empty())
+            .map(str::to_owned)
+            .ok_or_else(|| format!("has no text under the key {key}; add it"))
     };
     let url = text("url")?;
-    let url: ChartPrefix = url.parse().map_err(|allowed| format!("has an invalid url; use {allowed}"))?;
-    Ok(ChartLogin { url, username: text("username")?, password: text("password")?.into() })
+    let url: ChartPrefix = url
+        .parse()
+        .map_err(|allowed| format!("has an invalid url; use {allowed}"))?;
+    Ok(ChartLogin {
+        url,
+        username: text("username")?,
+        password: text("password")?.into(),
+    })
 }
 
 #[cfg(test)]
@@ -67,10 +88,23 @@ mod tests {
         let read = |url: &str, password: &str| {
             let data = [("url", url), ("username", "ci"), ("password", password)];
             let data = data.map(|(key, value)| (key.to_owned(), ByteString(value.into())));
-            login(&Secret { data: Some(data.into()), ..Secret::default() })
+            login(&Secret {
+                data: Some(data.into()),
+                ..Secret::default()
+            })
         };
-        assert_eq!(read("oci://example.org/a\n", "pass \n").unwrap().password.expose(), "pass ");
-        assert!(read("oci://example.org/a", "").unwrap_err().contains("key password"));
+        assert_eq!(
+            read("oci://example.org/a\n", "pass \n")
+                .unwrap()
+                .password
+                .expose(),
+            "pass "
+        );
+        assert!(
+            read("oci://example.org/a", "")
+                .unwrap_err()
+                .contains("key password")
+        );
         assert!(!read("hunter2", "pass").unwrap_err().contains("hunter2"));
     }
 }

@@ -32,7 +32,12 @@ fn used(observed: &Observed) -> Vec<ResourceId> {
             &it.secret_ref.as_ref()?.name,
         )
     });
-    let charts = target_config::helm(&observed.subject.object).and_then(|it| secret(observed.key.namespace.as_str(), &it.secret_ref.as_ref()?.name));
+    let charts = target_config::helm(&observed.subject.object).and_then(|it| {
+        secret(
+            observed.key.namespace.as_str(),
+            &it.secret_ref.as_ref()?.name,
+        )
+    });
     let Some(provider) = &observed.git_provider else {
         // The watches keep running while the GitProvider is missing for a moment.
         let before = observed

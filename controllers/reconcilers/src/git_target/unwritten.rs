@@ -30,7 +30,12 @@ pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
     let entries = record.entries.iter().filter(|it| it.must_be_stored());
     let (periods, mut objects): (Vec<_>, Vec<_>) =
         entries.partition(|it| it.kind == UnwrittenKind::Period);
-    objects.sort_by_key(|it| (!it.refusal.code.withholds_deletion(), it.refusal.code == RefusalCode::PushRefused));
+    objects.sort_by_key(|it| {
+        (
+            !it.refusal.code.withholds_deletion(),
+            it.refusal.code == RefusalCode::PushRefused,
+        )
+    });
     let remembered: Vec<_> = periods
         .into_iter()
         .chain(objects)

@@ -72,7 +72,11 @@ impl Row {
     fn bytes(&self) -> usize {
         let fields = self.report.fields.iter();
         let mut text: usize = fields.map(|it| size_of::<String>() + it.len()).sum();
-text += self.report.values_file.as_ref().map_or(0, |it| it.as_str().len());
+        text += self
+            .report
+            .values_file
+            .as_ref()
+            .map_or(0, |it| it.as_str().len());
         if let ChangeState::NotWritten { cause, .. } = &self.report.state {
             text += cause.message.len() + cause.remedy.len();
         }

@@ -42,7 +42,7 @@ fn report(target: &str, id: u64, state: ChangeState) -> ChangeReport {
         resource_version: id.to_string(),
         author: Author::Operator,
         values_file: None,
-fields: Vec::new(),
+        fields: Vec::new(),
         at: 0,
         state,
     }

@@ -92,7 +92,10 @@ impl Supervisor {
             checkpoints: source::Checkpoints::default(),
         };
         let mut lookups = Lookups::default();
-        lookups.catalogs.helm = settings.helm.clone().map(|it| Arc::new(helm_service::Service::new(it)));
+        lookups.catalogs.helm = settings
+            .helm
+            .clone()
+            .map(|it| Arc::new(helm_service::Service::new(it)));
         let supervisor = Self {
             settings,
             commands,

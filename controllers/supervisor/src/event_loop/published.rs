@@ -90,10 +90,15 @@ impl Supervisor {
                 connection: source.order.connection.clone(),
                 settings: Arc::clone(&settings),
                 appliers: placement.order.appliers.clone(),
-                charts: placement.order.config.capture.helm.as_ref().map(|_| crate::catalogs::ChartAccess {
-                    grant: placement.order.grant.clone(),
-                    login: placement.order.chart_login.clone(),
-                    repository: self.branches.get(&placement.order.branch).map(|it| it.order.identity.repository.clone()),
+                charts: placement.order.config.capture.helm.as_ref().map(|_| {
+                    crate::catalogs::ChartAccess {
+                        grant: placement.order.grant.clone(),
+                        login: placement.order.chart_login.clone(),
+                        repository: self
+                            .branches
+                            .get(&placement.order.branch)
+                            .map(|it| it.order.identity.repository.clone()),
+                    }
                 }),
                 is_shared: placement.order.config.coordination.is_some(),
             };

@@ -8,7 +8,11 @@ use super::{command, identity, install_crds, wait_healthy};
 use crate::tools::module_folder;
 use crate::{ControlPlane, Forwarder, Process, Tool, Tools, Workbench, ports};
 
-const CONTROLLERS: [Tool; 3] = [Tool::SourceController, Tool::KustomizeController, Tool::HelmController];
+const CONTROLLERS: [Tool; 3] = [
+    Tool::SourceController,
+    Tool::KustomizeController,
+    Tool::HelmController,
+];
 
 /// The controllers, which watch every namespace until this value is dropped.
 #[derive(Debug)]

@@ -23,7 +23,9 @@ const COOLDOWN: Duration = Duration::from_millis(1_200);
 pub(crate) fn run(sizes: &[usize], program: Option<&Path>) -> Result<()> {
     let program = program_or_build(program, "gitops-reverser")?;
     let sizes = if sizes.is_empty() { &[RELEASES] } else { sizes };
-    sizes.iter().try_for_each(|it| measure(&program, (*it).max(1)))
+    sizes
+        .iter()
+        .try_for_each(|it| measure(&program, (*it).max(1)))
 }
 
 fn measure(program: &Path, count: usize) -> Result<()> {
@@ -35,7 +37,11 @@ fn measure(program: &Path, count: usize) -> Result<()> {
     };
     let mut env = TestEnv::prepare(&options, ControlPlane::start()?)?;
     env.apply_mirror(&options)?;
-    let (api, helm, clone) = (Api::start(&env.admin)?, Helm::new()?, env.git.clone(REPOSITORY)?);
+    let (api, helm, clone) = (
+        Api::start(&env.admin)?,
+        Helm::new()?,
+        env.git.clone(REPOSITORY)?,
+    );
     api.create(&folder::object(0))?;
     env.start_operator()?;
     env.wait_synced("demo")?;
@@ -45,8 +51,14 @@ fn measure(program: &Path, count: usize) -> Result<()> {
     print_memory(&env, "before any edit")?;
 
     let scale = |index: usize, replicas: usize| {
-        let path = format!("/apis/apps/v1/namespaces/{TEAM}/deployments/web-{}", index % count);
-        api.merge(&format!("{path}?fieldManager=kubectl-patch"), &json!({"spec": {"replicas": replicas}}))
+        let path = format!(
+            "/apis/apps/v1/namespaces/{TEAM}/deployments/web-{}",
+            index % count
+        );
+        api.merge(
+            &format!("{path}?fieldManager=kubectl-patch"),
+            &json!({"spec": {"replicas": replicas}}),
+        )
     };
     let template = median_of(|_| {
         let started = Instant::now();
@@ -61,9 +73,14 @@ fn measure(program: &Path, count: usize) -> Result<()> {
         until_pushed(&env, FOLDER, || folder::edit(&api, 0, 20 + round))
     })?;
     println!("  {template:.0} ms: helm template");
-    println!("  {value:.0} ms: from an edit to the push of its value, {:.1} times as long", value / template);
+    println!(
+        "  {value:.0} ms: from an edit to the push of its value, {:.1} times as long",
+        value / template
+    );
     println!("  {plain:.0} ms: from a plain edit to its push");
-    println!("  {behind:.0} ms: the same right after an edit of a release, with a push interval of 1 s");
+    println!(
+        "  {behind:.0} ms: the same right after an edit of a release, with a push interval of 1 s"
+    );
 
     wait_idle(&env)?;
     for index in 0..count {
@@ -79,18 +96,29 @@ fn install(env: &TestEnv, helm: &Helm, clone: &GitClone, count: usize) -> Result
     for index in 0..count {
         let name = format!("web-{index}");
         clone.write(&releases::values_file(&name), "replicaCount: 1\n")?;
-        helm.run(Some(env.control_plane.admin()), &releases::upgrade(clone, &name, CHART))?;
+        helm.run(
+            Some(env.control_plane.admin()),
+            &releases::upgrade(clone, &name, CHART),
+        )?;
         entries.push(releases::entry(&name, CHART));
     }
     clone.commit("Add the releases")?;
     clone.pull_and_push()?;
-    env.admin.apply_all(&releases::target(&entries, &["deployments", "services"]))?;
+    env.admin
+        .apply_all(&releases::target(&entries, &["deployments", "services"]))?;
     env.wait_synced(TARGET)
 }
 
 /// Returns the time from an edit until a push changes that directory.
-fn until_pushed(env: &TestEnv, directory: &str, edit: impl FnOnce() -> Result<()>) -> Result<Duration> {
-    let tree = |commit: &str| env.repository.git(&["rev-parse", &format!("{}:{directory}", commit.trim())]);
+fn until_pushed(
+    env: &TestEnv,
+    directory: &str,
+    edit: impl FnOnce() -> Result<()>,
+) -> Result<Duration> {
+    let tree = |commit: &str| {
+        env.repository
+            .git(&["rev-parse", &format!("{}:{directory}", commit.trim())])
+    };
     let mut commit = tip(&env.repository)?;
     let before = tree(&commit)?;
     edit()?;
@@ -115,6 +143,9 @@ fn median_of(measure: impl Fn(usize) -> Result<Duration>) -> Result<f64> {
 
 fn print_memory(env: &TestEnv, when: &str) -> Result<()> {
     wait_idle(env)?;
-    println!("  {} MiB resident, Helm not counted: {when}", env.operator()?.usage()?.resident / 1024);
+    println!(
+        "  {} MiB resident, Helm not counted: {when}",
+        env.operator()?.usage()?.resident / 1024
+    );
     Ok(())
 }

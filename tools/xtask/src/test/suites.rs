@@ -45,7 +45,11 @@ type Variables = &'static [(&'static str, &'static str)];
 
 use Step::{Call, Program, Tests, Tools, UnitTests, UnitTestsOf};
 
-const FLUX: Step = Tools(&[Tool::SourceController, Tool::KustomizeController, Tool::HelmController]);
+const FLUX: Step = Tools(&[
+    Tool::SourceController,
+    Tool::KustomizeController,
+    Tool::HelmController,
+]);
 const GITEA: Step = Tools(&[Tool::Gitea]);
 const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NEW_SEED)]);
 const KUSTOMIZE: Variables = &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)];

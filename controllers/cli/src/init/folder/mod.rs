@@ -60,9 +60,13 @@ pub(super) fn target(
         namespace: None,
     };
     let mut folder = Folder::read(tree, options.path, &joining).map_err(unread)?;
-    let releases = deployed.map(|it| it.of(&folder, tree)).transpose()?.unwrap_or_default();
-    let has_documents = !releases.is_empty() ||
-        folder.facts().documents > 0 || folder.renders().any(|(_, it)| !it.objects.is_empty());
+    let releases = deployed
+        .map(|it| it.of(&folder, tree))
+        .transpose()?
+        .unwrap_or_default();
+    let has_documents = !releases.is_empty()
+        || folder.facts().documents > 0
+        || folder.renders().any(|(_, it)| !it.objects.is_empty());
     folder.set_usage(Usage {
         is_owned: has_documents,
         skips_other_files: has_documents,
@@ -75,7 +79,11 @@ pub(super) fn target(
         .filter_map(|it| it.0)
         .collect();
     let mut all = named.clone();
-    all.extend(releases.iter().filter_map(|it| Namespace::new(&it.name.namespace).ok()));
+    all.extend(
+        releases
+            .iter()
+            .filter_map(|it| Namespace::new(&it.name.namespace).ok()),
+    );
     let namespace = match (&options.namespace, all.first()) {
         (Some(given), _) => given.clone(),
         (None, None) => options.context_namespace,
@@ -105,7 +113,10 @@ pub(super) fn target(
     }
     let mut watched = watched(
         &folder,
-        deployed.map(|it| it.collections(&releases, &joining.catalog, &namespace, script)).transpose()?.unwrap_or_default(),
+        deployed
+            .map(|it| it.collections(&releases, &joining.catalog, &namespace, script))
+            .transpose()?
+            .unwrap_or_default(),
         &joining.catalog,
         &namespace,
         options.namespace.is_some(),
@@ -177,7 +188,9 @@ fn collections(folder: &Folder) -> Result<BTreeSet<(Option<Namespace>, TypeId)>,
 }
 
 pub(super) fn default_types() -> impl Iterator<Item = TypeId> {
-    DEFAULT_TYPES.into_iter().map(|(group, resource)| TypeId::new(group, resource))
+    DEFAULT_TYPES
+        .into_iter()
+        .map(|(group, resource)| TypeId::new(group, resource))
 }
 
 fn watched(

@@ -37,7 +37,15 @@ fn derive(files: &[(&str, &str)], namespace: Option<&str>) -> Result<(Target, St
         recipients: BTreeSet::new(),
     };
     let (disk, mut script) = (Disk::read(root.path()).unwrap(), Script::new([]));
-    Ok((target(disk.tree(), options, Some(&Releases::default()), &mut script)?, script.text()))
+    Ok((
+        target(
+            disk.tree(),
+            options,
+            Some(&Releases::default()),
+            &mut script,
+        )?,
+        script.text(),
+    ))
 }
 
 fn summary(target: &Target) -> String {

@@ -45,11 +45,15 @@ impl Releases {
         let HelmSettings {
             mut planner,
             mut runner,
-        } = run.flags.helm.settings(&run.checkout.root, &run.policy.capture)?;
+        } = run
+            .flags
+            .helm
+            .settings(&run.checkout.root, &run.policy.capture)?;
         let version = cluster
             .block_on(cluster.client.apiserver_version())
             .context("cannot read the version of the cluster")?;
-        runner.capabilities = Capabilities::of(version.git_version, &cluster.discovery.catalog.view().types);
+        runner.capabilities =
+            Capabilities::of(version.git_version, &cluster.discovery.catalog.view().types);
         runner.may_download = true;
 
         // Without the right to list these, the repository's documents have to do.

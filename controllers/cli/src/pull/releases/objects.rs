@@ -17,12 +17,12 @@ use super::stored::Revisions;
 use super::{Releases, application};
 use crate::charts::title;
 use crate::complain;
-use crate::pull::{Run, history};
 use crate::pull::builds::Document;
 use crate::pull::live::{Live, left_out};
 use crate::pull::output::listed;
 use crate::pull::sharing::Appliers;
 use crate::pull::unwanted::label;
+use crate::pull::{Run, history};
 use crate::report::ObjectReport;
 
 /// What the cluster has of some releases.
@@ -299,20 +299,41 @@ impl Released {
 }
 
 /// Renders a release as Argo CD has applied it.
-fn deployed(run: &Run<'_>, releases: &Releases, live: &Value, release: &Release) -> Option<Deployed> {
+fn deployed(
+    run: &Run<'_>,
+    releases: &Releases,
+    live: &Value,
+    release: &Release,
+) -> Option<Deployed> {
     let revision = Some(application::applied(live)).filter(|it| !it.is_empty())?;
     let program = &mut *releases.past_program.borrow_mut();
     let mut missing = None;
-    let rendered = application::render(live, &revision, release, program, run.tree, &mut |commit, read| {
-        let commit = commit.to_string();
-        missing = run.checkout.git(&["cat-file", "-e", &commit]).is_err().then(|| commit.clone());
-        if missing.is_none() {
-            history::at_commit(run.checkout, &commit, read);
-        }
-    });
+    let rendered = application::render(
+        live,
+        &revision,
+        release,
+        program,
+        run.tree,
+        &mut |commit, read| {
+            let commit = commit.to_string();
+            missing = run
+                .checkout
+                .git(&["cat-file", "-e", &commit])
+                .is_err()
+                .then(|| commit.clone());
+            if missing.is_none() {
+                history::at_commit(run.checkout, &commit, read);
+            }
+        },
+    );
     Some(match (rendered, missing) {
-        (Ok(current), _) => Deployed::Known { current, older: Vec::new() },
-        (_, Some(commit)) => Deployed::Unreadable(format!("the working copy lacks the applied commit {commit}; run git pull")),
+        (Ok(current), _) => Deployed::Known {
+            current,
+            older: Vec::new(),
+        },
+        (_, Some(commit)) => Deployed::Unreadable(format!(
+            "the working copy lacks the applied commit {commit}; run git pull"
+        )),
         (_, None) => Deployed::Unreadable("the applied revision cannot be rendered".to_owned()),
     })
 }

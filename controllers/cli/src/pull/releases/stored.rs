@@ -47,7 +47,9 @@ impl Revisions {
         };
         Ok(Some(Self {
             current: decode(&secret).ok_or_else(|| {
-                format!("Secret {namespace}/sh.helm.release.v1.{name}.v{revision} cannot be decoded")
+                format!(
+                    "Secret {namespace}/sh.helm.release.v1.{name}.v{revision} cannot be decoded"
+                )
             })?,
             others: found.map(|it| it.1).collect(),
         }))

@@ -86,7 +86,9 @@ impl State {
             _ if self.ignores_appliers => Some(ApplierRole::Own),
             ApplierOwner::HelmRelease { .. } if !self.edits_helm_values => Some(ApplierRole::Other),
             ApplierOwner::Manager { .. } => Some(ApplierRole::Own),
-            _ if self.others.contains_key(owner) && self.edits_helm_values => self.releases.get(owner).copied(),
+            _ if self.others.contains_key(owner) && self.edits_helm_values => {
+                self.releases.get(owner).copied()
+            }
             _ if self.others.contains_key(owner) => Some(ApplierRole::Other),
             _ => self.findings.appliers.get(owner).map(super::Found::role),
         }

@@ -160,10 +160,18 @@ impl Observer {
         })
     }
 
-    async fn is_own_source(&mut self, owner: &ApplierOwner, source: &Source, lacks_revision: bool) -> Result<bool, Unread> {
+    async fn is_own_source(
+        &mut self,
+        owner: &ApplierOwner,
+        source: &Source,
+        lacks_revision: bool,
+    ) -> Result<bool, Unread> {
         let (repository, branch) = (&self.subject.repository, &self.subject.branch);
-        Ok(Source::new(&source.url, branch.as_str()).is(repository, branch)
-            && (self.is_own_branch(&source.branch).await? || (!lacks_revision && self.is_pinned(owner, source).await?)))
+        Ok(
+            Source::new(&source.url, branch.as_str()).is(repository, branch)
+                && (self.is_own_branch(&source.branch).await?
+                    || (!lacks_revision && self.is_pinned(owner, source).await?)),
+        )
     }
 
     /// Returns whether a source is a tag or a commit. Argo CD spells a tag like a branch.

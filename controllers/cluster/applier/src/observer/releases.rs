@@ -27,7 +27,11 @@ impl Observer {
     /// Wakes no watch: they wait until the mark's own lookup ends.
     fn set_role(&self, owner: &ApplierOwner, may_be_own: bool) {
         self.state.send_if_modified(|state| {
-            let role = if may_be_own { ApplierRole::Own } else { ApplierRole::Other };
+            let role = if may_be_own {
+                ApplierRole::Own
+            } else {
+                ApplierRole::Other
+            };
             state.releases.insert(owner.clone(), role);
             false
         });
@@ -41,6 +45,10 @@ impl Observer {
             self.look_up(owner).await?;
         }
         let state = self.state.borrow();
-        Ok(state.findings.appliers.get(owner).is_some_and(|it| it.role() == ApplierRole::Own))
+        Ok(state
+            .findings
+            .appliers
+            .get(owner)
+            .is_some_and(|it| it.role() == ApplierRole::Own))
     }
 }

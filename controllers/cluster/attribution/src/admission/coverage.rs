@@ -53,7 +53,8 @@ pub struct Coverage {
 
 impl Coverage {
     pub(super) fn rule(&self, watched: &Watched) -> Option<&Rule> {
-        let is_excluded = matches!(&watched.scope, Scope::Namespace(name) if self.excludes(name.as_str()));
+        let is_excluded =
+            matches!(&watched.scope, Scope::Namespace(name) if self.excludes(name.as_str()));
         self.rules.as_ref()?.get(watched).filter(|_| !is_excluded)
     }
 

@@ -139,7 +139,8 @@ impl AdmissionSource {
 
     /// Returns who created a CommitRequest; the operator if its creation is not reviewed.
     pub(crate) async fn creator(&self, namespace: &str, uid: &Uid) -> Author {
-        if self.0.coverage.borrow().rules.is_none() || self.0.coverage.borrow().excludes(namespace) {
+        if self.0.coverage.borrow().rules.is_none() || self.0.coverage.borrow().excludes(namespace)
+        {
             return Author::Operator;
         }
         let find = || self.matcher().creator(uid.as_str()).cloned();

@@ -91,7 +91,11 @@ struct Resource {
     resource: String,
 }
 
-pub(super) fn read(body: &[u8], digester: &Digester, mapping: &AuthorMapping) -> Result<Review, MalformedReview> {
+pub(super) fn read(
+    body: &[u8],
+    digester: &Digester,
+    mapping: &AuthorMapping,
+) -> Result<Review, MalformedReview> {
     // The parser's message may quote the body.
     let Envelope { request } = serde_json::from_slice(body)
         .map_err(|_| MalformedReview("its JSON and the fields of request"))?;
@@ -119,7 +123,11 @@ pub(super) fn read(body: &[u8], digester: &Digester, mapping: &AuthorMapping) ->
 }
 
 impl Request {
-    fn attempts(&self, digester: &Digester, mapping: &AuthorMapping) -> Result<Vec<Attempt>, MalformedReview> {
+    fn attempts(
+        &self,
+        digester: &Digester,
+        mapping: &AuthorMapping,
+    ) -> Result<Vec<Attempt>, MalformedReview> {
         let Some((operation, object)) = self.operation(digester)? else {
             return Ok(Vec::new());
         };

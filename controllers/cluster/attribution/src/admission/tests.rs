@@ -87,9 +87,13 @@ impl Fixture {
 
     pub(super) fn review(&mut self, request: &Value) {
         let body = json!({"request": request}).to_string();
-        for attempt in review::read(body.as_bytes(), &Digester::new([0; 32]), &crate::AuthorMapping::default())
-            .unwrap()
-            .attempts
+        for attempt in review::read(
+            body.as_bytes(),
+            &Digester::new([0; 32]),
+            &crate::AuthorMapping::default(),
+        )
+        .unwrap()
+        .attempts
         {
             self.matcher.insert(attempt, self.now);
         }
@@ -313,7 +317,12 @@ fn a_malformed_review_is_reported_without_its_content() {
         "dryRun",
     ] {
         let body = json!({"request": with(valid.clone(), path, json!("hunter2"))}).to_string();
-        let error = review::read(body.as_bytes(), &Digester::new([0; 32]), &crate::AuthorMapping::default()).err();
+        let error = review::read(
+            body.as_bytes(),
+            &Digester::new([0; 32]),
+            &crate::AuthorMapping::default(),
+        )
+        .err();
         assert!(
             error.is_some_and(|it| !it.to_string().contains("hunter2")),
             "{path}"

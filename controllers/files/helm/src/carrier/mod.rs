@@ -52,11 +52,23 @@ impl From<&HelmValues> for Settings {
             name: it.name,
             chart: match it.chart {
                 NamedChart::Git(path) => ChartSource::Git(path),
-                NamedChart::Remote { repository, name, version } => ChartSource::Remote { repository, name, version: Some(version) },
+                NamedChart::Remote {
+                    repository,
+                    name,
+                    version,
+                } => ChartSource::Remote {
+                    repository,
+                    name,
+                    version: Some(version),
+                },
             },
             values_files: it.values_files,
         });
-        Self { releases: releases.collect(), allows_side_effects: spec.allows_side_effects, ..Self::default() }
+        Self {
+            releases: releases.collect(),
+            allows_side_effects: spec.allows_side_effects,
+            ..Self::default()
+        }
     }
 }
 

@@ -111,7 +111,13 @@ impl Release {
         });
         self.files().contains(&path)
             || self.file.as_ref() == Some(path)
-            || carriers.chain(&self.object).any(|it| it.inputs.contains(path) || it.file.as_ref().is_some_and(|it| it.parent().contains(path)))
+            || carriers.chain(&self.object).any(|it| {
+                it.inputs.contains(path)
+                    || it
+                        .file
+                        .as_ref()
+                        .is_some_and(|it| it.parent().contains(path))
+            })
             || matches!(&self.chart, ChartSource::Git(chart) if chart.contains(path))
     }
 
@@ -158,7 +164,9 @@ impl Release {
 
     /// Whether an object's labels or annotations name this release.
     pub fn marks(&self, object: &DesiredObject) -> bool {
-        self.is_marked_by(object.applier(), || installed_as(object).is_some_and(|it| self.is_named(&it)))
+        self.is_marked_by(object.applier(), || {
+            installed_as(object).is_some_and(|it| self.is_named(&it))
+        })
     }
 
     /// Whether a deleted object, of which only the applier is known, may have been part of it.

@@ -111,18 +111,33 @@ impl<'a> Repository<'a> {
         let mut index = self.index.0.lock().unwrap_or_else(PoisonError::into_inner);
         // A failed read leaves the index empty.
         let Indexed { files, mut objects } = std::mem::take(&mut *index);
-        for path in self.tree.files.changes_since(&files).iter().map(|it| &it.path).filter(|it| is_yaml(it)) {
+        for path in self
+            .tree
+            .files
+            .changes_since(&files)
+            .iter()
+            .map(|it| &it.path)
+            .filter(|it| is_yaml(it))
+        {
             let content =
                 read(self.tree, path)?.filter(|it| KINDS.iter().any(|kind| it.contains(kind)));
             let all = yaml::values(&content.unwrap_or_default())
                 .unwrap_or_default()
                 .into_iter();
             let wanted = all.filter(|it| KINDS.contains(&text(&it["kind"])));
-            objects.insert(path.clone(), wanted.map(|it| Object::new(it, Some(path), false)).collect());
+            objects.insert(
+                path.clone(),
+                wanted
+                    .map(|it| Object::new(it, Some(path), false))
+                    .collect(),
+            );
         }
         objects.retain(|_, it| !it.is_empty());
         let mut found = Vec::from_iter(objects.values().flatten().cloned());
-        *index = Indexed { files: self.tree.files.clone(), objects };
+        *index = Indexed {
+            files: self.tree.files.clone(),
+            objects,
+        };
         found.retain(|it| !it.name().is_empty() && !it.name().contains("{{"));
         Ok(self.everywhere.get_or_init(|| found))
     }

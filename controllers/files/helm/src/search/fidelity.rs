@@ -70,7 +70,11 @@ impl<'a> Fidelity<'a> {
             live,
             target,
             applied,
-            earlier: request.earlier.iter().filter(|it| Key::of(it).is(object, &request.release.namespace)).collect(),
+            earlier: request
+                .earlier
+                .iter()
+                .filter(|it| Key::of(it).is(object, &request.release.namespace))
+                .collect(),
             supplied,
             has_hidden_values: request.has_hidden_values,
         }
@@ -104,26 +108,43 @@ impl<'a> Fidelity<'a> {
             it.starts_with(field) && copies_other_fields(self.rendered, self.live, it, changed)
         };
         let is_explained = |it: &FieldPath| {
-            let state = if agree(self.rendered, &self.supplied, it) { self.live } else { &self.supplied };
+            let state = if agree(self.rendered, &self.supplied, it) {
+                self.live
+            } else {
+                &self.supplied
+            };
             is_random(it) || self.was_in_git(state, it)
         };
         if !(agree(self.rendered, &self.supplied, field) || self.was_in_git(&self.supplied, field))
-            || changed.iter().any(copies_more) || self.repeats_hidden_text(field)
+            || changed.iter().any(copies_more)
+            || self.repeats_hidden_text(field)
             || !self.foreign_items(field).iter().all(is_explained)
         {
             return Some(Reason::Supplied);
         }
-        self.applied.into_iter().chain([&self.supplied]).any(|it| self.undoes_git(it, field)).then_some(Reason::GitAhead)
+        self.applied
+            .into_iter()
+            .chain([&self.supplied])
+            .any(|it| self.undoes_git(it, field))
+            .then_some(Reason::GitAhead)
     }
 
     /// Returns whether a field gets a text that hidden values had put elsewhere in the object, as when a key is renamed.
-fn repeats_hidden_text(&self, field: &FieldPath) -> bool {
-let has = |state: &Value, text: &str| texts(state).iter().any(|it| it.contains(text));
-let is_public = |text: &str| self.earlier.iter().chain([&self.rendered]).any(|it| has(it, text));
-self.has_hidden_values && texts(&self.supplied).into_iter().any(|it| it.len() >= SHORTEST_SECRET && has(at(self.target, field), it) && !is_public(it))
-}
+    fn repeats_hidden_text(&self, field: &FieldPath) -> bool {
+        let has = |state: &Value, text: &str| texts(state).iter().any(|it| it.contains(text));
+        let is_public = |text: &str| {
+            self.earlier
+                .iter()
+                .chain([&self.rendered])
+                .any(|it| has(it, text))
+        };
+        self.has_hidden_values
+            && texts(&self.supplied).into_iter().any(|it| {
+                it.len() >= SHORTEST_SECRET && has(at(self.target, field), it) && !is_public(it)
+            })
+    }
 
-/// Returns what the applier has in the edited list, and the render lacks.
+    /// Returns what the applier has in the edited list, and the render lacks.
     fn foreign_items(&self, field: &FieldPath) -> Vec<FieldPath> {
         let Some(list) = edited_list(field) else {
             return Vec::new();
@@ -163,9 +184,9 @@ self.has_hidden_values && texts(&self.supplied).into_iter().any(|it| it.len() >=
 }
 
 fn texts(value: &Value) -> Vec<&str> {
-match value {
-Value::String(text) => vec![text],
-Value::Object(map) => map.values().flat_map(texts).collect(),
-other => items(other).iter().flat_map(texts).collect(),
-}
+    match value {
+        Value::String(text) => vec![text],
+        Value::Object(map) => map.values().flat_map(texts).collect(),
+        other => items(other).iter().flat_map(texts).collect(),
+    }
 }

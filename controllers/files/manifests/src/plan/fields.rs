@@ -1,7 +1,9 @@
 //! Reads objects as a folder renders them, to compare commits with each other and with live objects field by field.
 
 use model::fields::{Ownership, diff};
-use model::{Content, DesiredObject, FieldPath, FileEntry, FileTree, Location, ReadError, ResourceId};
+use model::{
+    Content, DesiredObject, FieldPath, FileEntry, FileTree, Location, ReadError, ResourceId,
+};
 use serde_json::Value;
 
 use super::texts::Texts;
@@ -147,14 +149,23 @@ impl<'a> RenderedFolder<'a> {
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn field_changes(&mut self, later: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<FieldChanges, ReadError> {
+    pub fn field_changes(
+        &mut self,
+        later: &mut RenderedFolder<'_>,
+        id: &ResourceId,
+    ) -> Result<FieldChanges, ReadError> {
         let both = self.public_value(id)?.zip(later.public_value(id)?);
-        Ok(both.map(|(old, new)| FieldChanges::between(&old, &new)).unwrap_or_default())
+        Ok(both
+            .map(|(old, new)| FieldChanges::between(&old, &new))
+            .unwrap_or_default())
     }
 
     fn public_value(&mut self, id: &ResourceId) -> Result<Option<Value>, ReadError> {
-        let is_secret = self.policy.catalog.is_sensitive(&id.type_id) || self.built(id).is_some_and(|it| it.node.is_opaque());
-        Ok(self.value(id)?.filter(|it| !is_secret && it.get("sops").is_none()))
+        let is_secret = self.policy.catalog.is_sensitive(&id.type_id)
+            || self.built(id).is_some_and(|it| it.node.is_opaque());
+        Ok(self
+            .value(id)?
+            .filter(|it| !is_secret && it.get("sops").is_none()))
     }
 
     /// Returns the diff of the files that a later commit adds or changes.
@@ -164,12 +175,18 @@ impl<'a> RenderedFolder<'a> {
     pub fn diff_sides(&self, later: &RenderedFolder<'_>) -> Result<DiffSides, ReadError> {
         let (old, new) = (self.texts.tree, later.texts.tree);
         let mut edits = Vec::new();
-        for change in new.files.changes_since(old.files).into_iter().take(MAX_SEARCHED) {
+        for change in new
+            .files
+            .changes_since(old.files)
+            .into_iter()
+            .take(MAX_SEARCHED)
+        {
             if let Some(FileEntry::Regular { content, .. }) = &change.entry
                 && let Content::Bytes(bytes) = new.contents.read(content)?
             {
                 edits.push(FileEdit {
-                    held_secret: self.folder.holds_secret(&change.path) || later.folder.holds_secret(&change.path),
+                    held_secret: self.folder.holds_secret(&change.path)
+                        || later.folder.holds_secret(&change.path),
                     content: FileContent::Plain(bytes.to_vec()),
                     path: change.path,
                 });

@@ -27,11 +27,27 @@ pub(super) struct Earlier<'a> {
 impl Earlier<'_> {
     fn release_in(&self, folder: &mut Folder, tree: FileTree<'_>) -> Option<Release> {
         let own = &self.group.release;
-        manifests::plan(folder, tree, &[], self.workspace.policy, Mode::Inspect, None).ok()?;
-        releases(folder, tree, self.workspace.settings).ok()?.into_iter().find(|it| it.name == own.name && it.owner == own.owner)
+        manifests::plan(
+            folder,
+            tree,
+            &[],
+            self.workspace.policy,
+            Mode::Inspect,
+            None,
+        )
+        .ok()?;
+        releases(folder, tree, self.workspace.settings)
+            .ok()?
+            .into_iter()
+            .find(|it| it.name == own.name && it.owner == own.owner)
     }
 
-    fn render(&self, program: &mut dyn Program, mut release: Release, tree: FileTree<'_>) -> Result<Vec<Manifest>, Failure> {
+    fn render(
+        &self,
+        program: &mut dyn Program,
+        mut release: Release,
+        tree: FileTree<'_>,
+    ) -> Result<Vec<Manifest>, Failure> {
         // Flux serves only the current version of a chart.
         if !matches!(release.chart, ChartSource::Git(_)) {
             release.chart = self.group.release.chart.clone();
@@ -40,23 +56,42 @@ impl Earlier<'_> {
     }
 
     /// Returns the manifests of the last versions, and of the deployed one.
-    pub(super) fn versions(&self, program: &mut dyn Program, ends_with_deployed: bool) -> Result<Vec<Manifest>, Failure> {
+    pub(super) fn versions(
+        &self,
+        program: &mut dyn Program,
+        ends_with_deployed: bool,
+    ) -> Result<Vec<Manifest>, Failure> {
         let (commits, mut folder) = (self.live.commits, self.workspace.folder.clone());
-        let (mut newer, mut files) = (self.group.release.clone(), self.workspace.tree.files.clone());
+        let (mut newer, mut files) = (
+            self.group.release.clone(),
+            self.workspace.tree.files.clone(),
+        );
         let mut stored = self.workspace.settings.stored_values.get(&self.group.name);
         let (mut found, mut count) = (Vec::new(), 0);
-        for commit in std::iter::successors(commits.tip(), |it| commits.parent(it)).take(MAX_COMMITS) {
-if ends_with_deployed && stored.is_none_or(|it| newer.is_within(it)) { break; }
+        for commit in
+            std::iter::successors(commits.tip(), |it| commits.parent(it)).take(MAX_COMMITS)
+        {
+            if ends_with_deployed && stored.is_none_or(|it| newer.is_within(it)) {
+                break;
+            }
             commits.read(&commit, &mut |tree| {
-                let changed = tree.files.changes_since(&std::mem::replace(&mut files, tree.files.clone()));
-                let is_in_chart = |path| matches!(&newer.chart, ChartSource::Git(chart) if chart.contains(path));
+                let changed = tree
+                    .files
+                    .changes_since(&std::mem::replace(&mut files, tree.files.clone()));
+                let is_in_chart =
+                    |path| matches!(&newer.chart, ChartSource::Git(chart) if chart.contains(path));
                 if changed.iter().any(|it| newer.reads(&it.path))
                     && let Some(release) = self.release_in(&mut folder, tree)
-                    && release.files().iter().all(|it| tree.files.get(it).is_some())
-                    && (!release.has_inputs_of(&newer) || changed.iter().any(|it| is_in_chart(&it.path)))
+                    && release
+                        .files()
+                        .iter()
+                        .all(|it| tree.files.get(it).is_some())
+                    && (!release.has_inputs_of(&newer)
+                        || changed.iter().any(|it| is_in_chart(&it.path)))
                 {
                     count += 1;
-                    if stored.take_if(|it| release.is_within(it)).is_some() || count <= MAX_VERSIONS {
+                    if stored.take_if(|it| release.is_within(it)).is_some() || count <= MAX_VERSIONS
+                    {
                         found.push(self.render(program, release.clone(), tree));
                     }
                     newer = release;
@@ -72,55 +107,111 @@ if ends_with_deployed && stored.is_none_or(|it| newer.is_within(it)) { break; }
     }
 
     /// Takes out the edits that may be older than what Git has: those of a snapshot or the watch history. Returns their reports.
-    pub(super) fn yield_to_git(&self, program: &mut dyn Program, work: &mut Work<'_>) -> Result<Vec<Refusal>, Failure> {
+    pub(super) fn yield_to_git(
+        &self,
+        program: &mut dyn Program,
+        work: &mut Work<'_>,
+    ) -> Result<Vec<Refusal>, Failure> {
         let (mut reports, mut versions) = (Vec::new(), None);
         for edit in &mut work.edits {
-            let is_listed = self.group.objects.iter().any(|it| it.id() == edit.id() && it.changed_fields().is_none());
-            let steps = self.live.recovered.get(edit.id()).map_or(&[][..], Vec::as_slice);
+            let is_listed = self
+                .group
+                .objects
+                .iter()
+                .any(|it| it.id() == edit.id() && it.changed_fields().is_none());
+            let steps = self
+                .live
+                .recovered
+                .get(edit.id())
+                .map_or(&[][..], Vec::as_slice);
             if !is_listed && steps.is_empty() {
                 continue;
             }
-            let now = self.manifest_of(edit, self.render(program, self.group.release.clone(), self.workspace.tree)?);
-            let is_live = |it: &Value, field: &FieldPath| it.is_object() && agree(it, &wanted_whole(it, edit, &self.workspace.policy.defaults), field);
+            let now = self.manifest_of(
+                edit,
+                self.render(program, self.group.release.clone(), self.workspace.tree)?,
+            );
+            let is_live = |it: &Value, field: &FieldPath| {
+                it.is_object()
+                    && agree(
+                        it,
+                        &wanted_whole(it, edit, &self.workspace.policy.defaults),
+                        field,
+                    )
+            };
             let mut fields = edit.changed_fields().unwrap_or_default().to_vec();
             fields.retain(|it| !is_live(&now, it));
             let mut held = Vec::new();
             if is_listed && !fields.is_empty() {
-                let deployed = work.applied.iter().find(|it| it["kind"] == now["kind"] && it["metadata"]["name"] == now["metadata"]["name"]);
-                let all = versions.get_or_insert_with(|| self.versions(program, false)).as_ref().map_err(Failure::clone)?.iter();
-                for old in all.filter(|it| it.is(edit, &self.group.name.namespace)).map(|it| &it.value) {
-                    held.extend(fields.extract_if(.., |it| !agree(old, &now, it) && (is_live(old, it) || deployed.is_some_and(|deployed| agree(old, deployed, it)))));
+                let deployed = work.applied.iter().find(|it| {
+                    it["kind"] == now["kind"] && it["metadata"]["name"] == now["metadata"]["name"]
+                });
+                let all = versions
+                    .get_or_insert_with(|| self.versions(program, false))
+                    .as_ref()
+                    .map_err(Failure::clone)?
+                    .iter();
+                for old in all
+                    .filter(|it| it.is(edit, &self.group.name.namespace))
+                    .map(|it| &it.value)
+                {
+                    held.extend(fields.extract_if(.., |it| {
+                        !agree(old, &now, it)
+                            && (is_live(old, it)
+                                || deployed.is_some_and(|deployed| agree(old, deployed, it)))
+                    }));
                 }
             }
             for (commit, parent) in steps {
-                let (after, before) = (self.at(program, Some(commit), edit)?, self.at(program, parent.as_ref(), edit)?);
+                let (after, before) = (
+                    self.at(program, Some(commit), edit)?,
+                    self.at(program, parent.as_ref(), edit)?,
+                );
                 held.extend(fields.extract_if(.., |it| !agree(&before, &after, it)));
             }
             if let Some(field) = held.first() {
-                let message = format!("a commit has changed the value behind {field}, and may be newer than the edit");
-                reports.push(refusal(RefusalCode::GitMayBeAhead, edit.id(), &message, "upgrade the release, or make the edit again"));
+                let message = format!(
+                    "a commit has changed the value behind {field}, and may be newer than the edit"
+                );
+                reports.push(refusal(
+                    RefusalCode::GitMayBeAhead,
+                    edit.id(),
+                    &message,
+                    "upgrade the release, or make the edit again",
+                ));
                 *edit = edit.only(fields);
             } else if fields.is_empty() && edit.changed_fields().is_some() {
                 *edit = edit.only(fields);
             }
         }
-        work.edits.retain(|it| it.changed_fields().is_none_or(|it| !it.is_empty()));
+        work.edits
+            .retain(|it| it.changed_fields().is_none_or(|it| !it.is_empty()));
         Ok(reports)
     }
 
     /// Returns an object as a commit renders it, or null.
-    fn at(&self, program: &mut dyn Program, commit: Option<&CommitId>, object: &DesiredObject) -> Result<Value, Failure> {
+    fn at(
+        &self,
+        program: &mut dyn Program,
+        commit: Option<&CommitId>,
+        object: &DesiredObject,
+    ) -> Result<Value, Failure> {
         let mut rendered = None;
         if let Some(commit) = commit {
             self.live.commits.read(commit, &mut |tree| {
-                rendered = self.release_in(&mut self.workspace.folder.clone(), tree).map(|it| self.render(program, it, tree));
+                rendered = self
+                    .release_in(&mut self.workspace.folder.clone(), tree)
+                    .map(|it| self.render(program, it, tree));
             });
         }
         Ok(self.manifest_of(object, rendered.transpose()?.unwrap_or_default()))
     }
 
     fn manifest_of(&self, object: &DesiredObject, all: Vec<Manifest>) -> Value {
-        all.into_iter().find(|it| it.is(object, &self.group.name.namespace)).map(|it| it.value).unwrap_or_default()
+        all.into_iter()
+            .find(|it| it.is(object, &self.group.name.namespace))
+            .map(|it| it.value)
+            .unwrap_or_default()
     }
 }
 

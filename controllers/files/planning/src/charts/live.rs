@@ -6,7 +6,10 @@ use std::sync::Arc;
 use helm::Program;
 use helm::carrier::{Settings, installed_as, is_other_environment};
 use manifests::Policy;
-use model::{ApplierOwner, CommitId, DesiredObject, FileTree, IssueKind, ReadError, Refusal, RefusalCode, ResourceId};
+use model::{
+    ApplierOwner, CommitId, DesiredObject, FileTree, IssueKind, ReadError, Refusal, RefusalCode,
+    ResourceId,
+};
 
 use super::reduce::may_be_edited;
 use super::{Work, failed, refused};
@@ -19,9 +22,18 @@ pub(super) const WAITS: &str = "the edit waits and is tried again";
 /// The flags in remedies, with the fields that replace them.
 const FIELDS: [(&str, &str); 4] = [
     ("--helm-side-effects", "spec.helm.sideEffects: Allow"),
-    ("pass --helm-chart and --helm-values", "list the release in spec.helm.releases"),
-    ("pass the folder of those values, or --helm-values", "use the folder of those values, or list their files in spec.helm.releases"),
-    ("pass --before, or use kubectl get --show-managed-fields", super::BY_HAND),
+    (
+        "pass --helm-chart and --helm-values",
+        "list the release in spec.helm.releases",
+    ),
+    (
+        "pass the folder of those values, or --helm-values",
+        "use the folder of those values, or list their files in spec.helm.releases",
+    ),
+    (
+        "pass --before, or use kubectl get --show-managed-fields",
+        super::BY_HAND,
+    ),
 ];
 
 /// The earlier commits of a branch.
@@ -54,7 +66,14 @@ pub struct Live<'a> {
 impl<'a> Live<'a> {
     /// Returns one that knows only the commits.
     pub fn new(commits: &'a dyn Commits) -> Self {
-        Self { commits, listed: &[], reported: BTreeSet::new(), deleted: BTreeMap::new(), recovered: BTreeMap::new(), waiting: BTreeMap::new() }
+        Self {
+            commits,
+            listed: &[],
+            reported: BTreeSet::new(),
+            deleted: BTreeMap::new(),
+            recovered: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+        }
     }
 
     pub(super) fn may_differ(&self, object: &DesiredObject, policy: &Policy) -> bool {
@@ -64,9 +83,21 @@ impl<'a> Live<'a> {
 
 impl Work<'_> {
     /// Puts what was deployed for the release into the settings. Returns whether there is anything to plan.
-    pub(super) fn read_cluster(&mut self, live: &Live<'_>, program: &mut dyn Program, tree: FileTree<'_>, policy: &Policy, settings: &mut Settings) -> Result<bool, ReadError> {
+    pub(super) fn read_cluster(
+        &mut self,
+        live: &Live<'_>,
+        program: &mut dyn Program,
+        tree: FileTree<'_>,
+        policy: &Policy,
+        settings: &mut Settings,
+    ) -> Result<bool, ReadError> {
         let (release, name) = (&self.group.release, &self.group.name);
-        let edited = Vec::from_iter(self.group.objects.iter().filter(|it| live.may_differ(it, policy)));
+        let edited = Vec::from_iter(
+            self.group
+                .objects
+                .iter()
+                .filter(|it| live.may_differ(it, policy)),
+        );
         let Some(first) = edited.first() else {
             return Ok(false);
         };
@@ -75,31 +106,60 @@ impl Work<'_> {
         });
         let refusal = if let Some(earlier) = live.waiting.get(&release_key(first)) {
             earlier.clone()
-        } else if application.filter(|it| !is_applied_from_folder(it, policy)).map_or(Ok(false), |it| is_other_environment(it, release, tree))? {
-            refused(first.id(), IssueKind::HelmValuesNotWritable, "the live Application has another environment's values", "use the folder of its values")
+        } else if application
+            .filter(|it| !is_applied_from_folder(it, policy))
+            .map_or(Ok(false), |it| is_other_environment(it, release, tree))?
+        {
+            refused(
+                first.id(),
+                IssueKind::HelmValuesNotWritable,
+                "the live Application has another environment's values",
+                "use the folder of its values",
+            )
         } else {
-            match program.installed(release, name, tree, &mut |commit, visit| live.commits.read(commit, visit)) {
+            match program.installed(release, name, tree, &mut |commit, visit| {
+                live.commits.read(commit, visit)
+            }) {
                 Ok(installed) => {
-                    settings.deployed = BTreeMap::from_iter(installed.deployed.map(|it| (name.clone(), it)));
-                    settings.stored_values = BTreeMap::from_iter(installed.values.map(|it| (name.clone(), it)));
+                    settings.deployed =
+                        BTreeMap::from_iter(installed.deployed.map(|it| (name.clone(), it)));
+                    settings.stored_values =
+                        BTreeMap::from_iter(installed.values.map(|it| (name.clone(), it)));
                     return Ok(true);
                 }
                 Err(failure) => failed(first.id(), &failure),
             }
         };
-        self.refusals.extend(edited.iter().map(|it| Refusal { object: Some(it.id().clone()), ..refusal.clone() }));
+        self.refusals.extend(edited.iter().map(|it| Refusal {
+            object: Some(it.id().clone()),
+            ..refusal.clone()
+        }));
         Ok(false)
     }
 }
 
 /// Returns whether an Application has the mark of an applier of the folder, which proves its environment.
 fn is_applied_from_folder(application: &serde_json::Value, policy: &Policy) -> bool {
-    let read = |map: &str, key: &str| application["metadata"][map][key].as_str().unwrap_or_default();
-    policy.sharing.iter().flat_map(|it| &it.builds).any(|build| match &build.owner {
-        ApplierOwner::ArgoCd { instance } => read("annotations", "argocd.argoproj.io/tracking-id").starts_with(&format!("{instance}:")),
-        ApplierOwner::Flux { namespace, name } => read("labels", "kustomize.toolkit.fluxcd.io/namespace") == namespace && read("labels", "kustomize.toolkit.fluxcd.io/name") == name,
-        ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. } => false,
-    })
+    let read = |map: &str, key: &str| {
+        application["metadata"][map][key]
+            .as_str()
+            .unwrap_or_default()
+    };
+    policy
+        .sharing
+        .iter()
+        .flat_map(|it| &it.builds)
+        .any(|build| match &build.owner {
+            ApplierOwner::ArgoCd { instance } => {
+                read("annotations", "argocd.argoproj.io/tracking-id")
+                    .starts_with(&format!("{instance}:"))
+            }
+            ApplierOwner::Flux { namespace, name } => {
+                read("labels", "kustomize.toolkit.fluxcd.io/namespace") == namespace
+                    && read("labels", "kustomize.toolkit.fluxcd.io/name") == name
+            }
+            ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. } => false,
+        })
 }
 
 /// Returns whether a refused edit is to be planned again.
@@ -111,7 +171,10 @@ pub fn is_waiting(refusal: &Refusal) -> bool {
 pub fn release_key(object: &DesiredObject) -> String {
     match installed_as(object) {
         Some(name) => format!("{}/{}", name.namespace, name.name),
-        None => object.applier().map(ToString::to_string).unwrap_or_default(),
+        None => object
+            .applier()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
     }
 }
 
@@ -122,11 +185,30 @@ pub(super) fn name_fields(refusal: &mut Refusal) {
 }
 
 /// Returns whether an edited field has a value that an applier of the folder substitutes from a Secret.
-pub(super) fn repeats_secret(cluster: &mut dyn Cluster, edit: &DesiredObject, policy: &Policy) -> bool {
+pub(super) fn repeats_secret(
+    cluster: &mut dyn Cluster,
+    edit: &DesiredObject,
+    policy: &Policy,
+) -> bool {
     let live = edit.value().into();
-    let edited = edit.changed_fields().unwrap_or_default().iter().filter_map(|it| it.get(&live)).cloned().collect();
-    let builds = policy.sharing.iter().filter(|it| it.substitutes).flat_map(|it| &it.builds);
+    let edited = edit
+        .changed_fields()
+        .unwrap_or_default()
+        .iter()
+        .filter_map(|it| it.get(&live))
+        .cloned()
+        .collect();
+    let builds = policy
+        .sharing
+        .iter()
+        .filter(|it| it.substitutes)
+        .flat_map(|it| &it.builds);
     builds
         .flat_map(|it| cluster.substituted_secrets(&it.owner))
-        .any(|secrets| secrets.values.iter().any(|it| it.expose().len() >= MIN_SECRET_LENGTH && contains(&edited, it.expose())))
+        .any(|secrets| {
+            secrets
+                .values
+                .iter()
+                .any(|it| it.expose().len() >= MIN_SECRET_LENGTH && contains(&edited, it.expose()))
+        })
 }

@@ -31,8 +31,8 @@ use earlier::Earlier;
 pub use live::{Commits, Live, is_waiting, release_key};
 use reduce::Reducer;
 pub use removal::Remover;
-pub(crate) use select::{is_installed, take_out};
 use select::{ChartOutput, Group};
+pub(crate) use select::{is_installed, take_out};
 
 const BY_HAND: &str = "make the change in Git";
 
@@ -50,8 +50,8 @@ pub struct HelmReport {
     /// The path and file of each written value.
     pub values: Vec<(String, RepoPath)>,
     /// Each object with a written field, and the file of its first value.
-pub objects: Vec<(ResourceId, RepoPath)>,
-pub side_effects: Vec<SideEffect>,
+    pub objects: Vec<(ResourceId, RepoPath)>,
+    pub side_effects: Vec<SideEffect>,
     pub renders: usize,
     pub notes: Vec<String>,
     /// Helm's own error, which may repeat a password.
@@ -84,15 +84,25 @@ pub(crate) fn plan(
         return Ok(reports);
     };
     outcome.decisions.extend(output.decisions);
-    let mut settings = output.settings.map_or(Cow::Borrowed(helm.settings), Cow::Owned);
+    let mut settings = output
+        .settings
+        .map_or(Cow::Borrowed(helm.settings), Cow::Owned);
     for group in &output.groups {
         let mut work = Work::new(group);
         let is_open = match planner.live {
-            Some(live) => work.read_cluster(live, helm.program, planner.tree, policy, settings.to_mut())?,
+            Some(live) => {
+                work.read_cluster(live, helm.program, planner.tree, policy, settings.to_mut())?
+            }
             None => true,
         };
         if is_open {
-            Reducer::new(planner, &mut *helm.program, policy, &mut outcome.differences).reduce(&mut work, &settings);
+            Reducer::new(
+                planner,
+                &mut *helm.program,
+                policy,
+                &mut outcome.differences,
+            )
+            .reduce(&mut work, &settings);
         }
         if !work.edits.is_empty() {
             let overlay = Overlay::new(planner.tree, &contents(&outcome.edits));
@@ -106,7 +116,11 @@ pub(crate) fn plan(
                 settings: &settings,
                 releases: &releases,
             };
-            let earlier = planner.live.map(|live| Earlier { live, workspace: &workspace, group });
+            let earlier = planner.live.map(|live| Earlier {
+                live,
+                workspace: &workspace,
+                group,
+            });
             match work.write(helm.program, &workspace, earlier.as_ref(), outcome) {
                 Ok(written) => add_edits(outcome, written, &workspace),
                 Err(Stop::Read(error)) => return Err(error),
@@ -120,14 +134,20 @@ pub(crate) fn plan(
         work.decide(outcome);
         if planner.live.is_some() {
             let landed = work.edits.iter().filter(|it| work.landed.contains(it.id()));
-            outcome.decided.upserts.extend(landed.map(|it| it.clone().into()));
+            outcome
+                .decided
+                .upserts
+                .extend(landed.map(|it| it.clone().into()));
         }
         if !(work.edits.is_empty() && work.refusals.is_empty() && work.report.notes.is_empty()) {
             reports.push(work.report);
         }
     }
     if planner.live.is_some() {
-        outcome.partly_refused.values_mut().for_each(live::name_fields);
+        outcome
+            .partly_refused
+            .values_mut()
+            .for_each(live::name_fields);
         for one in &mut outcome.decisions {
             if let Decision::Refused(refusal) = &mut one.decision {
                 live::name_fields(refusal);
@@ -144,7 +164,8 @@ impl<'a> Work<'a> {
             release: group.name.clone(),
             chart: String::new(),
             values: Vec::new(),
-            objects: Vec::new(),side_effects: Vec::new(),
+            objects: Vec::new(),
+            side_effects: Vec::new(),
             renders: 0,
             notes: Vec::new(),
             output: None,
@@ -161,10 +182,19 @@ impl<'a> Work<'a> {
     }
 
     /// Writes the edits that are not older than Git.
-    fn write(&mut self, program: &mut dyn Program, workspace: &Workspace<'_>, earlier: Option<&Earlier<'_>>, outcome: &mut Outcome) -> Result<Written, Stop> {
+    fn write(
+        &mut self,
+        program: &mut dyn Program,
+        workspace: &Workspace<'_>,
+        earlier: Option<&Earlier<'_>>,
+        outcome: &mut Outcome,
+    ) -> Result<Written, Stop> {
         if let Some(earlier) = earlier {
             let reports = earlier.yield_to_git(program, self)?.into_iter();
-            outcome.differences.omitted.extend(reports.filter_map(|it| Some((it.object.clone()?, it))));
+            outcome
+                .differences
+                .omitted
+                .extend(reports.filter_map(|it| Some((it.object.clone()?, it))));
         }
         match self.edits.is_empty() {
             true => Ok(Written::default()),
@@ -218,7 +248,12 @@ impl<'a> Work<'a> {
         let is_supplied = |it: &FieldOutcome| matches!(&it.verdict, Verdict::Refused(it) if it.code == RefusalCode::SuppliedByApplier);
         if let Some(earlier) = earlier.filter(|_| found.fields.iter().any(is_supplied)) {
             // A value that Git had before the deployed version may have moved into a Secret.
-let earlier = &Vec::from_iter(earlier.versions(program, request.has_hidden_values)?.into_iter().map(|it| it.value));
+            let earlier = &Vec::from_iter(
+                earlier
+                    .versions(program, request.has_hidden_values)?
+                    .into_iter()
+                    .map(|it| it.value),
+            );
             found = search(program, &Request { earlier, ..request })?;
         }
         self.report.renders = found.renders;
@@ -307,7 +342,7 @@ let earlier = &Vec::from_iter(earlier.versions(program, request.has_hidden_value
                         .partly_refused
                         .extend(refusal.map(|it| (id.clone(), it)));
                     self.report.objects.push((id.clone(), path.clone()));
-Decision::Edited { path: path.clone() }
+                    Decision::Edited { path: path.clone() }
                 }
                 (None, Some(refusal)) => Decision::Refused(Box::new(refusal)),
                 (None, None) => Decision::NoChange,

@@ -22,7 +22,9 @@ pub(super) struct Reducer<'a, 'p> {
     planner: &'a mut Planner<'p>,
     program: &'a mut dyn Program,
     policy: &'a Policy,
-    differences: &'a mut Differences, has_hidden_values: bool, }
+    differences: &'a mut Differences,
+    has_hidden_values: bool,
+}
 
 /// Whether an object may have an edit, as far as it shows without a manifest.
 pub(super) fn may_be_edited(object: &DesiredObject, policy: &Policy) -> bool {
@@ -84,7 +86,10 @@ impl<'a, 'p> Reducer<'a, 'p> {
         Self {
             planner,
             program,
-            policy, differences, has_hidden_values: false, }
+            policy,
+            differences,
+            has_hidden_values: false,
+        }
     }
 
     /// Fills in the edits of a release, and refuses those that no render can prove.
@@ -107,14 +112,20 @@ impl<'a, 'p> Reducer<'a, 'p> {
         );
         let older =
             LazyCell::new(|| Vec::from_iter(older.iter().flat_map(|it| manifests(it)).flatten()));
-        self.has_hidden_values = group.release.has_hidden_values(settings.stored_values.get(&group.name));
-let mut rendered = None;
+        self.has_hidden_values = group
+            .release
+            .has_hidden_values(settings.stored_values.get(&group.name));
+        let mut rendered = None;
         let may_differ = group
             .release
             .may_differ_from(settings.stored_values.get(&group.name));
         for object in &group.objects {
             let (id, owners) = (object.id(), object.ownership().with_helm());
-            if self.planner.live.is_some_and(|it| !it.may_differ(object, self.policy)) {
+            if self
+                .planner
+                .live
+                .is_some_and(|it| !it.may_differ(object, self.policy))
+            {
                 continue;
             }
             let is_its = |it: &&Manifest| it.is(object, &group.name.namespace);
@@ -124,8 +135,8 @@ let mut rendered = None;
                         self.origin(object, &Ownership::default(), it) != Origin::Controller
                     };
                     let mut fields = Vec::from_iter(fields.iter().filter(is_edit).cloned());
-self.leave_out_rollback(object, &mut fields, settings, work);
-Some(fields)
+                    self.leave_out_rollback(object, &mut fields, settings, work);
+                    Some(fields)
                 }
                 _ if owners.managers(&FieldPath::default()).is_empty() => None,
                 (None, Some(Ok(deployed))) => {
@@ -140,8 +151,19 @@ Some(fields)
                     };
                     for field in Vec::from_iter(fields.extract_if(.., is_leftover)) {
                         if self.planner.live.is_some() && !self.is_in_git(object, &field, work) {
-                            let message = format!("{} is left over from an earlier revision", shown(object, &field));
-                            self.omit(object, refusal(RefusalCode::GitMayBeAhead, id, &message, "remove it in the cluster, or set its value in Git"));
+                            let message = format!(
+                                "{} is left over from an earlier revision",
+                                shown(object, &field)
+                            );
+                            self.omit(
+                                object,
+                                refusal(
+                                    RefusalCode::GitMayBeAhead,
+                                    id,
+                                    &message,
+                                    "remove it in the cluster, or set its value in Git",
+                                ),
+                            );
                         }
                         work.report.notes.push(format!(
                             "{id}: {} is left over from an earlier revision, and is not written",
@@ -192,32 +214,67 @@ Some(fields)
     }
 
     /// Takes out the removals that the newest revision explains. Client-side, Helm also removes what only an editor owns.
-fn leave_out_rollback(&mut self, object: &DesiredObject, fields: &mut Vec<FieldPath>, settings: &Settings, work: &Work<'_>) {
-let (group, value) = (work.group, object.value_with_withheld());
-let Some(Deployed::Known { current, older }) = settings.deployed.get(&group.name) else { return; };
-if self.planner.live.is_none() || !super::is_installed(object) || fields.iter().all(|it| it.get(&value).is_some()) {
-return;
-}
-// The newest revision is not the deployed one while Helm waits for the rollout.
-let newest = self.program.deployed_since(&group.release, &group.name, None, self.planner.tree, &mut |_, _| {}).unwrap_or_default();
-let revisions = match newest.first().filter(|it| *it != current) {
-Some(pending) => [Some(current), Some(pending)],
-None => [older.first(), Some(current)],
-};
-let [before, after] = revisions.map(|text| {
-let mut all = text.into_iter().flat_map(|it| manifests(it)).flatten();
-all.find(|it| it.is(object, &group.name.namespace)).map(|it| it.value).unwrap_or_default()
-});
-let is_explained = |it: &mut FieldPath| it.get(&before).is_some() && it.get(&after).or(it.get(&value)).is_none();
-for field in Vec::from_iter(fields.extract_if(.., is_explained)) {
-if !self.is_in_git(object, &field, work) {
-let message = format!("the newest revision of its release removes {}, and Git has it", shown(object, &field));
-self.omit(object, refusal(RefusalCode::GitMayBeAhead, object.id(), &message, "upgrade the release, or remove the field in its values"));
-}
-}
-}
+    fn leave_out_rollback(
+        &mut self,
+        object: &DesiredObject,
+        fields: &mut Vec<FieldPath>,
+        settings: &Settings,
+        work: &Work<'_>,
+    ) {
+        let (group, value) = (work.group, object.value_with_withheld());
+        let Some(Deployed::Known { current, older }) = settings.deployed.get(&group.name) else {
+            return;
+        };
+        if self.planner.live.is_none()
+            || !super::is_installed(object)
+            || fields.iter().all(|it| it.get(&value).is_some())
+        {
+            return;
+        }
+        // The newest revision is not the deployed one while Helm waits for the rollout.
+        let newest = self
+            .program
+            .deployed_since(
+                &group.release,
+                &group.name,
+                None,
+                self.planner.tree,
+                &mut |_, _| {},
+            )
+            .unwrap_or_default();
+        let revisions = match newest.first().filter(|it| *it != current) {
+            Some(pending) => [Some(current), Some(pending)],
+            None => [older.first(), Some(current)],
+        };
+        let [before, after] = revisions.map(|text| {
+            let mut all = text.into_iter().flat_map(|it| manifests(it)).flatten();
+            all.find(|it| it.is(object, &group.name.namespace))
+                .map(|it| it.value)
+                .unwrap_or_default()
+        });
+        let is_explained = |it: &mut FieldPath| {
+            it.get(&before).is_some() && it.get(&after).or(it.get(&value)).is_none()
+        };
+        for field in Vec::from_iter(fields.extract_if(.., is_explained)) {
+            if !self.is_in_git(object, &field, work) {
+                let message = format!(
+                    "the newest revision of its release removes {}, and Git has it",
+                    shown(object, &field)
+                );
+                self.omit(
+                    object,
+                    refusal(
+                        RefusalCode::GitMayBeAhead,
+                        object.id(),
+                        &message,
+                        "upgrade the release, or remove the field in its values",
+                    ),
+                );
+            }
+        }
+    }
 
-/// Reports an editor's value that equals the deployed one and not Git's. It may undo an edit that was pulled.
+    /// Reports an editor's value that equals the deployed one and not Git's. It may undo an edit that was pulled.
     fn report_undone(
         &mut self,
         object: &DesiredObject,
@@ -344,8 +401,11 @@ self.omit(object, refusal(RefusalCode::GitMayBeAhead, object.id(), &message, "up
             edits.iter().any(|it| may_replace(&old, &live, it, gone))
         }));
         // The files also lack what hidden values supply.
-let may_be_written = self.planner.live.is_some_and(|it| !(self.has_hidden_values && it.reported.contains(object.id())));
-missing.retain(|it| !may_be_written || !self.is_in_git(object, it, work));
+        let may_be_written = self
+            .planner
+            .live
+            .is_some_and(|it| !(self.has_hidden_values && it.reported.contains(object.id())));
+        missing.retain(|it| !may_be_written || !self.is_in_git(object, it, work));
         if let Some(field) = missing
             .first()
             .filter(|_| release.rewriter_of(object).is_none())
@@ -370,9 +430,18 @@ missing.retain(|it| !may_be_written || !self.is_in_git(object, it, work));
     /// Returns whether the files render a field as it is live, or lack it too.
     fn is_in_git(&mut self, object: &DesiredObject, field: &FieldPath, work: &Work<'_>) -> bool {
         let group = work.group;
-        let rendered = group.release.render_as(self.program, self.planner.tree, &group.name).and_then(|it| manifests(&it));
-        let mut own = rendered.iter().flatten().filter(|it| it.is(object, &group.name.namespace));
-        own.any(|it| field.get(&it.value) == field.get(&wanted_whole(&it.value, object, &self.policy.defaults)))
+        let rendered = group
+            .release
+            .render_as(self.program, self.planner.tree, &group.name)
+            .and_then(|it| manifests(&it));
+        let mut own = rendered
+            .iter()
+            .flatten()
+            .filter(|it| it.is(object, &group.name.namespace));
+        own.any(|it| {
+            field.get(&it.value)
+                == field.get(&wanted_whole(&it.value, object, &self.policy.defaults))
+        })
     }
 
     fn omit(&mut self, object: &DesiredObject, refusal: Refusal) {
@@ -437,7 +506,11 @@ missing.retain(|it| !may_be_written || !self.is_in_git(object, it, work));
             .planner
             .guard
             .is_some_and(|it| !it.secrets_in(&edit).is_empty())
-            || self.planner.cluster.as_mut().is_some_and(|it| super::live::repeats_secret(*it, &edit, self.policy))
+            || self
+                .planner
+                .cluster
+                .as_mut()
+                .is_some_and(|it| super::live::repeats_secret(*it, &edit, self.policy))
         {
             refusal(
                 RefusalCode::SubstitutedSecret,

@@ -26,8 +26,14 @@ impl Planner<'_> {
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn remover(self, delivery: &Delivery, since: Option<&str>, policy: &Policy) -> Result<Option<Remover>, ReadError> {
-        let (Some(helm), Some(live), Some(owner)) = (self.helm, self.live, delivery.applier()) else {
+    pub fn remover(
+        self,
+        delivery: &Delivery,
+        since: Option<&str>,
+        policy: &Policy,
+    ) -> Result<Option<Remover>, ReadError> {
+        let (Some(helm), Some(live), Some(owner)) = (self.helm, self.live, delivery.applier())
+        else {
             return Ok(None);
         };
         let (id, object) = match &delivery.change {
@@ -37,7 +43,10 @@ impl Planner<'_> {
         let Some(folder) = RenderedFolder::read(self.folder, self.tree, policy)? else {
             return Ok(is_helms(owner).then_some(Remover::Unknown));
         };
-        if object.is_some_and(|it| it.other_applier().is_some()) || !(is_helms(owner) || (matches!(owner, model::ApplierOwner::ArgoCd { .. }) && !folder.contains(id))) {
+        if object.is_some_and(|it| it.other_applier().is_some())
+            || !(is_helms(owner)
+                || (matches!(owner, model::ApplierOwner::ArgoCd { .. }) && !folder.contains(id)))
+        {
             return Ok(None);
         }
         let mut settings = helm.settings.clone();
@@ -51,20 +60,39 @@ impl Planner<'_> {
         for release in all {
             let mut name = object.map_or(release.name.clone(), |it| release.name_for(it));
             if name.namespace.is_empty() {
-                name.namespace.extend(id.namespace.as_ref().map(model::Namespace::as_str));
+                name.namespace
+                    .extend(id.namespace.as_ref().map(model::Namespace::as_str));
             }
-            let revisions = helm.program.deployed_since(&release, &name, since, self.tree, &mut |commit, visit| live.commits.read(commit, visit));
+            let revisions = helm.program.deployed_since(
+                &release,
+                &name,
+                since,
+                self.tree,
+                &mut |commit, visit| live.commits.read(commit, visit),
+            );
             let has_effect = |all: &Vec<Manifest>| {
-                let own = all.iter().find(|it| !it.is_hook() && is_object(&release, it, id, policy));
-                own.is_none_or(|Manifest { value, .. }| match object.filter(|_| delivery.writer == Writer::UnknownMigration) {
-                    Some(object) => {
-                        let live = wanted_whole(value, object, &policy.defaults);
-                        object.changed_fields().unwrap_or_default().iter().all(|it| it.get(&live) == it.get(value))
+                let own = all
+                    .iter()
+                    .find(|it| !it.is_hook() && is_object(&release, it, id, policy));
+                own.is_none_or(|Manifest { value, .. }| {
+                    match object.filter(|_| delivery.writer == Writer::UnknownMigration) {
+                        Some(object) => {
+                            let live = wanted_whole(value, object, &policy.defaults);
+                            object
+                                .changed_fields()
+                                .unwrap_or_default()
+                                .iter()
+                                .all(|it| it.get(&live) == it.get(value))
+                        }
+                        None => explains(value, delivery),
                     }
-                    None => explains(value, delivery),
                 })
             };
-            match revisions.and_then(|all| all.iter().map(|it| manifests(it)).collect::<Result<Vec<_>, _>>()) {
+            match revisions.and_then(|all| {
+                all.iter()
+                    .map(|it| manifests(it))
+                    .collect::<Result<Vec<_>, _>>()
+            }) {
                 Ok(revisions) if revisions.iter().any(has_effect) => {}
                 Ok(revisions) if !revisions.is_empty() => return Ok(Some(Remover::User)),
                 _ => remover = Some(Remover::Unknown),

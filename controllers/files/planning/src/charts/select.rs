@@ -71,7 +71,12 @@ pub(crate) fn take_out(
     latest.retain(|id, _| !policy.capture.exclude.excludes_object(id));
     let mut policy = policy.clone();
     if live.is_none() {
-        policy.source_namespaces.extend(latest.keys().filter_map(|it| it.namespace.clone()).map(Some));
+        policy.source_namespaces.extend(
+            latest
+                .keys()
+                .filter_map(|it| it.namespace.clone())
+                .map(Some),
+        );
     }
     let Some(folder) = RenderedFolder::read(planner.folder, planner.tree, &policy)? else {
         return Ok(output);
@@ -83,10 +88,21 @@ pub(crate) fn take_out(
         if latest.is_empty() {
             return Ok(output);
         }
-        let cluster_objects = helm.program.cluster_objects(&owners).map_err(|it| failure = Some(it)).unwrap_or_default();
-        output.settings = Some(Settings { cluster_objects, ..helm.settings.clone() });
+        let cluster_objects = helm
+            .program
+            .cluster_objects(&owners)
+            .map_err(|it| failure = Some(it))
+            .unwrap_or_default();
+        output.settings = Some(Settings {
+            cluster_objects,
+            ..helm.settings.clone()
+        });
     }
-    let releases = releases(planner.folder, planner.tree, output.settings.as_ref().unwrap_or(helm.settings))?;
+    let releases = releases(
+        planner.folder,
+        planner.tree,
+        output.settings.as_ref().unwrap_or(helm.settings),
+    )?;
     let mut selector = Selector {
         live,
         releases: &releases,
@@ -99,7 +115,9 @@ pub(crate) fn take_out(
     for (id, object) in &latest {
         let has_document = documented.contains(id);
         let selection = match (object, &failure) {
-            (Some(object), Some(failure)) if object.applier().is_some() => failed(id, failure).into(),
+            (Some(object), Some(failure)) if object.applier().is_some() => {
+                failed(id, failure).into()
+            }
             (Some(object), _) => {
                 let is_foreign = object.other_applier().is_some()
                     || planner.guard.is_some_and(|it| it.is_of_other(object));
@@ -159,7 +177,9 @@ fn latest(intents: &mut [Intent], live: Option<&Live<'_>>) -> Latest {
         latest.extend(intent.objects_mut().iter().map(entry));
         match intent {
             Intent::Remove { id } => drop(latest.insert(id.clone(), None)),
-            Intent::Replay(actions) if live.is_some() => latest.extend(actions.upserts.iter().map(entry)),
+            Intent::Replay(actions) if live.is_some() => {
+                latest.extend(actions.upserts.iter().map(entry))
+            }
             _ => {}
         }
     }
@@ -168,14 +188,24 @@ fn latest(intents: &mut [Intent], live: Option<&Live<'_>>) -> Latest {
 }
 
 /// Keeps what may be chart output, so that other edits cost nothing. Returns the appliers of what may be edited.
-fn keep_candidates(latest: &mut Latest, live: &Live<'_>, documented: &BTreeSet<ResourceId>, policy: &Policy) -> BTreeSet<ApplierOwner> {
+fn keep_candidates(
+    latest: &mut Latest,
+    live: &Live<'_>,
+    documented: &BTreeSet<ResourceId>,
+    policy: &Policy,
+) -> BTreeSet<ApplierOwner> {
     let mut owners = BTreeSet::new();
     latest.retain(|id, object| {
-        let owner = object.as_ref().map_or(live.deleted.get(id), |it| it.applier());
+        let owner = object
+            .as_ref()
+            .map_or(live.deleted.get(id), |it| it.applier());
         // Flux's Kustomizations render no charts.
-        let may_be_rendered = !documented.contains(id) && !matches!(owner, Some(ApplierOwner::Flux { .. }));
+        let may_be_rendered =
+            !documented.contains(id) && !matches!(owner, Some(ApplierOwner::Flux { .. }));
         let is_candidate = match &*object {
-            Some(object) => object.other_applier().is_none() && (may_be_rendered || is_installed(object)),
+            Some(object) => {
+                object.other_applier().is_none() && (may_be_rendered || is_installed(object))
+            }
             None => owner.is_some_and(|it| may_be_rendered || is_helms(it)),
         };
         if is_candidate && object.as_ref().is_none_or(|it| live.may_differ(it, policy)) {
@@ -210,7 +240,9 @@ impl Selector<'_> {
         is_foreign: bool,
     ) -> Selection {
         let is_installed = is_installed(object);
-        let is_reported = self.live.is_some_and(|it| it.reported.contains(object.id()));
+        let is_reported = self
+            .live
+            .is_some_and(|it| it.reported.contains(object.id()));
         // Helm never reads a rendered copy, but an Application may have plain sources too.
         let marked = self.indexes(|it| (is_installed || !has_document) && it.marks(object));
         let is_edited = || may_be_edited(object, self.policy);
@@ -244,7 +276,15 @@ impl Selector<'_> {
                 [] if is_helms(owner) => Selection::Decided(left_out()),
                 [] => self.by_render(id, &self.indexes(Release::is_inflated)),
                 [only] => Selection::Release(only),
-                _ => return refused(id, IssueKind::HelmUnsupportedEdit, "a deletion of chart output never becomes a value", TURN_OFF).into(),
+                _ => {
+                    return refused(
+                        id,
+                        IssueKind::HelmUnsupportedEdit,
+                        "a deletion of chart output never becomes a value",
+                        TURN_OFF,
+                    )
+                    .into();
+                }
             },
         };
         match selection {
@@ -253,13 +293,7 @@ impl Selector<'_> {
                     "release {} renders it, and a deletion never becomes a value",
                     self.releases[at].name.name
                 );
-                refused(
-                    id,
-                    IssueKind::HelmUnsupportedEdit,
-                    &message,
-                    TURN_OFF,
-                )
-                .into()
+                refused(id, IssueKind::HelmUnsupportedEdit, &message, TURN_OFF).into()
             }
             selection => selection,
         }
@@ -297,7 +331,12 @@ impl Selector<'_> {
     }
 }
 
-pub(super) fn is_object(release: &Release, manifest: &Manifest, id: &ResourceId, policy: &Policy) -> bool {
+pub(super) fn is_object(
+    release: &Release,
+    manifest: &Manifest,
+    id: &ResourceId,
+    policy: &Policy,
+) -> bool {
     let text = |pointer| {
         manifest
             .value

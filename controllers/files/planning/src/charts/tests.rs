@@ -78,7 +78,12 @@ fn outcome_of(
     outcome_with(file, intent, deployed, None)
 }
 
-fn outcome_with(file: &str, intent: Intent, deployed: Option<Deployed>, live: Option<&Live<'_>>) -> (usize, Option<RefusalCode>, bool) {
+fn outcome_with(
+    file: &str,
+    intent: Intent,
+    deployed: Option<Deployed>,
+    live: Option<&Live<'_>>,
+) -> (usize, Option<RefusalCode>, bool) {
     let files =
         FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.as_bytes().to_vec())]);
     let mut policy = Policy::new(
@@ -195,18 +200,38 @@ impl Commits for Before {
 
     fn read(&self, _: &model::CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
         let file = RELEASE.replace("replicas: 2", &format!("replicas: {}", self.0));
-        visit(FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.into_bytes())]).tree());
+        visit(
+            FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.into_bytes())])
+                .tree(),
+        );
     }
 }
 
 #[test]
 fn an_earlier_commit_explains_the_replaced_value_also_in_a_replay() {
     let field = model::FieldPath::of_keys(&["spec", "replicas"]);
-    let replaced = model::fields::Replaced { field: field.clone(), value: Some(3.into()) };
-    let edit = Intent::Upsert(scaled_by("kubectl").only(vec![field]).with_replaced(vec![replaced]).into());
-    let replay = Intent::Replay(manifests::DecidedActions::capturing(std::slice::from_ref(&edit)));
+    let replaced = model::fields::Replaced {
+        field: field.clone(),
+        value: Some(3.into()),
+    };
+    let edit = Intent::Upsert(
+        scaled_by("kubectl")
+            .only(vec![field])
+            .with_replaced(vec![replaced])
+            .into(),
+    );
+    let replay = Intent::Replay(manifests::DecidedActions::capturing(std::slice::from_ref(
+        &edit,
+    )));
     for intent in [edit, replay] {
-        let after = |count| outcome_with(RELEASE, intent.clone(), None, Some(&Live::new(&Before(count))));
+        let after = |count| {
+            outcome_with(
+                RELEASE,
+                intent.clone(),
+                None,
+                Some(&Live::new(&Before(count))),
+            )
+        };
         assert_eq!(after("3"), (1, None, true));
         assert_eq!(after("4"), (0, Some(RefusalCode::SuppliedByApplier), true));
     }
@@ -214,13 +239,27 @@ fn an_earlier_commit_explains_the_replaced_value_also_in_a_replay() {
 
 #[test]
 fn a_snapshot_does_not_undo_a_revert() {
-    let after = |count| outcome_with(RELEASE, Intent::Upsert(scaled_by("kubectl")), None, Some(&Live::new(&Before(count)))).0;
+    let after = |count| {
+        outcome_with(
+            RELEASE,
+            Intent::Upsert(scaled_by("kubectl")),
+            None,
+            Some(&Live::new(&Before(count))),
+        )
+        .0
+    };
     assert_eq!((after("4"), after("5")), (1, 0));
 }
 
 #[test]
 fn an_edit_does_not_overtake_one_of_its_release() {
     let (object, mut live) = (scaled_by("kubectl"), Live::new(&Before("2")));
-    live.waiting.insert(release_key(&object), refused(object.id(), IssueKind::HelmChartUnavailable, "", ""));
-    assert_eq!(outcome_with(RELEASE, Intent::Upsert(object), None, Some(&live)), (0, Some(RefusalCode::HelmValues), false));
+    live.waiting.insert(
+        release_key(&object),
+        refused(object.id(), IssueKind::HelmChartUnavailable, "", ""),
+    );
+    assert_eq!(
+        outcome_with(RELEASE, Intent::Upsert(object), None, Some(&live)),
+        (0, Some(RefusalCode::HelmValues), false)
+    );
 }

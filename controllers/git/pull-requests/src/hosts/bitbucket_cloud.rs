@@ -32,14 +32,21 @@ impl BitbucketCloud {
         };
         let (workspace, name) = (location.owner.as_str(), location.name.as_str());
         let url = join(&location.api, ["repositories", workspace, name]);
-        let client = Client::new(endpoint, scheme, url, &[ACCEPT_JSON])?.with_login_remedy(LOGIN_REMEDY);
+        let client =
+            Client::new(endpoint, scheme, url, &[ACCEPT_JSON])?.with_login_remedy(LOGIN_REMEDY);
         Ok(Self { client })
     }
 
     /// An update requires the title and resets omitted fields, so they are sent back.
     async fn put(&self, path: &str, pull: &Value, mut body: Value) -> Result<Value> {
         json::text(pull, "/title")?;
-        for key in ["title", "description", "reviewers", "close_source_branch", "draft"] {
+        for key in [
+            "title",
+            "description",
+            "reviewers",
+            "close_source_branch",
+            "draft",
+        ] {
             if let Some(value) = pull.get(key).filter(|_| body.get(key).is_none()) {
                 body[key] = value.clone();
             }
@@ -193,7 +200,9 @@ impl HostApi for BitbucketCloud {
     }
 
     async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
-        let url = self.client.url("effective-default-reviewers", &[("pagelen", "100")]);
+        let url = self
+            .client
+            .url("effective-default-reviewers", &[("pagelen", "100")]);
         let defaults = self.client.get(url).await?;
         let path = format!("pullrequests/{number}");
         let mut pull = self.client.get(self.client.url(&path, &[])).await?;

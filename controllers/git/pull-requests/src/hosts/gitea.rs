@@ -110,7 +110,9 @@ impl HostApi for Gitea {
     /// The request fails for a reviewer who cannot be added.
     async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
         let path = format!("pulls/{number}/requested_reviewers");
-        self.client.write(Method::POST, &path, users_and_teams(reviewers)).await?;
+        self.client
+            .write(Method::POST, &path, users_and_teams(reviewers))
+            .await?;
         Ok(reviewers.to_vec())
     }
 

@@ -111,7 +111,10 @@ impl HostApi for GitHub {
 
     async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
         let path = format!("pulls/{number}/requested_reviewers");
-        let pull = self.client.write(Method::POST, &path, users_and_teams(reviewers)).await?;
+        let pull = self
+            .client
+            .write(Method::POST, &path, users_and_teams(reviewers))
+            .await?;
         let mut added = json::names(&pull["requested_reviewers"], "login");
         // A team may be replaced by some of its members at once.
         added.extend(reviewers.iter().filter(|name| name.contains('/')).cloned());

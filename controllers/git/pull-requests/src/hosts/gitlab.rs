@@ -27,9 +27,13 @@ impl GitLab {
 
     /// Looks among the project's users. The search also matches parts of names.
     async fn user_id(&self, name: &str) -> Result<Option<u64>> {
-        let url = self.client.url("users", &[("search", name), ("per_page", "100")]);
+        let url = self
+            .client
+            .url("users", &[("search", name), ("per_page", "100")]);
         let users = json::list(self.client.get(url).await?)?;
-        let found = users.iter().find(|user| json::text(user, "/username").is_ok_and(|it| it.eq_ignore_ascii_case(name)));
+        let found = users.iter().find(|user| {
+            json::text(user, "/username").is_ok_and(|it| it.eq_ignore_ascii_case(name))
+        });
         found.map(|user| json::id(user, "/id")).transpose()
     }
 }
@@ -117,7 +121,9 @@ impl HostApi for GitLab {
     async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
         let url = self.client.url(&format!("merge_requests/{number}"), &[]);
         let pull = self.client.get(url).await?;
-        let mut ids = BTreeSet::from_iter(json::items(&pull["reviewers"]).filter_map(|user| user["id"].as_u64()));
+        let mut ids = BTreeSet::from_iter(
+            json::items(&pull["reviewers"]).filter_map(|user| user["id"].as_u64()),
+        );
         for name in reviewers {
             ids.extend(self.user_id(name).await?);
         }

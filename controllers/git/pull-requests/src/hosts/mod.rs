@@ -88,7 +88,11 @@ pub(crate) trait HostApi: Send + Sync + 'static {
     }
 
     /// Returns the reviewers that the host confirms. It removes none.
-    fn add_reviewers(&self, number: u64, reviewers: &[String]) -> impl Future<Output = Result<Vec<String>>> + Send;
+    fn add_reviewers(
+        &self,
+        number: u64,
+        reviewers: &[String],
+    ) -> impl Future<Output = Result<Vec<String>>> + Send;
 
     /// Returns the labels that the host confirms.
     fn add_labels(
@@ -117,6 +121,8 @@ fn title(new: &NewPullRequest, draft_prefix: &str) -> String {
 /// Returns the request for reviews of GitHub and Gitea, which take teams without their organization.
 fn users_and_teams(reviewers: &[String]) -> Value {
     let users = reviewers.iter().filter(|name| !name.contains('/'));
-    let teams = reviewers.iter().filter_map(|name| Some(name.split_once('/')?.1));
+    let teams = reviewers
+        .iter()
+        .filter_map(|name| Some(name.split_once('/')?.1));
     json!({"reviewers": Vec::from_iter(users), "team_reviewers": Vec::from_iter(teams)})
 }

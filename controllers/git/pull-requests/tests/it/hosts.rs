@@ -134,7 +134,12 @@ async fn an_ended_pull_request_without_a_head_counts_as_none() {
     let hash = ("source/commit/hash", json!("aaaaaaaaaaaa"));
     for (kind, changes, status, expected) in [
         (Gitea, vec![closed()], 404, Some(None)),
-        (GitHub, vec![closed(), ("head/sha", json!(null))], 404, Some(None)),
+        (
+            GitHub,
+            vec![closed(), ("head/sha", json!(null))],
+            404,
+            Some(None),
+        ),
         (GitHub, vec![closed()], 500, None),
         (
             GitLab,
@@ -184,14 +189,22 @@ async fn bitbucket_drops_only_the_reviewers_that_it_rejects() {
 #[tokio::test]
 async fn github_without_the_ref_takes_the_head_of_the_pull_request() {
     let closed = pull(GitHub, &[("state", json!("closed"))]);
-    let replies = [page(GitHub, &[]), page(GitHub, &[closed]), reply(404, "", "")];
+    let replies = [
+        page(GitHub, &[]),
+        page(GitHub, &[closed]),
+        reply(404, "", ""),
+    ];
     let script = Script::start(GitHub, &replies).await;
     assert_eq!(script.found(None).await.state, Closed(commit("a")));
 }
 
 #[tokio::test]
 async fn gitlab_squashes_as_the_project_says() {
-    for (option, squashes) in [("always", true), ("default_on", true), ("default_off", false)] {
+    for (option, squashes) in [
+        ("always", true),
+        ("default_on", true),
+        ("default_off", false),
+    ] {
         let replies = [ok(json!({"squash_option": option})), ok(pull(GitLab, &[]))];
         let script = Script::start(GitLab, &replies).await;
         script.open_draft("t").await.unwrap();

@@ -9,7 +9,11 @@ use crate::support::{Script, ok, pull};
 async fn request(kind: HostKind, names: &[&str], replies: &[Value]) -> Result<Value, String> {
     let script = Script::start(kind, &Vec::from_iter(replies.iter().cloned().map(ok))).await;
     let names = Vec::from_iter(names.iter().map(|&name| name.to_owned()));
-    script.host.request_reviews(7, &names).await.map_err(|error| error.message)?;
+    script
+        .host
+        .request_reviews(7, &names)
+        .await
+        .map_err(|error| error.message)?;
     Ok(script.requests().pop().unwrap().body)
 }
 
@@ -18,7 +22,10 @@ async fn users_and_teams_are_sent_apart() {
     for kind in [GitHub, Gitea] {
         let replies = [json!({"requested_reviewers": [{"login": "Ann"}]})];
         let sent = request(kind, &["ann", "acme/shop"], &replies).await;
-        assert_eq!(sent, Ok(json!({"reviewers": ["ann"], "team_reviewers": ["shop"]})));
+        assert_eq!(
+            sent,
+            Ok(json!({"reviewers": ["ann"], "team_reviewers": ["shop"]}))
+        );
     }
 }
 
@@ -29,7 +36,10 @@ async fn gitlab_adds_the_user_of_exactly_that_name() {
         json!([{"id": 2, "username": "anna"}, {"id": 3, "username": "ann"}]),
         json!({"reviewers": [{"username": "ann"}]}),
     ];
-    assert_eq!(request(GitLab, &["ann"], &replies).await, Ok(json!({"reviewer_ids": [1, 3]})));
+    assert_eq!(
+        request(GitLab, &["ann"], &replies).await,
+        Ok(json!({"reviewer_ids": [1, 3]}))
+    );
 }
 
 #[tokio::test]
@@ -46,12 +56,17 @@ async fn bitbucket_adds_the_default_reviewers_except_the_author() {
         json!({"reviewers": all}),
     ];
     let sent = request(BitbucketCloud, &["ann"], &replies).await;
-    assert_eq!(sent, Ok(json!({"title": "Theirs", "description": "d", "reviewers": all})));
+    assert_eq!(
+        sent,
+        Ok(json!({"title": "Theirs", "description": "d", "reviewers": all}))
+    );
 }
 
 #[tokio::test]
 async fn a_reviewer_that_the_host_skips_is_an_error() {
     let replies = [json!({"value": [{"id": "a"}]})];
-    let error = request(AzureDevOps, &["a", "b"], &replies).await.unwrap_err();
+    let error = request(AzureDevOps, &["a", "b"], &replies)
+        .await
+        .unwrap_err();
     assert!(error.contains("the reviewer \"b\""), "{error}");
 }

@@ -114,7 +114,10 @@ async fn a_refused_creation_returns_the_open_one_or_else_the_refusal() {
 async fn checking_a_closed_pull_request_takes_one_request() {
     for state in ["closed", "opened", "merged"] {
         let script = Script::start(GitLab, &[ok(pull(GitLab, &[("state", json!(state))]))]).await;
-        assert_eq!(script.host.is_closed(&branches(), 7).await, Ok(state == "closed"));
+        assert_eq!(
+            script.host.is_closed(&branches(), 7).await,
+            Ok(state == "closed")
+        );
         assert_eq!(script.requests().len(), 1);
     }
 }

@@ -213,10 +213,14 @@ impl Credential {
     /// An Atlassian API token goes with an email for Bitbucket's API, and with a fixed name for Git.
     pub(crate) fn for_host(&self, host: &str) -> Self {
         match self {
-            Self::Basic { username, password } if host == "bitbucket.org" && username.contains('@') => Self::Basic {
-                username: "x-bitbucket-api-token-auth".to_owned(),
-                password: password.clone(),
-            },
+            Self::Basic { username, password }
+                if host == "bitbucket.org" && username.contains('@') =>
+            {
+                Self::Basic {
+                    username: "x-bitbucket-api-token-auth".to_owned(),
+                    password: password.clone(),
+                }
+            }
             Self::Bearer(token) if host == "github.com" => Self::github_token(token.clone()),
             other => other.clone(),
         }
@@ -293,9 +297,15 @@ mod tests {
             username: username.to_owned(),
             password: Secret::new("token".to_owned()),
         };
-        assert_eq!(basic("a@b.org").for_host("bitbucket.org"), basic("x-bitbucket-api-token-auth"));
+        assert_eq!(
+            basic("a@b.org").for_host("bitbucket.org"),
+            basic("x-bitbucket-api-token-auth")
+        );
         assert_eq!(basic("a@b.org").for_host("example.org"), basic("a@b.org"));
-        assert_eq!(basic("x-token-auth").for_host("bitbucket.org"), basic("x-token-auth"));
+        assert_eq!(
+            basic("x-token-auth").for_host("bitbucket.org"),
+            basic("x-token-auth")
+        );
     }
 
     #[test]

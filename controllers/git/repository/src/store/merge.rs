@@ -197,7 +197,11 @@ impl Merger<'_> {
     }
 
     /// Merges the content of a file; `None` is a conflict.
-    fn content(&mut self, blobs: [ObjectId; 3], at: &Location) -> Result<Option<ObjectId>, StoreError> {
+    fn content(
+        &mut self,
+        blobs: [ObjectId; 3],
+        at: &Location,
+    ) -> Result<Option<ObjectId>, StoreError> {
         if let Some(merged) = trivial(blobs) {
             return Ok(Some(merged));
         }
@@ -210,7 +214,9 @@ impl Merger<'_> {
             true => (self.resolve)(&at.path(), [&base, &ours, &theirs]),
             false => Some(merged.to_string()),
         };
-        merged.map(|text| self.rewrite.stage_blob(text.as_bytes())).transpose()
+        merged
+            .map(|text| self.rewrite.stage_blob(text.as_bytes()))
+            .transpose()
     }
 
     /// Reads a file, if it can be merged line by line.

@@ -40,9 +40,9 @@ use crate::text;
 
 pub use commit::CommitText;
 pub use divergence::Divergence;
+pub(crate) use history::header;
 pub use history::{CommitHeader, History, HistoryEnd};
 pub use merge::{Merge, MergedTree, Resolver};
-pub(crate) use history::header;
 use objects::NewObject;
 pub(crate) use objects::{Derivation, Objects, object_id};
 pub use pack::Pack;

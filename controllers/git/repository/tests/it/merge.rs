@@ -51,7 +51,10 @@ fn resolve(_: &RepoPath, texts: [&str; 3]) -> Option<String> {
 
 fn conflicts(store: &Store, ids: &[CommitId]) -> Vec<RepoPath> {
     let mut attempt = Attempt::new(store, Some(&ids[1])).unwrap();
-    match attempt.merge(&ids[0], &ids[2], &is_atomic, resolve).unwrap() {
+    match attempt
+        .merge(&ids[0], &ids[2], &is_atomic, resolve)
+        .unwrap()
+    {
         Merge::Conflict(paths) => paths,
         Merge::Clean(tree) => panic!("{tree:?}"),
     }
@@ -69,7 +72,10 @@ fn check_clean(cases: &[[String; 3]]) {
     git(&["prune"]);
 
     let mut attempt = Attempt::new(&store, Some(&ids[1])).unwrap();
-    let tree = match attempt.merge(&ids[0], &ids[2], &is_atomic, resolve).unwrap() {
+    let tree = match attempt
+        .merge(&ids[0], &ids[2], &is_atomic, resolve)
+        .unwrap()
+    {
         Merge::Clean(tree) => tree,
         Merge::Conflict(paths) => panic!("{paths:?}"),
     };

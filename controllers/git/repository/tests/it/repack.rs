@@ -59,7 +59,10 @@ fn stored_commits_are_packed_in_any_order_without_the_objects_of_their_ancestors
 fn a_cherry_pick_is_packed_with_the_objects_that_it_reuses() {
     let (fixture, store, ids) = pruned_branch();
     let mut attempt = Attempt::new(&store, Some(&ids[1])).unwrap();
-    let Merge::Clean(tree) = attempt.merge(&ids[0], &ids[2], &|_| false, |_, _| None).unwrap() else {
+    let Merge::Clean(tree) = attempt
+        .merge(&ids[0], &ids[2], &|_| false, |_, _| None)
+        .unwrap()
+    else {
         panic!("the cherry-pick conflicts");
     };
     let tip = attempt

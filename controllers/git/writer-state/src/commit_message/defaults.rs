@@ -24,7 +24,10 @@ pub(super) fn live(commit: LiveCommit<'_>) -> String {
     let count = entries.len();
     let mut text = match commit.edits_only && count > 0 {
         true => summary::subject(&commit.changed()) + "\n",
-        false => format!("chore: sync {count} resource{}\n", if count == 1 { "" } else { "s" }),
+        false => format!(
+            "chore: sync {count} resource{}\n",
+            if count == 1 { "" } else { "s" }
+        ),
     };
     for entry in entries.iter().take(LISTED) {
         let served = entry.change.served();
@@ -55,7 +58,11 @@ fn list_fields(text: &mut String, fields: &[FieldChange]) {
     for field in fields.iter().take(LISTED_FIELDS) {
         let parts = summary::field_parts(field, inert::text);
         let fits = parts.join(" ").len() + 2 <= summary::MAX_LINE;
-        let _ = write!(text, "\n  {}", parts.join(if fits { " " } else { "\n    " }));
+        let _ = write!(
+            text,
+            "\n  {}",
+            parts.join(if fits { " " } else { "\n    " })
+        );
     }
     if fields.len() > LISTED_FIELDS {
         let _ = write!(text, "\n  and {} more", fields.len() - LISTED_FIELDS);

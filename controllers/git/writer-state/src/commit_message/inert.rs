@@ -30,7 +30,11 @@ pub(crate) fn value(value: Option<&str>) -> Option<&str> {
 fn acts(before: &str, c: char, after: &str) -> bool {
     let is_word = |c: char| c.is_ascii_alphanumeric();
     let is_number = after.starts_with(|c: char| c.is_ascii_digit());
-    let is_next = |word: &str| after.get(..word.len()).is_some_and(|it| it.eq_ignore_ascii_case(word));
+    let is_next = |word: &str| {
+        after
+            .get(..word.len())
+            .is_some_and(|it| it.eq_ignore_ascii_case(word))
+    };
     match c {
         // An address or a digest mentions nobody.
         '@' => !(before.ends_with(is_word) && after.starts_with(is_word)),
@@ -52,7 +56,9 @@ fn closes_by_key(before: &str) -> bool {
     let lower = before.to_lowercase();
     let key = before.trim_end_matches(|c: char| c.is_ascii_digit() || c == '_');
     (key.ends_with(char::is_uppercase) || lower.ends_with("gh"))
-        && ["clos", "fix", "resolv", "implement"].iter().any(|it| lower.contains(it))
+        && ["clos", "fix", "resolv", "implement"]
+            .iter()
+            .any(|it| lower.contains(it))
 }
 
 #[cfg(test)]
@@ -61,12 +67,33 @@ mod tests {
 
     #[test]
     fn only_harmless_values_are_printed() {
-        for harmless in ["ghcr.io/a/web:1.4", "jo@example.org", "http://10.0.0.1/v1", "UTF-8", "*/5 * * * *", r#"a[name="b"]"#] {
+        for harmless in [
+            "ghcr.io/a/web:1.4",
+            "jo@example.org",
+            "http://10.0.0.1/v1",
+            "UTF-8",
+            "*/5 * * * *",
+            r#"a[name="b"]"#,
+        ] {
             assert_eq!(value(Some(harmless)), Some(harmless));
         }
         for acting in [
-            "@all", "a@{id}", "fixes #1", "closes !1", "fixes gh-1", "Resolves SHOP2-1", "fix https://x/issues/1", "[skip ci]",
-            "[ CI SKIP ]", "***NO_CI***", "skip-checks:true", "a\nb", "a`b", "<!--", "Co-authored-by:a", "Release-As: 2",
+            "@all",
+            "a@{id}",
+            "fixes #1",
+            "closes !1",
+            "fixes gh-1",
+            "Resolves SHOP2-1",
+            "fix https://x/issues/1",
+            "[skip ci]",
+            "[ CI SKIP ]",
+            "***NO_CI***",
+            "skip-checks:true",
+            "a\nb",
+            "a`b",
+            "<!--",
+            "Co-authored-by:a",
+            "Release-As: 2",
         ] {
             assert_eq!(value(Some(acting)), None);
         }

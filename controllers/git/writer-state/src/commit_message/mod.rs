@@ -120,12 +120,16 @@ pub struct MessageInput {
 
 impl<'a> LiveCommit<'a> {
     fn fields_of(self, entry: &Delivery) -> &'a [FieldChange] {
-        self.fields.get(entry.object_id()).map_or(&[], Vec::as_slice)
+        self.fields
+            .get(entry.object_id())
+            .map_or(&[], Vec::as_slice)
     }
 
     fn changed(self) -> Vec<summary::Changed<'a>> {
         let entries = self.entries.iter();
-        entries.map(|it| (it.object_id(), it.change.operation(), self.fields_of(it))).collect()
+        entries
+            .map(|it| (it.object_id(), it.change.operation(), self.fields_of(it)))
+            .collect()
     }
 }
 
@@ -193,7 +197,11 @@ impl MessageTemplates {
 
     /// Returns whether the message of a window depends on its changed fields.
     pub fn names_fields(&self, edits_only: bool, is_requested: bool) -> bool {
-        let template = if is_requested { &self.request } else { &self.live };
+        let template = if is_requested {
+            &self.request
+        } else {
+            &self.live
+        };
         template.as_ref().map_or(edits_only && !is_requested, |it| {
             it.source().contains(".Fields") || it.source().contains(".Summary")
         })
@@ -236,9 +244,19 @@ fn live_context(commit: LiveCommit<'_>, request_message: &str) -> Value {
         Author::Actor(identity) => identity.printable_username(),
         Author::Operator | Author::Unresolved => String::new(),
     };
-    let entries = commit.entries.iter().map(|entry| Entry::of(entry, commit.fields_of(entry)));
+    let entries = commit
+        .entries
+        .iter()
+        .map(|entry| Entry::of(entry, commit.fields_of(entry)));
     let summary = summary::summary(&commit.changed());
-    Live::new(&author, commit.target, entries.collect(), request_message, &summary).into_value()
+    Live::new(
+        &author,
+        commit.target,
+        entries.collect(),
+        request_message,
+        &summary,
+    )
+    .into_value()
 }
 
 fn word(

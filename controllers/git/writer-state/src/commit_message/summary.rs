@@ -30,10 +30,15 @@ pub(super) fn summary(objects: &[Changed<'_>]) -> String {
         Some(Operation::Delete) => "delete",
         None => "change",
     };
-    let names = objects.iter().map(|(id, ..)| format!("{}/{}", id.type_id.resource, id.name));
+    let names = objects
+        .iter()
+        .map(|(id, ..)| format!("{}/{}", id.type_id.resource, id.name));
     phrases.extend(listed(names).map(|names| format!("{verb} {names}")));
     let room = MAX_LINE - prefix(objects).len();
-    let fitting = phrases.iter().map(|it| inert::text(it)).find(|it| it.len() <= room && !it.ends_with('.'));
+    let fitting = phrases
+        .iter()
+        .map(|it| inert::text(it))
+        .find(|it| it.len() <= room && !it.ends_with('.'));
     let plural = if objects.len() == 1 { "" } else { "s" };
     fitting.unwrap_or_else(|| format!("{verb} {} resource{plural}", objects.len()))
 }
@@ -50,7 +55,10 @@ pub(crate) fn field_parts(field: &FieldChange, quoted: fn(&str) -> String) -> Ve
         (from, inert::value(field.old.as_deref())),
         (to, inert::value(field.new.as_deref())),
     ];
-    parts.into_iter().filter_map(|(word, text)| Some(format!("{word} {}", quoted(text?)))).collect()
+    parts
+        .into_iter()
+        .filter_map(|(word, text)| Some(format!("{word} {}", quoted(text?))))
+        .collect()
 }
 
 fn prefix(objects: &[Changed<'_>]) -> String {
@@ -61,7 +69,13 @@ fn prefix(objects: &[Changed<'_>]) -> String {
 }
 
 fn field_phrases(object: &str, fields: &[FieldChange]) -> Vec<String> {
-    let setting = |it: &FieldChange| Some(format!("{} to {}", it.name, inert::value(it.new.as_deref())?));
+    let setting = |it: &FieldChange| {
+        Some(format!(
+            "{} to {}",
+            it.name,
+            inert::value(it.new.as_deref())?
+        ))
+    };
     let settings: Option<Vec<_>> = fields.iter().map(setting).collect();
     let verb = match common(fields.iter().map(|it| it.operation)) {
         Some(Operation::Create) => "add",
@@ -70,7 +84,9 @@ fn field_phrases(object: &str, fields: &[FieldChange]) -> Vec<String> {
     };
     let names = listed(fields.iter().map(|it| it.name.clone()));
     let phrases = [
-        settings.and_then(listed).map(|it| format!("set {object}'s {it}")),
+        settings
+            .and_then(listed)
+            .map(|it| format!("set {object}'s {it}")),
         names.map(|it| format!("{verb} {object}'s {it}")),
         (fields.len() > 1).then(|| format!("{verb} {} fields of {object}", fields.len())),
     ];

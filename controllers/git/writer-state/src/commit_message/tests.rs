@@ -444,7 +444,13 @@ fn an_edit_is_named_as_closely_as_fits() {
             new: Some((*new).to_owned()),
         });
         let fields = Fields::from([(entry.object_id().clone(), fields.collect())]);
-        let commit = LiveCommit { author: &alice(), target: &name("shop"), entries: &[entry], fields: &fields, edits_only: true };
+        let commit = LiveCommit {
+            author: &alice(),
+            target: &name("shop"),
+            entries: &[entry],
+            fields: &fields,
+            edits_only: true,
+        };
         templates.live(commit).text
     };
     let long = "x".repeat(60);
@@ -453,24 +459,46 @@ fn an_edit_is_named_as_closely_as_fits() {
         (vec![("a", "1"), ("b", "2")], "set two's a to 1 and b to 2"),
         (vec![("a", "[skip ci]")], "change two's a"),
         (vec![("a", &*long), ("b", &*long)], "change two's a and b"),
-        (["a", "b", "c", "d"].map(|it| (it, "1")).to_vec(), "change 4 fields of two"),
+        (
+            ["a", "b", "c", "d"].map(|it| (it, "1")).to_vec(),
+            "change 4 fields of two",
+        ),
     ] {
         let text = render(&MessageTemplates::default(), &fields);
-        assert!(text.starts_with(&format!("chore(team-a): {summary}\n\n")), "{text}");
+        assert!(
+            text.starts_with(&format!("chore(team-a): {summary}\n\n")),
+            "{text}"
+        );
         assert!(is_built_in(&text) && !text.contains("skip"), "{text}");
     }
-    let own = templates_with("{{.Summary}}{{range .Resources}}{{range .Fields}}; {{.Path}} {{.Old}}>{{.New}}{{end}}{{end}}");
-    assert_eq!(render(&own, &[("a", "1"), ("b", "@all")]), "change two's a and b; data.a 0>1; data.b 0>");
+    let own = templates_with(
+        "{{.Summary}}{{range .Resources}}{{range .Fields}}; {{.Path}} {{.Old}}>{{.New}}{{end}}{{end}}",
+    );
+    assert_eq!(
+        render(&own, &[("a", "1"), ("b", "@all")]),
+        "change two's a and b; data.a 0>1; data.b 0>"
+    );
 }
 
 #[test]
 fn a_merge_is_worded_by_the_live_template() {
     for (template, message) in [
         ("OPS-1 {{.Summary}}", Some("OPS-1 merge")),
-        ("fix: {{range .Resources}}{{.Name}}{{end}}", Some("fix: merge")),
-        ("OPS-1 sync\n\nTeam: a", Some("OPS-1 sync\n\nmerge\n\nTeam: a")),
+        (
+            "fix: {{range .Resources}}{{.Name}}{{end}}",
+            Some("fix: merge"),
+        ),
+        (
+            "OPS-1 sync\n\nTeam: a",
+            Some("OPS-1 sync\n\nmerge\n\nTeam: a"),
+        ),
         ("{{index .Resources 0}}", None),
     ] {
-        assert_eq!(templates_with(template).merge(&name("shop"), "merge").as_deref(), message);
+        assert_eq!(
+            templates_with(template)
+                .merge(&name("shop"), "merge")
+                .as_deref(),
+            message
+        );
     }
 }

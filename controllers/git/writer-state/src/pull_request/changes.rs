@@ -38,26 +38,47 @@ pub struct ObjectChange {
 impl Changes {
     /// Returns the default title, which is fit to be the subject of a squash.
     pub fn title(&self) -> String {
-        let objects = Vec::from_iter(self.objects.iter().map(|(id, it)| (id, it.operation, &it.fields[..])));
+        let objects = Vec::from_iter(
+            self.objects
+                .iter()
+                .map(|(id, it)| (id, it.operation, &it.fields[..])),
+        );
         let own = (!objects.is_empty()).then(|| summary::subject(&objects));
-        let mut subjects = own.into_iter().chain(self.other_subjects.iter().rev().map(|it| inert::text(it)));
-        let title = subjects.next().map(|first| first + subjects.next().map_or("", |_| ", and more"));
-        title.filter(|it| it.len() <= summary::MAX_LINE).unwrap_or_else(|| "chore: sync live changes".to_owned())
+        let mut subjects = own
+            .into_iter()
+            .chain(self.other_subjects.iter().rev().map(|it| inert::text(it)));
+        let title = subjects
+            .next()
+            .map(|first| first + subjects.next().map_or("", |_| ", and more"));
+        title
+            .filter(|it| it.len() <= summary::MAX_LINE)
+            .unwrap_or_else(|| "chore: sync live changes".to_owned())
     }
 
     /// Returns our section of the description, in at most `room` bytes. Its first line is the title.
     pub(super) fn section(&self, room: usize) -> String {
         let clusters = Vec::from_iter(self.clusters.iter().map(|it| format!(" {}", code_span(it))));
         let plural = if clusters.len() > 1 { "s" } else { "" };
-        let heading = format!("\n\n`{}`\n\nChanges made in the cluster{plural}{}:\n\n", self.title(), clusters.join(","));
+        let heading = format!(
+            "\n\n`{}`\n\nChanges made in the cluster{plural}{}:\n\n",
+            self.title(),
+            clusters.join(",")
+        );
         let note = match self.is_shared {
-            true => "Flux or Argo CD may revert these edits in the cluster until they are merged.\n\n",
+            true => {
+                "Flux or Argo CD may revert these edits in the cluster until they are merged.\n\n"
+            }
             false => "",
         };
         let Some(room) = room.checked_sub(heading.len() + note.len() + 2 * COUNT_BYTES) else {
             return String::new();
         };
-        let messages = fitted(self.messages.iter().map(|(author, text)| quotation(author, text, room / 2)), room / 2);
+        let messages = fitted(
+            self.messages
+                .iter()
+                .map(|(author, text)| quotation(author, text, room / 2)),
+            room / 2,
+        );
         let objects = self.objects.iter().map(|(id, it)| item(id, it));
         let objects = fitted(objects, room.saturating_sub(messages.len()));
         format!("{heading}{objects}\n{messages}{note}")
@@ -67,9 +88,14 @@ impl Changes {
     pub(super) fn co_authors(&self) -> impl Iterator<Item = String> {
         let is_plain = |c: char| c.is_alphanumeric() || ".-_+@':".contains(c);
         self.authors.iter().filter_map(move |author| {
-            let email = Some(author.email.as_str()).filter(|it| inert::text(it) == *it && it.contains('@') && it.chars().all(is_plain))?;
+            let email = Some(author.email.as_str()).filter(|it| {
+                inert::text(it) == *it && it.contains('@') && it.chars().all(is_plain)
+            })?;
             let name = author.name.replace(|c| !is_plain(c), " ");
-            Some(format!("Co-authored-by: {} <{email}>", inert::text(name.trim())))
+            Some(format!(
+                "Co-authored-by: {} <{email}>",
+                inert::text(name.trim())
+            ))
         })
     }
 }
@@ -92,13 +118,26 @@ fn item(id: &ResourceId, change: &ObjectChange) -> String {
         Operation::Update => "updated",
         Operation::Delete => "deleted",
     };
-    let mut names = Vec::from_iter(change.authors.iter().take(MAX_AUTHORS).map(|name| code_span(name)));
+    let mut names = Vec::from_iter(
+        change
+            .authors
+            .iter()
+            .take(MAX_AUTHORS)
+            .map(|name| code_span(name)),
+    );
     if change.authors.len() > MAX_AUTHORS {
         names.push("others".to_owned());
     }
-    let mut text = format!("- {} {action} by {}\n", code_span(&id.to_string()), names.join(", "));
+    let mut text = format!(
+        "- {} {action} by {}\n",
+        code_span(&id.to_string()),
+        names.join(", ")
+    );
     for field in change.fields.iter().take(LISTED_FIELDS) {
-        text += &format!("    - {}\n", summary::field_parts(field, code_span).join(" "));
+        text += &format!(
+            "    - {}\n",
+            summary::field_parts(field, code_span).join(" ")
+        );
     }
     if change.fields.len() > LISTED_FIELDS {
         text += &format!("    - and {} more\n", change.fields.len() - LISTED_FIELDS);
@@ -111,7 +150,10 @@ fn quotation(author: &str, message: &str, room: usize) -> String {
     let heading = format!("Commit by {}:\n\n", code_span(author));
     let lines = message.lines().map(str::trim).filter(|it| !it.is_empty());
     let lines = Vec::from_iter(lines.map(|it| format!("> {}\n", code_span(it))));
-    let lines = fitted(lines.into_iter(), room.saturating_sub(heading.len() + COUNT_BYTES));
+    let lines = fitted(
+        lines.into_iter(),
+        room.saturating_sub(heading.len() + COUNT_BYTES),
+    );
     format!("{heading}{lines}\n")
 }
 

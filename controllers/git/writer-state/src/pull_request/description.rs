@@ -42,7 +42,8 @@ pub fn labelled(description: &str) -> String {
 /// Returns a description that lists these changes; `None` if it does already, or has no section of ours.
 pub fn updated(description: &str, changes: &Changes, limit: usize) -> Option<String> {
     let (before, old, after) = split(description)?;
-    let room = |after: &str| limit.saturating_sub(before.len() + BEGIN.len() + END.len() + after.len());
+    let room =
+        |after: &str| limit.saturating_sub(before.len() + BEGIN.len() + END.len() + after.len());
     let mut credited = after.to_owned();
     // Git reads trailers only from the last paragraph, so they follow the marker.
     for line in changes.co_authors() {
@@ -57,7 +58,8 @@ pub fn updated(description: &str, changes: &Changes, limit: usize) -> Option<Str
         }
     }
     let section = changes.section(room(&credited));
-    (old.replace('\r', "") != section || credited != after).then(|| format!("{before}{BEGIN}{section}{END}{credited}"))
+    (old.replace('\r', "") != section || credited != after)
+        .then(|| format!("{before}{BEGIN}{section}{END}{credited}"))
 }
 
 /// Returns the title for these changes, if it still has the one that heads our section. A draft's prefix stays.
@@ -100,15 +102,25 @@ mod tests {
             namespace: Namespace::new("shop").ok(),
             name: ObjectName::new(format!("c{n}")).unwrap(),
         };
-        let change = ObjectChange { operation: Operation::Update, fields: Vec::new(), authors: [author.to_owned()].into() };
-        Changes { objects: (0..count).map(|n| (id(n), change.clone())).collect(), ..Changes::default() }
+        let change = ObjectChange {
+            operation: Operation::Update,
+            fields: Vec::new(),
+            authors: [author.to_owned()].into(),
+        };
+        Changes {
+            objects: (0..count).map(|n| (id(n), change.clone())).collect(),
+            ..Changes::default()
+        }
     }
 
     #[test]
     fn only_our_title_follows_the_changes() {
         let (one, more) = (changes(1, "alice"), changes(4, "alice"));
         let (title, text) = (format!("WIP: {}", one.title()), new(&one, 4000));
-        assert_eq!(retitled(&title, &text, &more).unwrap(), "WIP: chore(shop): update 4 resources");
+        assert_eq!(
+            retitled(&title, &text, &more).unwrap(),
+            "WIP: chore(shop): update 4 resources"
+        );
         assert_eq!(retitled(&title, &text, &one), None);
         assert_eq!(retitled("A person's", &text, &more), None);
     }
@@ -120,7 +132,10 @@ mod tests {
         let first = labelled(&new_unlabelled(&changes, 4000));
         changes.authors.push(Signature::cleaned("b", "b@x.org"));
         let text = updated(&first, &changes, 4000).unwrap();
-        assert!(text.ends_with("-->\n\nCo-authored-by: b <b@x.org>\nCo-authored-by: a <a@x.org>"), "{text}");
+        assert!(
+            text.ends_with("-->\n\nCo-authored-by: b <b@x.org>\nCo-authored-by: a <a@x.org>"),
+            "{text}"
+        );
         assert_eq!(updated(&text, &changes, 4000), None);
     }
 
@@ -144,7 +159,8 @@ mod tests {
     fn the_list_leaves_room_for_a_reviewers_text() {
         let mut many = changes(500, "alice");
         many.messages = vec![("alice".to_owned(), "why\n".repeat(500)); 3];
-        many.authors.extend((0..200).map(|n| Signature::cleaned("a", &format!("{n}@x.org"))));
+        many.authors
+            .extend((0..200).map(|n| Signature::cleaned("a", &format!("{n}@x.org"))));
         assert!(new(&many, 4000).contains(" more\n"));
         for length in (0..3900).step_by(97).chain(3850..3940) {
             let reviewed = new(&changes(1, "bob"), 4000) + &"x".repeat(length);
@@ -160,13 +176,17 @@ mod tests {
         let name = format!("a` @all\n/merge\rfixes #1 closes https://x/issues/1 {WITHDRAWN}{END}");
         let mut changes = changes(1, &name);
         changes.authors.push(Signature::cleaned(&name, "a@x.org"));
-        changes.messages.push((name.clone(), name + "\nSigned-off-by: x [skip ci]"));
+        changes
+            .messages
+            .push((name.clone(), name + "\nSigned-off-by: x [skip ci]"));
         let text = new(&changes, 4000);
         assert_eq!(text.matches("<!--").count(), 2);
         assert!(
-            ["\n/", "\r", "#1", "issues/1", "@all", "a`", "\nSigned", "[skip"]
-                .iter()
-                .all(|it| !text.contains(it)),
+            [
+                "\n/", "\r", "#1", "issues/1", "@all", "a`", "\nSigned", "[skip"
+            ]
+            .iter()
+            .all(|it| !text.contains(it)),
             "{text}"
         );
     }

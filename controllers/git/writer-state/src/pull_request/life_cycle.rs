@@ -99,7 +99,9 @@ fn after_deletion<C: Commits>(
     }
     let (fork, ahead) = commits.divergence(last, parent)?;
     // A rebased pull request has our changes without our commits.
-    if ahead.len() <= MAX_SEARCHED && merged_head::has_changes(parent, [&fork].into_iter().chain(&ahead), last, commits)? {
+    if ahead.len() <= MAX_SEARCHED
+        && merged_head::has_changes(parent, [&fork].into_iter().chain(&ahead), last, commits)?
+    {
         return forget;
     }
     if let Some(closed) = situation.closed_head().and(head.as_ref())
@@ -251,7 +253,9 @@ impl<C: Commits> Branch<'_, C> {
         }
         // An old pull request may be from before the repository's history was replaced.
         let shared = self.commits.divergence(self.tip, head).ok();
-        Ok(shared.map(|(base, _)| base).filter(|it| self.ahead.contains(it)))
+        Ok(shared
+            .map(|(base, _)| base)
+            .filter(|it| self.ahead.contains(it)))
     }
 
     /// Returns the head of an ended pull request if it had commits of the branch, and no later one has dealt with it.

@@ -30,9 +30,15 @@ pub fn follow_tip<C: Commits>(
             overrule(&mut record, &last, tip);
         }
     }
-    let is_read = reading.refs.as_ref().is_some_and(|it| it.exists && it.branch.tip == record.tip);
+    let is_read = reading
+        .refs
+        .as_ref()
+        .is_some_and(|it| it.exists && it.branch.tip == record.tip);
     if record.is_rewritten && is_read {
-        let ours = reading.pull_request.as_ref().filter(|it| description::is_ours(&it.description));
+        let ours = reading
+            .pull_request
+            .as_ref()
+            .filter(|it| description::is_ours(&it.description));
         record.is_rewritten = false;
         record.is_created = match ours.map(|it| &it.state) {
             None => false,
@@ -51,7 +57,14 @@ pub fn before_update(situation: Situation<'_>, update: &BranchUpdate) -> BranchR
     let (proposed, decided) = match (update, &refs.branch.tip) {
         (BranchUpdate::Delete | BranchUpdate::Forget, Some(tip)) => (tip, &refs.parent),
         (BranchUpdate::Revert { head, base }, _) => (head, base),
-        (BranchUpdate::Merge { base, theirs, follows: Some(_) }, _) => {
+        (
+            BranchUpdate::Merge {
+                base,
+                theirs,
+                follows: Some(_),
+            },
+            _,
+        ) => {
             let (MergeBase::Commit(head) | MergeBase::Virtual { head, .. }) = base;
             (head, theirs)
         }

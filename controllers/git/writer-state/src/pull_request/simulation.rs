@@ -221,11 +221,21 @@ impl World {
         for _ in 0..4 {
             (self.refs.exists, self.refs.parent) = (self.tip.is_some(), self.parent.clone());
             if let Some(tip) = &self.tip {
-                self.refs.branch =
-                    follow_tip(&self.refs.branch, (tip, &self.parent), &self.reading, &mut self.git).unwrap();
+                self.refs.branch = follow_tip(
+                    &self.refs.branch,
+                    (tip, &self.parent),
+                    &self.reading,
+                    &mut self.git,
+                )
+                .unwrap();
             }
             let (refs, reading, was_edited) = (&self.refs, &self.reading, self.was_edited);
-            let situation = Situation { refs, reading, waiting, was_edited };
+            let situation = Situation {
+                refs,
+                reading,
+                waiting,
+                was_edited,
+            };
             match next(situation, &mut self.git).unwrap() {
                 Step::Update(update) => {
                     self.refs.branch = before_update(situation, &update);
@@ -448,7 +458,11 @@ fn a_branch_stays_ours_under_a_reviewers_commit_but_not_when_it_is_created_again
         tip: Some(ours),
         ..BranchRecord::default()
     };
-    let mut is_ours = |refs| follow_tip(&record, refs, &Reading::default(), &mut git).unwrap().is_created;
+    let mut is_ours = |refs| {
+        follow_tip(&record, refs, &Reading::default(), &mut git)
+            .unwrap()
+            .is_created
+    };
     assert!(is_ours((&reviewed, &merged)));
     assert!(!is_ours((&merged, &merged)));
 }

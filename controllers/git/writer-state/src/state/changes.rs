@@ -94,8 +94,14 @@ impl Open {
         };
         let state = match (outcome, cause, commit) {
             (Outcome::PushedEarlier | Outcome::NotAnEdit, ..) => ChangeState::Ignored,
-            (_, None, commit) if self.replaced == Replaced::All || (self.replaced == Replaced::Some && commit.is_none()) => {
-                ChangeState::NotWritten { cause: replaced(), commit: None }
+            (_, None, commit)
+                if self.replaced == Replaced::All
+                    || (self.replaced == Replaced::Some && commit.is_none()) =>
+            {
+                ChangeState::NotWritten {
+                    cause: replaced(),
+                    commit: None,
+                }
             }
             (_, Some(cause), commit) => ChangeState::NotWritten { cause, commit },
             (_, None, Some(commit)) => ChangeState::Pushed(commit),
@@ -139,7 +145,7 @@ impl Changes {
             resource_version: change.resource_version().to_owned(),
             author: delivery.author.clone(),
             values_file: None,
-fields: entries::field_names(change),
+            fields: entries::field_names(change),
             at,
             held_by: None,
             state: ChangeState::Pending,
@@ -176,7 +182,7 @@ fields: entries::field_names(change),
                 served: Arc::clone(&snapshot.served),
                 resource_version: snapshot.resource_version.clone(),
                 author: Author::Operator,
-values_file: None,
+                values_file: None,
                 fields: Vec::new(),
                 at: draft.closed_at.wall,
                 held_by: None,
@@ -188,7 +194,14 @@ values_file: None,
                 cause,
                 is_autoscalers: false,
             };
-            self.snapshots.insert(draft.id, Open { report, plan, replaced: Replaced::Nothing });
+            self.snapshots.insert(
+                draft.id,
+                Open {
+                    report,
+                    plan,
+                    replaced: Replaced::Nothing,
+                },
+            );
             return;
         }
         let (written, details) = (objects_of(verdict.write.as_ref()), &verdict.details);
@@ -208,7 +221,7 @@ values_file: None,
                 is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
             };
             report.values_file = details.values_files.get(id).cloned();
-if report.fields.is_empty() {
+            if report.fields.is_empty() {
                 let fields = opaque
                     .map(|it| &it.fields)
                     .into_iter()
@@ -253,7 +266,10 @@ if report.fields.is_empty() {
     pub(super) fn note_held(&mut self, numbers: &Numbers, refusal: &Refusal) {
         let cause = Arc::new(Cause::from(refusal));
         let open = numbers.iter().filter_map(|it| self.open.get(&it));
-        self.reports.extend(open.map(|it| ChangeReport { held_by: Some(Arc::clone(&cause)), ..it.report.clone() }));
+        self.reports.extend(open.map(|it| ChangeReport {
+            held_by: Some(Arc::clone(&cause)),
+            ..it.report.clone()
+        }));
     }
 
     pub(super) fn note_refused_snapshot(&mut self, write: WriteId, refusal: &Refusal) {
@@ -263,9 +279,18 @@ if report.fields.is_empty() {
     }
 
     /// Takes the changes that have left some of their fields to later ones, and those that have left all.
-    pub(super) fn note_replaced<'a>(&mut self, some: impl Iterator<Item = &'a Numbers>, all: &'a Numbers) {
-        for (numbers, replaced) in some.map(|it| (it, Replaced::Some)).chain([(all, Replaced::All)]) {
-            self.update(numbers, |_, open| open.replaced = open.replaced.max(replaced));
+    pub(super) fn note_replaced<'a>(
+        &mut self,
+        some: impl Iterator<Item = &'a Numbers>,
+        all: &'a Numbers,
+    ) {
+        for (numbers, replaced) in some
+            .map(|it| (it, Replaced::Some))
+            .chain([(all, Replaced::All)])
+        {
+            self.update(numbers, |_, open| {
+                open.replaced = open.replaced.max(replaced)
+            });
         }
     }
 
@@ -315,7 +340,9 @@ fn objects_of(write: Option<&PendingWrite>) -> BTreeSet<&ResourceId> {
 pub(super) fn replaced() -> Arc<Cause> {
     Arc::new(Cause {
         reason: model::RefusalCode::PushRefused.to_string(),
-        message: "the Git host refused a commit of the object, and a later change has replaced this one".to_owned(),
+        message:
+            "the Git host refused a commit of the object, and a later change has replaced this one"
+                .to_owned(),
         remedy: "see the object's later changes".to_owned(),
     })
 }

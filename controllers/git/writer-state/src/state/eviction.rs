@@ -37,7 +37,8 @@ impl Evictions {
 
 impl BranchState {
     pub(super) fn evict(&mut self, now: Now, target: &TargetKey) {
-        self.drop_held(target); self.drop_waiting(target);
+        self.drop_held(target);
+        self.drop_waiting(target);
         let pending = self.writes.pending.iter().map(|it| (it.id, &it.target.key));
         let drafts = self.writes.drafts.iter().map(|it| (it.id, it.target_key()));
         for (id, _) in pending.chain(drafts).filter(|(_, key)| *key == target) {

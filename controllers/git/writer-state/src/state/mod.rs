@@ -386,12 +386,13 @@ impl BranchState {
             BranchMessage::Record(key, mut request) => {
                 self.take_held_request(&key, &mut request);
                 match (self.targets.get_mut(&key), request) {
-                (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
-                (Some(target), RecordRequest::Restore { entries, unnamed }) => {
-                    self.ls_remote_wanted |= target.restore(now, entries, unnamed);
+                    (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
+                    (Some(target), RecordRequest::Restore { entries, unnamed }) => {
+                        self.ls_remote_wanted |= target.restore(now, entries, unnamed);
+                    }
+                    (None, _) => {}
                 }
-                (None, _) => {}
-            }}
+            }
             BranchMessage::UseCommitter(committer) => self.committer = committer,
             BranchMessage::CredentialChanged => self.try_at_once(now),
             BranchMessage::Save(accepted) => self.take_save(now, accepted),
@@ -459,7 +460,11 @@ impl BranchState {
             .retry
             .as_ref()
             .map_or(0, |retry| retry.retry_at.monotonic);
-        Some(wanted.max(not_before).min(self.search_at().unwrap_or(Millis::MAX)))
+        Some(
+            wanted
+                .max(not_before)
+                .min(self.search_at().unwrap_or(Millis::MAX)),
+        )
     }
 
     /// Returns when the push cooldown allows a push. A first snapshot is exempt, because its target is not Ready

@@ -373,12 +373,7 @@ impl BranchState {
                 self.writes.pending[position] = Arc::new(write);
                 return;
             }
-            self.settle_write(
-                before.id,
-                key,
-                numbers,
-                &Outcome::NoCommit { has_refusals },
-            );
+            self.settle_write(before.id, key, numbers, &Outcome::NoCommit { has_refusals });
         }
         self.writes.pending.remove(position);
         self.applies.note_write_settled(before.id, false);

@@ -519,7 +519,9 @@ fn why_unwritable(targets: &Targets, save: &Save) -> Option<String> {
     let entries = target
         .record
         .of_reason(UnwrittenKind::Refused, RefusalCode::RenderDoesNotMatchLive);
-    let refused = target.record.of_reason(UnwrittenKind::Refused, RefusalCode::PushRefused);
+    let refused = target
+        .record
+        .of_reason(UnwrittenKind::Refused, RefusalCode::PushRefused);
     let entries = entries.chain(refused.filter(|it| is_by(save, &it.author)));
     describe_refusals(entries.map(|entry| &entry.refusal))
 }

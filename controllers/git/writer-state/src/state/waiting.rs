@@ -37,51 +37,94 @@ struct Queue {
 impl WaitingEdits {
     /// Counts the waiting objects of one target, or of all.
     pub(super) fn count(&self, target: Option<&TargetKey>) -> usize {
-        let queues = self.0.iter().filter(|(key, _)| target.is_none_or(|it| it == *key));
+        let queues = self
+            .0
+            .iter()
+            .filter(|(key, _)| target.is_none_or(|it| it == *key));
         queues.flat_map(|(_, it)| &it.drafts).map(Draft::len).sum()
     }
 }
 
 impl BranchState {
     /// Takes the edits that wait out of a planned draft, and returns the rest.
-    pub(super) fn hold_waiting<'a>(&mut self, now: Now, draft: &Arc<Draft>, refusals: impl IntoIterator<Item = &'a Refusal>) -> Arc<Draft> {
+    pub(super) fn hold_waiting<'a>(
+        &mut self,
+        now: Now,
+        draft: &Arc<Draft>,
+        refusals: impl IntoIterator<Item = &'a Refusal>,
+    ) -> Arc<Draft> {
         let waiting = refusals.into_iter().filter(|it| is_waiting(it));
         let waiting = BTreeMap::from_iter(waiting.filter_map(|it| Some((it.object.as_ref()?, it))));
-        let Some(first) = waiting.values().next().filter(|_| !self.evictions.contains(draft.id)) else {
+        let Some(first) = waiting
+            .values()
+            .next()
+            .filter(|_| !self.evictions.contains(draft.id))
+        else {
             return Arc::clone(draft);
         };
         let used: usize = self.waiting.0.values().map(|it| it.bytes).sum();
-        let queue = self.waiting.0.entry(draft.target_key().clone()).or_default();
+        let queue = self
+            .waiting
+            .0
+            .entry(draft.target_key().clone())
+            .or_default();
         if queue.due.is_none() && queue.retried_at + FORGOTTEN_AFTER < now.monotonic {
             queue.attempts = 0;
         }
-        queue.due.get_or_insert(now.monotonic + model::time::backoff_millis(FIRST_DELAY, LONGEST_DELAY, queue.attempts));
+        queue.due.get_or_insert(
+            now.monotonic + model::time::backoff_millis(FIRST_DELAY, LONGEST_DELAY, queue.attempts),
+        );
         let mut rest = Draft::clone(draft);
         let DraftKind::Window { author, entries } = &mut rest.kind else {
             return Arc::clone(draft);
         };
         let entries = Vec::from_iter(entries.extract_if(.., |entry| {
-            let (Change::Upsert { object, .. }, Some(refusal)) = (&entry.change, waiting.get(entry.object_id())) else {
+            let (Change::Upsert { object, .. }, Some(refusal)) =
+                (&entry.change, waiting.get(entry.object_id()))
+            else {
                 return false;
             };
-            queue.releases.insert(release_key(object), Refusal::clone(refusal));
-// Like an edit from the watch history, it yields to later commits.
-if let Some(commit) = self.base.as_ref().and_then(|it| it.commit.clone()) {
-entry.recovered.get_or_insert(model::Recovered { since: Some(commit), at: None });
-}
+            queue
+                .releases
+                .insert(release_key(object), Refusal::clone(refusal));
+            // Like an edit from the watch history, it yields to later commits.
+            if let Some(commit) = self.base.as_ref().and_then(|it| it.commit.clone()) {
+                entry.recovered.get_or_insert(model::Recovered {
+                    since: Some(commit),
+                    at: None,
+                });
+            }
             true
         }));
         let (numbers, others) = self.changes.split(&draft.numbers, &entries);
-        let bytes: usize = entries.iter().map(|it| it.size() + self.settings.item_charge).sum();
+        let bytes: usize = entries
+            .iter()
+            .map(|it| it.size() + self.settings.item_charge)
+            .sum();
         // A target takes at most half of what the others leave.
         if used + queue.bytes + 2 * bytes > self.settings.buffer_limit {
-            let remedy = "too many edits wait already; repeat this one when the chart is available".to_owned();
-            self.settle(numbers, &Outcome::Refused(Arc::new(Cause { remedy, ..Cause::from(*first) })));
+            let remedy = "too many edits wait already; repeat this one when the chart is available"
+                .to_owned();
+            self.settle(
+                numbers,
+                &Outcome::Refused(Arc::new(Cause {
+                    remedy,
+                    ..Cause::from(*first)
+                })),
+            );
         } else if !entries.is_empty() {
             queue.bytes += bytes;
-self.changes.note_held(&numbers, first);
-            let kind = DraftKind::Window { author: author.clone(), entries };
-            queue.drafts.push(Draft { kind, numbers, bytes, ..Draft::clone(draft) });
+            self.changes.note_held(&numbers, first);
+            let kind = DraftKind::Window {
+                author: author.clone(),
+                entries,
+            };
+            queue.drafts.push(Draft {
+                kind,
+                numbers,
+                bytes,
+                ..Draft::clone(draft)
+            });
         }
         rest.numbers = others;
         Arc::new(rest)
@@ -91,38 +134,53 @@ self.changes.note_held(&numbers, first);
     fn retry_at(&self, key: &TargetKey) -> Option<Millis> {
         self.waiting.0.get(key)?.due.filter(|_| {
             self.cycle != CycleState::Runs
-                && !self.is_winding_down() && self.targets.get(key).is_some()
+                && !self.is_winding_down()
+                && self.targets.get(key).is_some()
                 && self.deferred.count(Some(key)) == 0
                 && self.writes.drafts.iter().all(|it| it.target_key() != key)
         })
     }
 
     pub(super) fn next_retry_at(&self) -> Option<Millis> {
-        self.waiting.0.keys().filter_map(|it| self.retry_at(it)).min()
+        self.waiting
+            .0
+            .keys()
+            .filter_map(|it| self.retry_at(it))
+            .min()
     }
 
     /// Drops the edits of an evicted target. Those of one that has only stopped go on waiting.
-pub(super) fn drop_waiting(&mut self, key: &TargetKey) {
-for draft in self.waiting.0.remove(key).unwrap_or_default().drafts {
-self.let_go(key, draft.numbers, DropReason::TargetGone);
-}
-}
+    pub(super) fn drop_waiting(&mut self, key: &TargetKey) {
+        for draft in self.waiting.0.remove(key).unwrap_or_default().drafts {
+            self.let_go(key, draft.numbers, DropReason::TargetGone);
+        }
+    }
 
-/// Queues the edits that are due.
+    /// Queues the edits that are due.
     pub(super) fn retry_waiting(&mut self, now: Now) {
         for key in Vec::from_iter(self.waiting.0.keys().cloned()) {
             let is_due = self.retry_at(&key).is_some_and(|at| at <= now.monotonic);
-let Some(config) = self.targets.config(&key).filter(|_| is_due) else { continue; };
-let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
+            let Some(config) = self.targets.config(&key).filter(|_| is_due) else {
+                continue;
+            };
+            let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
             queue.drafts.sort_by_key(|it| it.id);
             for draft in queue.drafts {
                 match config.folder == draft.target.folder {
-true => self.queue_again(draft),
-false => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
-}}
-if let Some(target) = self.targets.get_mut(&key) {
+                    true => self.queue_again(draft),
+                    false => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
+                }
+            }
+            if let Some(target) = self.targets.get_mut(&key) {
                 target.reconsider(UnwrittenKind::Refused);
-                self.waiting.0.insert(key, Queue { attempts: queue.attempts + 1, retried_at: now.monotonic, ..Queue::default() });
+                self.waiting.0.insert(
+                    key,
+                    Queue {
+                        attempts: queue.attempts + 1,
+                        retried_at: now.monotonic,
+                        ..Queue::default()
+                    },
+                );
             }
         }
     }
@@ -131,10 +189,25 @@ if let Some(target) = self.targets.get_mut(&key) {
     pub(super) fn shared_folders(&self) -> BTreeMap<TargetKey, SharedFolder> {
         let mut folders = self.applies.shared_folders(&self.writes);
         for (key, folder) in &mut folders {
-            if let Some(target) = self.targets.get(key).filter(|it| it.config.capture.helm.is_some()) {
-                let entries = target.record.of_kind(UnwrittenKind::Refused).chain(target.record.of_kind(UnwrittenKind::Omitted));
-                folder.reported.extend(entries.filter_map(|it| it.refusal.object.clone()));
-                folder.waiting.extend(self.waiting.0.get(key).into_iter().flat_map(|it| it.releases.clone()));
+            if let Some(target) = self
+                .targets
+                .get(key)
+                .filter(|it| it.config.capture.helm.is_some())
+            {
+                let entries = target
+                    .record
+                    .of_kind(UnwrittenKind::Refused)
+                    .chain(target.record.of_kind(UnwrittenKind::Omitted));
+                folder
+                    .reported
+                    .extend(entries.filter_map(|it| it.refusal.object.clone()));
+                folder.waiting.extend(
+                    self.waiting
+                        .0
+                        .get(key)
+                        .into_iter()
+                        .flat_map(|it| it.releases.clone()),
+                );
             }
         }
         folders

@@ -30,15 +30,26 @@ pub struct Charts {
 
 impl Charts {
     /// Returns `None` unless the target edits values.
-    pub fn new(catalogs: &dyn Catalogs, target: &TargetKey, policy: &Policy, branch: &Inspection) -> Option<Self> {
+    pub fn new(
+        catalogs: &dyn Catalogs,
+        target: &TargetKey,
+        policy: &Policy,
+        branch: &Inspection,
+    ) -> Option<Self> {
         let mut settings = Settings::from(policy.capture.helm.as_ref()?);
         settings.index = branch.releases.clone();
-        Some(Self { program: catalogs.helm(target)?, settings })
+        Some(Self {
+            program: catalogs.helm(target)?,
+            settings,
+        })
     }
 
     /// Returns the planner's option.
     pub fn helm(&mut self) -> Helm<'_> {
-        Helm { program: &mut *self.program, settings: &self.settings }
+        Helm {
+            program: &mut *self.program,
+            settings: &self.settings,
+        }
     }
 }
 
@@ -51,7 +62,10 @@ pub struct Past<'a> {
 impl<'a> Past<'a> {
     /// Returns the history of a commit.
     pub fn new(base: &'a Base) -> Self {
-        Self { base, missing: RefCell::default() }
+        Self {
+            base,
+            missing: RefCell::default(),
+        }
     }
 }
 
@@ -67,7 +81,10 @@ impl Commits for Past<'_> {
     fn read(&self, commit: &CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
         let snapshot = lock(&self.base.reader).snapshot_of(commit);
         match snapshot {
-            Ok(snapshot) => visit(FileTree { files: &snapshot.files, contents: self.base }),
+            Ok(snapshot) => visit(FileTree {
+                files: &snapshot.files,
+                contents: self.base,
+            }),
             Err(_) => self.missing.borrow_mut().extend([commit.clone()]),
         }
     }
@@ -75,25 +92,38 @@ impl Commits for Past<'_> {
 
 impl Cycle<'_> {
     /// Runs `work`, and once more if it has asked for commits that had to be fetched.
-    pub(super) fn with_past<T>(&mut self, mut work: impl FnMut(&mut Self, &Past<'_>) -> Result<T, CycleError>) -> Result<T, CycleError> {
+    pub(super) fn with_past<T>(
+        &mut self,
+        mut work: impl FnMut(&mut Self, &Past<'_>) -> Result<T, CycleError>,
+    ) -> Result<T, CycleError> {
         let root = self.history().root().cloned();
         let mut run = |cycle: &mut Self| {
-            let reader = Attempt::new(cycle.git.opened_store()?, root.as_ref()).map_err(|error| from_store(&error))?;
-            let base = Base { commit: root.clone(), reader: reader.into() };
+            let reader = Attempt::new(cycle.git.opened_store()?, root.as_ref())
+                .map_err(|error| from_store(&error))?;
+            let base = Base {
+                commit: root.clone(),
+                reader: reader.into(),
+            };
             let past = Past::new(&base);
             Ok::<_, CycleError>((work(cycle, &past)?, past.missing.take()))
         };
         let (result, missing) = run(self)?;
         let mut is_fetched = false;
         for (commit, root) in missing.iter().zip(root.iter().cycle()) {
-            self.history().search(root, None, |it| it.commits.len() >= FETCHED_COMMITS)?;
+            self.history()
+                .search(root, None, |it| it.commits.len() >= FETCHED_COMMITS)?;
             is_fetched |= self.history().fetch_if_there(commit)?;
         }
         Ok(if is_fetched { run(self)?.0 } else { result })
     }
 
     /// Collects what a draft, and the state machine, know about chart output.
-    pub(super) fn live<'a>(&mut self, past: &'a Past<'_>, target: &TargetKey, draft: Option<&'a Draft>) -> Result<Live<'a>, CycleError> {
+    pub(super) fn live<'a>(
+        &mut self,
+        past: &'a Past<'_>,
+        target: &TargetKey,
+        draft: Option<&'a Draft>,
+    ) -> Result<Live<'a>, CycleError> {
         let mut live = Live::new(past);
         if let Some(folder) = self.request.shared.get(target) {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
@@ -102,17 +132,29 @@ impl Cycle<'_> {
             Some(DraftKind::Resync(snapshot)) => {
                 live.listed = &snapshot.objects;
                 // The status keeps these across a restart.
-                let refused = draft.iter().flat_map(|it| &it.base).flat_map(|it| &it.refused);
+                let refused = draft
+                    .iter()
+                    .flat_map(|it| &it.base)
+                    .flat_map(|it| &it.refused);
                 let refused = BTreeSet::from_iter(refused.map(|it| &it.object));
-                live.reported.extend(live.listed.iter().map(|it| it.id()).filter(|id| refused.contains(&id.to_string())).cloned());
+                live.reported.extend(
+                    live.listed
+                        .iter()
+                        .map(|it| it.id())
+                        .filter(|id| refused.contains(&id.to_string()))
+                        .cloned(),
+                );
             }
             Some(DraftKind::Window { entries, .. }) => {
                 for entry in entries {
                     let id = entry.object_id().clone();
                     if entry.change.operation() == Operation::Delete {
-                        live.deleted.extend(entry.applier().map(|it| (id, it.clone())));
+                        live.deleted
+                            .extend(entry.applier().map(|it| (id, it.clone())));
                     } else if let (Some(recovered), Some(root)) = (&entry.recovered, past.tip()) {
-                        let commits = self.history().unmirrored_commits(&root, recovered.since.as_ref())?;
+                        let commits = self
+                            .history()
+                            .unmirrored_commits(&root, recovered.since.as_ref())?;
                         live.recovered.insert(id, commits.unwrap_or_default());
                     }
                 }
@@ -123,17 +165,29 @@ impl Cycle<'_> {
     }
 
     /// Remembers the releases whose edits wait.
-    pub(super) fn note_releases(&mut self, target: &TargetKey, intents: &[Intent], outcome: &Outcome) {
+    pub(super) fn note_releases(
+        &mut self,
+        target: &TargetKey,
+        intents: &[Intent],
+        outcome: &Outcome,
+    ) {
         for refusal in outcome.refusals().filter(|it| is_waiting(it)) {
             let edits = DecidedActions::capturing(intents).upserts;
-            let edit = edits.iter().find(|it| Some(it.id()) == refusal.object.as_ref());
+            let edit = edits
+                .iter()
+                .find(|it| Some(it.id()) == refusal.object.as_ref());
             let folder = self.request.shared.entry(target.clone()).or_default();
-            folder.waiting.extend(edit.map(|it| (release_key(it), refusal.clone())));
+            folder
+                .waiting
+                .extend(edit.map(|it| (release_key(it), refusal.clone())));
         }
-        }
+    }
 
-/// Takes out the queries about chart output, and answers them.
-    pub(super) fn answer_for_releases(&mut self, queries: &mut Vec<RemovalQuery>) -> Result<BTreeMap<DeliveryNumber, RemovalAnswer>, CycleError> {
+    /// Takes out the queries about chart output, and answers them.
+    pub(super) fn answer_for_releases(
+        &mut self,
+        queries: &mut Vec<RemovalQuery>,
+    ) -> Result<BTreeMap<DeliveryNumber, RemovalAnswer>, CycleError> {
         let mut answers = BTreeMap::new();
         for query in queries.iter().filter(|it| it.target.capture.helm.is_some()) {
             answers.extend(self.answer_for_release(query)?.map(|it| (query.number, it)));
@@ -142,23 +196,51 @@ impl Cycle<'_> {
         Ok(answers)
     }
 
-    fn answer_for_release(&mut self, query: &RemovalQuery) -> Result<Option<RemovalAnswer>, CycleError> {
+    fn answer_for_release(
+        &mut self,
+        query: &RemovalQuery,
+    ) -> Result<Option<RemovalAnswer>, CycleError> {
         let (target, delivery) = (&query.target, &query.delivery);
-        let policy = self.git.policy(target, target.prune, std::slice::from_ref(delivery.change.served()));
-        let Some(mut charts) = Charts::new(&*self.git.catalogs, &target.key, &policy, &self.git.inspection) else {
+        let policy = self.git.policy(
+            target,
+            target.prune,
+            std::slice::from_ref(delivery.change.served()),
+        );
+        let Some(mut charts) = Charts::new(
+            &*self.git.catalogs,
+            &target.key,
+            &policy,
+            &self.git.inspection,
+        ) else {
             return Ok(None);
         };
-        let mut remover = |cycle: &mut Self, since| cycle.with_past(|cycle, past| {
-            let (files, live) = (past.base.files(&policy.folder).unwrap_or_default(), Live::new(past));
-            let planner = Planner {
-                helm: Some(charts.helm()),
-                live: Some(&live),
-                ..Planner::new(cycle.git.earlier_folders.known(&policy.folder), FileTree { files: &files, contents: past.base })
-            };
-            planner.remover(delivery, since, &policy).map_err(|error| from_read(&error))
-        });
+        let mut remover = |cycle: &mut Self, since| {
+            cycle.with_past(|cycle, past| {
+                let (files, live) = (
+                    past.base.files(&policy.folder).unwrap_or_default(),
+                    Live::new(past),
+                );
+                let planner = Planner {
+                    helm: Some(charts.helm()),
+                    live: Some(&live),
+                    ..Planner::new(
+                        cycle.git.earlier_folders.known(&policy.folder),
+                        FileTree {
+                            files: &files,
+                            contents: past.base,
+                        },
+                    )
+                };
+                planner
+                    .remover(delivery, since, &policy)
+                    .map_err(|error| from_read(&error))
+            })
+        };
         // People also run the `helm` program, and it corrects no drift.
-        let is_plain = matches!(delivery.applier(), Some(model::ApplierOwner::Manager { .. }));
+        let is_plain = matches!(
+            delivery.applier(),
+            Some(model::ApplierOwner::Manager { .. })
+        );
         let is_during_apply = is_plain || !query.since.is_empty();
         Ok(Some(match (remover(self, None)?, &delivery.change) {
             (None, _) => return Ok(None),
@@ -168,7 +250,10 @@ impl Cycle<'_> {
             (_, Change::Remove { .. }) if self.is_undone(delivery) => RemovalAnswer::Applied,
             (Some(Remover::Unknown), _) => RemovalAnswer::UnreadRelease,
             // One revision may have removed what the next has put back.
-            (_, Change::Upsert { object, .. }) if (is_during_apply || delivery.recovered.is_some()) && self.is_undone(delivery) => {
+            (_, Change::Upsert { object, .. })
+                if (is_during_apply || delivery.recovered.is_some())
+                    && self.is_undone(delivery) =>
+            {
                 match remover(self, object.applied_at().or(Some("")))? {
                     Some(Remover::User) => RemovalAnswer::EditOfRelease,
                     Some(Remover::Applier) if is_during_apply => RemovalAnswer::Applied,
@@ -182,12 +267,26 @@ impl Cycle<'_> {
     /// Returns whether the cluster has what was removed again.
     fn is_undone(&self, delivery: &Delivery) -> bool {
         let id = delivery.object_id();
-        let found = self.git.catalogs.list(&delivery.target, delivery.change.served(), id.namespace.as_ref(), Some(id.name.as_str()));
+        let found = self.git.catalogs.list(
+            &delivery.target,
+            delivery.change.served(),
+            id.namespace.as_ref(),
+            Some(id.name.as_str()),
+        );
         let Change::Upsert { object, .. } = &delivery.change else {
             return found.is_ok_and(|it| !it.is_empty());
         };
-        let (then, now) = (object.value().into(), found.iter().flatten().next().map(|it| it.value().into()));
-        now.is_none_or(|now| object.changed_fields().unwrap_or_default().iter().any(|it| it.get(&then) != it.get(&now)))
+        let (then, now) = (
+            object.value().into(),
+            found.iter().flatten().next().map(|it| it.value().into()),
+        );
+        now.is_none_or(|now| {
+            object
+                .changed_fields()
+                .unwrap_or_default()
+                .iter()
+                .any(|it| it.get(&then) != it.get(&now))
+        })
     }
 }
 
@@ -203,12 +302,25 @@ pub(super) fn sent_numbers(numbers: &Numbers, outcome: &Outcome) -> Numbers {
 pub(super) fn note_in_message(message: &mut String, reports: &[HelmReport]) {
     let mut text = String::new();
     for report in reports.iter().filter(|it| !it.values.is_empty()) {
-        let _ = write!(text, "\n\nValues of release {}/{}:", report.release.namespace, report.release.name);
-        let values = report.values.iter().map(|(path, file)| format!("{path} in {file}"));
-        let effects = report.side_effects.iter().map(|it| format!("side effect: {} {} {}", it.kind, it.name, it.field));
+        let _ = write!(
+            text,
+            "\n\nValues of release {}/{}:",
+            report.release.namespace, report.release.name
+        );
+        let values = report
+            .values
+            .iter()
+            .map(|(path, file)| format!("{path} in {file}"));
+        let effects = report
+            .side_effects
+            .iter()
+            .map(|it| format!("side effect: {} {} {}", it.kind, it.name, it.field));
         for line in values.chain(effects) {
             let _ = write!(text, "\n- {}", inert::text(line.trim_end()));
         }
     }
-    message.insert_str(model::trailers_start(message).unwrap_or(message.trim_end().len()), &text);
+    message.insert_str(
+        model::trailers_start(message).unwrap_or(message.trim_end().len()),
+        &text,
+    );
 }

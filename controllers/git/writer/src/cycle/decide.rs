@@ -72,7 +72,8 @@ impl Cycle<'_> {
         let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
         let files = &snapshot.files;
-        let (mut outcome, mut values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
+        let (mut outcome, mut values) =
+            self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
         let withheld = self.withhold_removals(draft, &target, &outcome, &mut intents);
         if !withheld.is_empty() {
             (outcome, values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
@@ -89,7 +90,9 @@ impl Cycle<'_> {
         let mut details = super::details::details(draft, &mut outcome, &kept);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts);
-details.values_files.extend(values.iter().flat_map(|it| it.objects.iter().cloned()));
+        details
+            .values_files
+            .extend(values.iter().flat_map(|it| it.objects.iter().cloned()));
         withheld.report(&mut details, &mut retained);
         retained.extend(kept);
         retained.extend(findings.unswept.iter().cloned());
@@ -114,7 +117,12 @@ details.values_files.extend(values.iter().flat_map(|it| it.objects.iter().cloned
         let proposals = self
             .find_overwritten_proposals(draft, &target, &policy, files, &outcome)
             .unwrap_or_default();
-        let worded = self.message(draft, &target, (&outcome, files, &policy, &values), &proposals)?;
+        let worded = self.message(
+            draft,
+            &target,
+            (&outcome, files, &policy, &values),
+            &proposals,
+        )?;
         super::overwrite::merge(&mut overwritten, proposals);
         let made = self.make_write(draft, target, outcome, overwritten, worded);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
@@ -144,7 +152,14 @@ details.values_files.extend(values.iter().flat_map(|it| it.objects.iter().cloned
         policy: &Policy,
     ) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
         let (key, at) = (draft.target_key(), draft.closed_at);
-        let task = super::plan::Task { files, doubts, policy, target: key, at, draft: Some(draft) };
+        let task = super::plan::Task {
+            files,
+            doubts,
+            policy,
+            target: key,
+            at,
+            draft: Some(draft),
+        };
         if policy.sharing.is_some() {
             let edits = SharedEdits::new(key, policy, &self.request, &self.outcome);
             edits.recall_refusals(intents);

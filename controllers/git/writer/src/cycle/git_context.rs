@@ -243,7 +243,7 @@ impl GitContext {
             ledger: None,
             fence: None,
             proposal: None,
-            
+
             branch_cache: BranchCache::default(),
             foreign_changes: super::overwrite::ForeignChanges::default(),
             inspection: Arc::default(),

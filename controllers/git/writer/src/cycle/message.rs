@@ -24,10 +24,20 @@ pub(super) type Worded = (Message, Option<Arc<MessageInput>>);
 
 impl Cycle<'_> {
     /// Renders the message of a draft. It names only changed objects, not refused ones.
-    pub(super) fn message(&mut self, draft: &Draft, target: &TargetConfig, plan: Plan<'_>, proposals: &[OverwrittenCommit]) -> Result<Worded, CycleError> {
+    pub(super) fn message(
+        &mut self,
+        draft: &Draft,
+        target: &TargetConfig,
+        plan: Plan<'_>,
+        proposals: &[OverwrittenCommit],
+    ) -> Result<Worded, CycleError> {
         let kind = match &draft.kind {
             DraftKind::Window { .. } => draft.kind.clone(),
-            DraftKind::Resync(snapshot) => DraftKind::Resync(Snapshot { objects: Vec::new(), protected: Vec::new(), ..snapshot.clone() }),
+            DraftKind::Resync(snapshot) => DraftKind::Resync(Snapshot {
+                objects: Vec::new(),
+                protected: Vec::new(),
+                ..snapshot.clone()
+            }),
         };
         let kind = Arc::new(kind);
         let input = MessageInput {
@@ -40,7 +50,11 @@ impl Cycle<'_> {
     }
 
     /// Returns a write that was planned again. Its message follows the new diff, which may lack an object or a value.
-    pub(super) fn reworded(&mut self, write: &PendingWrite, plan: Plan<'_>) -> Result<PendingWrite, CycleError> {
+    pub(super) fn reworded(
+        &mut self,
+        write: &PendingWrite,
+        plan: Plan<'_>,
+    ) -> Result<PendingWrite, CycleError> {
         let mut reworded = write.clone();
         if let Some(input) = write.message_input.as_deref()
             && let Some(kind) = &input.kind
@@ -59,40 +73,78 @@ impl Cycle<'_> {
         templated.unwrap_or_else(|| format!("chore: {summary}"))
     }
 
-    fn render_message(&mut self, target: &TargetConfig, kind: &DraftKind, mut input: MessageInput, plan: Plan<'_>) -> Result<Worded, CycleError> {
+    fn render_message(
+        &mut self,
+        target: &TargetConfig,
+        kind: &DraftKind,
+        mut input: MessageInput,
+        plan: Plan<'_>,
+    ) -> Result<Worded, CycleError> {
         let changed = BTreeSet::from_iter(changed(plan.0));
-        let (wording, edits_only, target) = (&target.wording, target.capture.edits_only, &target.key.name);
+        let (wording, edits_only, target) =
+            (&target.wording, target.capture.edits_only, &target.key.name);
         let (plain, detailed) = match kind {
-            DraftKind::Resync(snapshot) => (wording.reconcile(ReconcileCommit { target, snapshot, changed: changed.len() }), None),
+            DraftKind::Resync(snapshot) => (
+                wording.reconcile(ReconcileCommit {
+                    target,
+                    snapshot,
+                    changed: changed.len(),
+                }),
+                None,
+            ),
             DraftKind::Window { author, entries } => {
-                let entries = &Vec::from_iter(entries.iter().filter(|it| changed.contains(it.object_id())));
+                let entries =
+                    &Vec::from_iter(entries.iter().filter(|it| changed.contains(it.object_id())));
                 let render = |fields: &Fields| {
-                    let commit = LiveCommit { author, target, entries, fields, edits_only };
+                    let commit = LiveCommit {
+                        author,
+                        target,
+                        entries,
+                        fields,
+                        edits_only,
+                    };
                     match &input.requested {
                         Some(message) => wording.request(commit, message),
                         None => wording.live(commit),
                     }
                 };
                 let names_fields = wording.names_fields(edits_only, input.requested.is_some());
-                let fields = names_fields.then(|| self.changed_fields(entries, plan)).transpose()?;
+                let fields = names_fields
+                    .then(|| self.changed_fields(entries, plan))
+                    .transpose()?;
                 (render(&Fields::new()), fields.as_ref().map(render))
             }
         };
         input.subject_without_fields = plain.text.lines().take(1).collect();
         let mut message = detailed.unwrap_or(plain);
         super::charts::note_in_message(&mut message.text, plan.3);
-note_in_message(&mut message.text, &input.proposals);
+        note_in_message(&mut message.text, &input.proposals);
         Ok((message, Some(Arc::new(input))))
     }
 
-    fn changed_fields(&mut self, entries: &[&Delivery], (outcome, files, policy, _): Plan<'_>) -> Result<Fields, CycleError> {
-        let found = Vec::from_iter(entries.iter().filter_map(|it| Some((it.object_id(), fields_of(it, outcome)?))));
+    fn changed_fields(
+        &mut self,
+        entries: &[&Delivery],
+        (outcome, files, policy, _): Plan<'_>,
+    ) -> Result<Fields, CycleError> {
+        let found = Vec::from_iter(
+            entries
+                .iter()
+                .filter_map(|it| Some((it.object_id(), fields_of(it, outcome)?))),
+        );
         let mut diff = DiffSides::default();
         if found.iter().any(|(_, it)| it.has_values()) {
-            let tree = FileTree { files, contents: &*self.attempt()? };
-            diff = DiffSides::of(tree, &outcome.edits, &policy.catalog).map_err(|error| from_read(&error))?;
+            let tree = FileTree {
+                files,
+                contents: &*self.attempt()?,
+            };
+            diff = DiffSides::of(tree, &outcome.edits, &policy.catalog)
+                .map_err(|error| from_read(&error))?;
         }
-        Ok(found.into_iter().map(|(id, it)| (id.clone(), it.shown_in(&diff))).collect())
+        Ok(found
+            .into_iter()
+            .map(|(id, it)| (id.clone(), it.shown_in(&diff)))
+            .collect())
     }
 }
 
@@ -103,7 +155,9 @@ fn fields_of(entry: &Delivery, outcome: &Outcome) -> Option<FieldChanges> {
         return Some(compared.clone());
     }
     let decided = outcome.decisions.iter().find(|it| it.id == *id)?;
-    let (Change::Upsert { object, .. }, Decision::Edited { path }) = (&entry.change, &decided.decision) else {
+    let (Change::Upsert { object, .. }, Decision::Edited { path }) =
+        (&entry.change, &decided.decision)
+    else {
         return None;
     };
     let edit = outcome.edits.iter().find(|it| it.path == *path)?;

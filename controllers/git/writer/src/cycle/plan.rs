@@ -32,8 +32,17 @@ pub(super) struct Task<'a> {
 
 impl Cycle<'_> {
     /// Plans a write on the attempt's last commit.
-    pub(super) fn plan(&mut self, task: Task<'_>, intents: &[Intent]) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
-        let Some(mut charts) = Charts::new(&*self.git.catalogs, task.target, task.policy, &self.git.inspection) else {
+    pub(super) fn plan(
+        &mut self,
+        task: Task<'_>,
+        intents: &[Intent],
+    ) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
+        let Some(mut charts) = Charts::new(
+            &*self.git.catalogs,
+            task.target,
+            task.policy,
+            &self.git.inspection,
+        ) else {
             return self.plan_once(task, intents, None, None);
         };
         let planned = self.with_past(|cycle, past| {
@@ -44,8 +53,21 @@ impl Cycle<'_> {
         Ok(planned)
     }
 
-    fn plan_once(&mut self, task: Task<'_>, intents: &[Intent], charts: Option<&mut Charts>, live: Option<&Live<'_>>) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
-        let Task { files, doubts, policy, target, at, .. } = task;
+    fn plan_once(
+        &mut self,
+        task: Task<'_>,
+        intents: &[Intent],
+        charts: Option<&mut Charts>,
+        live: Option<&Live<'_>>,
+    ) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
+        let Task {
+            files,
+            doubts,
+            policy,
+            target,
+            at,
+            ..
+        } = task;
         let git = &mut *self.git;
         let projection = git.projection.as_ref().ok_or_else(no_projection)?;
         let tree = FileTree {

@@ -107,7 +107,14 @@ impl Cycle<'_> {
             Err(error) => return self.replay_nowhere(write, &error),
         };
         let intents = [Intent::Replay(write.actions.clone())];
-        let task = super::plan::Task { files: &snapshot.files, doubts: &[], policy: &policy, target: &write.target.key, at: write.closed_at, draft: None };
+        let task = super::plan::Task {
+            files: &snapshot.files,
+            doubts: &[],
+            policy: &policy,
+            target: &write.target.key,
+            at: write.closed_at,
+            draft: None,
+        };
         let (outcome, values) = self.plan(task, &intents)?;
         let refusals = if outcome.folder.is_accepted() {
             let left_out = outcome

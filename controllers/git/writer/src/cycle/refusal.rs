@@ -28,7 +28,11 @@ impl Cycle<'_> {
             return Ok(());
         }
         let evicted = &self.request.evicted;
-        let Some(refused) = self.pending.first().filter(|it| evicted.contains(&it.id) && !self.is_trial()) else {
+        let Some(refused) = self
+            .pending
+            .first()
+            .filter(|it| evicted.contains(&it.id) && !self.is_trial())
+        else {
             let objects = self.pending.iter().flat_map(|it| &it.actions.upserts);
             let words = without_values(words, objects.map(|it| it.value().into()));
             let error = self.refused_push(&words);
@@ -49,22 +53,32 @@ impl Cycle<'_> {
 
 /// Hides what the host quotes of the objects: lines of their values, and parts that are no ordinary words.
 fn without_values(text: &str, objects: impl Iterator<Item = Value>) -> String {
-    let is_ordinary = |word: &str| word.len() <= LONGEST_WORD && word.chars().skip(1).all(char::is_lowercase);
+    let is_ordinary =
+        |word: &str| word.len() <= LONGEST_WORD && word.chars().skip(1).all(char::is_lowercase);
     let words = text.split(|it: char| it.is_whitespace() || "\"'`=:,()[]<>".contains(it));
     let words = words.chain(text.split(|it: char| !it.is_alphanumeric()));
     let words = words.map(|it| it.trim_matches(|it: char| !it.is_alphanumeric()));
-    let words = BTreeSet::from_iter(words.filter(|it| it.len() >= SHORTEST_HIDDEN && !is_ordinary(it)));
+    let words =
+        BTreeSet::from_iter(words.filter(|it| it.len() >= SHORTEST_HIDDEN && !is_ordinary(it)));
     let mut is_hidden = vec![false; text.len()];
     for object in objects {
-        let names = [&object["metadata"]["name"], &object["metadata"]["namespace"], &object["kind"]];
+        let names = [
+            &object["metadata"]["name"],
+            &object["metadata"]["namespace"],
+            &object["kind"],
+        ];
         let mut values = vec![&object];
         while let Some(value) = values.pop() {
             match value {
                 Value::Object(map) => values.extend(map.values()),
                 Value::Array(items) => values.extend(items),
                 Value::String(string) if !names.contains(&value) => {
-                    let lines = string.lines().map(str::trim).filter(|it| (SHORTEST_HIDDEN..=text.len()).contains(&it.len()));
-                    let quoted = lines.chain(words.iter().copied().filter(|it| string.contains(it)));
+                    let lines = string
+                        .lines()
+                        .map(str::trim)
+                        .filter(|it| (SHORTEST_HIDDEN..=text.len()).contains(&it.len()));
+                    let quoted =
+                        lines.chain(words.iter().copied().filter(|it| string.contains(it)));
                     for (at, found) in quoted.flat_map(|it| text.match_indices(it)) {
                         is_hidden[at..at + found.len()].fill(true);
                     }
@@ -95,7 +109,10 @@ mod tests {
             "data": {"a": "swordfish", "b": "# no secrets here\nurl=db://me:x9Kq-77zz@host\npass: open sesame"},
         });
         for (said, shown) in [
-            ("secrets in web-shop.yaml: +  a: swordfish", "secrets in web-shop.yaml: +  a: ***"),
+            (
+                "secrets in web-shop.yaml: +  a: swordfish",
+                "secrets in web-shop.yaml: +  a: ***",
+            ),
             ("found 'x9Kq-77z…'", "found '***…'"),
             ("line 3: pass: open sesame", "line 3: ***"),
         ] {

@@ -17,9 +17,15 @@ pub(super) struct Share(Arc<Duration>);
 impl Share {
     pub(super) fn of(kind: HostKind) -> Self {
         // Bitbucket allows 1,000 requests an hour, and GitHub 5,000.
-        let polls = if kind == HostKind::BitbucketCloud { 400 } else { 1500 };
+        let polls = if kind == HostKind::BitbucketCloud {
+            400
+        } else {
+            1500
+        };
         let mut spacings = SPACINGS.lock().unwrap_or_else(PoisonError::into_inner);
-        let spacing = spacings.entry(kind).or_insert_with(|| Arc::new(Duration::from_secs(3600) / polls));
+        let spacing = spacings
+            .entry(kind)
+            .or_insert_with(|| Arc::new(Duration::from_secs(3600) / polls));
         Self(Arc::clone(spacing))
     }
 

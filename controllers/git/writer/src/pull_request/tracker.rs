@@ -73,11 +73,15 @@ impl Tracker {
     }
 
     fn within_budget(&self, interval: Duration) -> Duration {
-        self.share.as_ref().map_or(interval, |share| interval.max(share.interval()))
+        self.share
+            .as_ref()
+            .map_or(interval, |share| interval.max(share.interval()))
     }
 
     fn poll_delay(&self, state: &State) -> Duration {
-        let interval = state.idle_closed().map_or(POLL_INTERVAL, |_| CLOSED_POLL_INTERVAL);
+        let interval = state
+            .idle_closed()
+            .map_or(POLL_INTERVAL, |_| CLOSED_POLL_INTERVAL);
         self.within_budget(interval).mul_f64(self.phase)
     }
 
@@ -123,7 +127,10 @@ impl Tracker {
             closed
         };
         let failure = match closed {
-            Some(number) => self.poll_closed(host.as_ref(), &decision, number).await.err(),
+            Some(number) => self
+                .poll_closed(host.as_ref(), &decision, number)
+                .await
+                .err(),
             None => self.round(host.as_ref(), &decision).await.err(),
         };
         self.failures = failure.as_ref().map_or(0, |error| {
@@ -136,7 +143,12 @@ impl Tracker {
     }
 
     /// Saves the search for another pull request, and the request for the head.
-    async fn poll_closed(&self, host: &dyn Host, decision: &Decision, number: u64) -> Result<(), HostError> {
+    async fn poll_closed(
+        &self,
+        host: &dyn Host,
+        decision: &Decision,
+        number: u64,
+    ) -> Result<(), HostError> {
         let is_closed = self.count("find", host.is_closed(&decision.branches, number).await);
         if is_closed.inspect_err(|_| self.proposal.state().expire_reading())? {
             return Ok(());
@@ -159,10 +171,14 @@ impl Tracker {
             (Some(open), Some(HostCall::Close)) => return self.close(host, decision, &open).await,
             (Some(open), _) => {
                 if let Some(changes) = decision.changes.as_deref()
-                    && let Some(text) = description::updated(&open.description, changes, host.max_description())
+                    && let Some(text) =
+                        description::updated(&open.description, changes, host.max_description())
                 {
                     let title = description::retitled(&open.title, &open.description, changes);
-                    self.count("update", host.update(open.number, title.as_deref(), &text).await)?;
+                    self.count(
+                        "update",
+                        host.update(open.number, title.as_deref(), &text).await,
+                    )?;
                 }
             }
         }

@@ -46,7 +46,9 @@ pub struct ChartSourceList(pub Vec<supervisor::ChartPrefix>);
 /// Returns what is wrong with the first invalid one.
 pub fn chart_source_list(text: &str) -> Result<ChartSourceList, Disallowed> {
     let prefixes: Result<_, String> = entries(text).map(str::parse).collect();
-    prefixes.map(ChartSourceList).map_err(|problem| Disallowed::but(format!("URL prefixes separated by commas, each {problem}")))
+    prefixes.map(ChartSourceList).map_err(|problem| {
+        Disallowed::but(format!("URL prefixes separated by commas, each {problem}"))
+    })
 }
 
 /// Reads `resource` (core group) and `group/resource` entries.

@@ -10,7 +10,9 @@ mod quantity;
 mod word;
 
 pub use duration::{duration, positive_duration};
-pub use list::{ChartSourceList, KubeProviderList, chart_source_list, kube_provider_list, sensitive_types};
+pub use list::{
+    ChartSourceList, KubeProviderList, chart_source_list, kube_provider_list, sensitive_types,
+};
 pub use listen::{Listen, ListenAddress, listen};
 pub use quantity::{ByteSize, byte_size};
 pub use word::{

@@ -19,8 +19,8 @@ fn proposal(progress: Progress, number: u64, state: PullRequestState) -> PullReq
         branch: BranchRecord {
             is_created: true,
             tip: Some(tip()),
-        ..BranchRecord::default()
-},
+            ..BranchRecord::default()
+        },
         progress,
         ..PullRequestView::default()
     }

@@ -44,20 +44,27 @@ impl Default for Release<'_> {
 /// Returns where a HelmRelease or an Application has its values, as a JSON pointer.
 pub(super) fn values_pointer(document: &Value) -> Option<&'static str> {
     let pointers = ["/spec/values", "/spec/source/helm/valuesObject"];
-    pointers.into_iter().find(|pointer| document.pointer(pointer).is_some())
+    pointers
+        .into_iter()
+        .find(|pointer| document.pointer(pointer).is_some())
 }
 
-pub(super) fn an_edit_is_committed_and_upgrades_rollbacks_and_uninstalls_are_not(suite: &'static Suite) {
+pub(super) fn an_edit_is_committed_and_upgrades_rollbacks_and_uninstalls_are_not(
+    suite: &'static Suite,
+) {
     let folder = Folder::committed(suite, Options::default().editing_values().sweeping());
     folder.install(&Release::default());
     let first = folder.tip();
     folder.edit_server("scale --replicas=3");
     folder.wait_value("replicaCount", &json!(3));
-    let lines = folder.repository.git(&["diff", "--numstat", &first, "main"]);
+    let lines = folder
+        .repository
+        .git(&["diff", "--numstat", &first, "main"]);
     assert_eq!(lines.unwrap(), "1\t1\tapps/server.yaml");
 
     // With the new image, the count is the applier's and not what is left of the edit.
-    folder.push_values(&json!({"image": {"tag": "v2"}, "banner": true, "extraEnv": [variable("A")]}));
+    folder
+        .push_values(&json!({"image": {"tag": "v2"}, "banner": true, "extraEnv": [variable("A")]}));
     folder.fetch_and_apply();
     folder.wait_server(IMAGE, &json!("server:v2"));
     folder.wait_server(REPLICAS, &json!(3));
@@ -78,7 +85,10 @@ pub(super) fn an_edit_is_committed_and_upgrades_rollbacks_and_uninstalls_are_not
 }
 
 pub(super) fn a_target_that_ignores_values_writes_none(suite: &'static Suite) {
-    let folder = Folder::committed(suite, Options::default().target("helm", json!({"values": "Ignore"})));
+    let folder = Folder::committed(
+        suite,
+        Options::default().target("helm", json!({"values": "Ignore"})),
+    );
     folder.install(&Release::default());
     folder.edit_server("scale --replicas=3");
     folder.wait_warning("", &["/server"]);
@@ -111,9 +121,14 @@ pub(super) fn three_variables_survive_a_lost_push_and_a_restart(suite: &'static 
     folder.assert_only_commits(&[USER, USER]);
 }
 
-pub(super) fn an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_not_return(suite: &'static Suite) {
+pub(super) fn an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_not_return(
+    suite: &'static Suite,
+) {
     let folder = Folder::committed(suite, Options::alone().editing_values());
-    folder.install(&Release { corrects_drift: false, ..Release::default() });
+    folder.install(&Release {
+        corrects_drift: false,
+        ..Release::default()
+    });
     folder.edit_server("set env A=set");
     let added = json!([variable("A")]);
     folder.wait_value("extraEnv", &added);
@@ -140,10 +155,18 @@ pub(super) fn a_reverted_edit_waits_for_its_chart_and_keeps_its_author(suite: &'
     let (repository, artifacts) = (folder.publish_chart(), suite.applier.artifact_route());
     let url = repository.url();
     if artifacts.is_none() {
-        suite.env().chart.args.push(format!("--helm-chart-sources={url}"));
+        suite
+            .env()
+            .chart
+            .args
+            .push(format!("--helm-chart-sources={url}"));
         suite.start_operator(true).unwrap();
     }
-    folder.install(&Release { chart: NAME, repository: Some(&url), ..Release::default() });
+    folder.install(&Release {
+        chart: NAME,
+        repository: Some(&url),
+        ..Release::default()
+    });
     repository.set_available(false);
     if let Some(route) = artifacts {
         route.cut();
@@ -154,7 +177,10 @@ pub(super) fn a_reverted_edit_waits_for_its_chart_and_keeps_its_author(suite: &'
     folder.wait_in_git("web", "color", "red");
     folder.wait("the report of the waiting edit", || {
         let refusals = suite.client.get(&REFUSAL.collection(&folder.name))?;
-        ensure!(refusals.to_string().contains("helm-chart-unavailable"), "{refusals}");
+        ensure!(
+            refusals.to_string().contains("helm-chart-unavailable"),
+            "{refusals}"
+        );
         Ok(())
     });
 
@@ -218,8 +244,14 @@ impl Folder {
     /// Runs a kubectl command, with the Deployment before its last word.
     fn edit_server(&self, line: &str) {
         let (verb, change) = line.rsplit_once(' ').unwrap();
-        let words = verb.split(' ').chain(["deployment", NAME, change, "-n", &self.name]);
-        self.suite.client.kubectl.run(&Vec::from_iter(words)).unwrap();
+        let words = verb
+            .split(' ')
+            .chain(["deployment", NAME, change, "-n", &self.name]);
+        self.suite
+            .client
+            .kubectl
+            .run(&Vec::from_iter(words))
+            .unwrap();
     }
 
     fn push_values(&self, more: &Value) {

@@ -216,12 +216,17 @@ impl Applier for &'static ArgoCd {
             Some(url) => json!({"repoURL": url, "targetRevision": "1.0.0", "chart": release.chart}),
             None => json!({"repoURL": folder.url, "targetRevision": "main", "path": release.chart}),
         };
-        spec["source"]["helm"] = json!({"releaseName": release.name, "valuesObject": release.values});
+        spec["source"]["helm"] =
+            json!({"releaseName": release.name, "valuesObject": release.values});
         spec["syncPolicy"]["automated"]["selfHeal"] = json!(release.corrects_drift);
         spec["syncPolicy"]["syncOptions"] = json!(["Validate=false"]);
         let metadata = json!({"finalizers": ["resources-finalizer.argocd.argoproj.io"]});
         let name = format!("{}-{}", folder.name, release.name);
-        APPLICATION.object(NAMESPACE, &name, json!({"metadata": metadata, "spec": spec}))
+        APPLICATION.object(
+            NAMESPACE,
+            &name,
+            json!({"metadata": metadata, "spec": spec}),
+        )
     }
 }
 

@@ -7,8 +7,8 @@ use anyhow::ensure;
 use e2e::chart::overlay;
 use e2e::env::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
-use testkit::{Controllers, Forwarder};
 use testkit::appliers::Flux;
+use testkit::{Controllers, Forwarder};
 
 use super::client::{Resource, SECRET, USER};
 use super::folder::{Folder, Options};
@@ -30,8 +30,13 @@ const KUSTOMIZATION: Resource = Resource::new(
     "Kustomization",
     "kustomizations",
 );
-const HELM_REPOSITORY: Resource = Resource::new(GIT_REPOSITORY.api_version, "HelmRepository", "helmrepositories");
-const HELM_RELEASE: Resource = Resource::new("helm.toolkit.fluxcd.io/v2", "HelmRelease", "helmreleases");
+const HELM_REPOSITORY: Resource = Resource::new(
+    GIT_REPOSITORY.api_version,
+    "HelmRepository",
+    "helmrepositories",
+);
+const HELM_RELEASE: Resource =
+    Resource::new("helm.toolkit.fluxcd.io/v2", "HelmRelease", "helmreleases");
 const KINDS: Kinds = Kinds {
     tool: "Flux",
     claim: Resource::ours("FluxClaim", "fluxclaims"),
@@ -178,16 +183,27 @@ impl Applier for Flux {
     }
 
     fn release(&self, folder: &Folder, release: &Release) -> Value {
-        let source = json!({"kind": GIT_REPOSITORY.kind, "name": folder.name, "namespace": NAMESPACE});
+        let source =
+            json!({"kind": GIT_REPOSITORY.kind, "name": folder.name, "namespace": NAMESPACE});
         let mut chart = json!({"chart": release.chart, "sourceRef": source});
         if let Some(url) = release.repository {
             let fields = json!({"spec": {"url": url, "interval": "1h"}});
-            folder.suite.client.create(HELM_REPOSITORY, NAMESPACE, &folder.name, fields);
-            chart = overlay(chart, &json!({"version": "1.0.0", "sourceRef": {"kind": HELM_REPOSITORY.kind}}));
+            folder
+                .suite
+                .client
+                .create(HELM_REPOSITORY, NAMESPACE, &folder.name, fields);
+            chart = overlay(
+                chart,
+                &json!({"version": "1.0.0", "sourceRef": {"kind": HELM_REPOSITORY.kind}}),
+            );
         }
         // Without a kubelet nothing becomes ready.
         let action = json!({"disableWait": true, "disableOpenAPIValidation": true});
-        let mode = if release.corrects_drift { "enabled" } else { "disabled" };
+        let mode = if release.corrects_drift {
+            "enabled"
+        } else {
+            "disabled"
+        };
         let spec = json!({
             "interval": "10s", "driftDetection": {"mode": mode}, "install": action, "upgrade": action,
             "chart": {"spec": chart}, "values": release.values,

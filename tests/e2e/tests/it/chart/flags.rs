@@ -209,7 +209,11 @@ const VALUE_TO_FLAG: &[(&str, &str, &str)] = &[
         "--in-cluster-kube-providers=team-a/own,gitops-reverser/here",
     ),
     ("helmValues.enabled", "true", "--helm-program=/helm"),
-    ("helmValues.chartSources", r#"["oci://example.com/charts"]"#, "--helm-chart-sources=oci://example.com/charts"),
+    (
+        "helmValues.chartSources",
+        r#"["oci://example.com/charts"]"#,
+        "--helm-chart-sources=oci://example.com/charts",
+    ),
     ("logging.level", r#""debug""#, "--zap-log-level=debug"),
     ("logging.development", "true", "--zap-devel=true"),
     ("logging.encoder", r#""console""#, "--zap-encoder=console"),

@@ -43,10 +43,18 @@ fn costly_templates_and_unlisted_sources_are_refused() -> Result<()> {
 }
 
 pub(crate) fn check(installation: &Installation) -> Result<()> {
-    let Installation { admin, git, clone, .. } = installation;
+    let Installation {
+        admin, git, clone, ..
+    } = installation;
     install(installation)?;
     let paint = |name: &str| {
-        kubectl(admin, &format!("patch configmap {name} -p {}", json!({"data": {"color": name}})))
+        kubectl(
+            admin,
+            &format!(
+                "patch configmap {name} -p {}",
+                json!({"data": {"color": name}})
+            ),
+        )
     };
     let wait_file = |path: &str, word: &str| {
         wait::until_ok(format!("{word} in {path}"), wait::GENEROUS, || {
@@ -61,7 +69,10 @@ pub(crate) fn check(installation: &Installation) -> Result<()> {
         ("unlisted", ["helm-chart-unavailable", "chartSources"]),
     ] {
         paint(name)?;
-        wait_file(&format!("{FOLDER}/{TEAM}/configmaps/{name}.yaml"), &format!("color: {name}"))?;
+        wait_file(
+            &format!("{FOLDER}/{TEAM}/configmaps/{name}.yaml"),
+            &format!("color: {name}"),
+        )?;
         wait_refusal(admin, name, &words)?;
         clone.pull()?;
         ensure!(clone.read(&releases::values_file(name))? == VALUES);
@@ -69,11 +80,22 @@ pub(crate) fn check(installation: &Installation) -> Result<()> {
     paint("modest")?;
     wait_file(&releases::values_file("modest"), "modest")?;
     let requests = git.requests();
-    ensure!(!requests.iter().any(|it| it.path.contains("unlisted")), "{requests:?}");
+    ensure!(
+        !requests.iter().any(|it| it.path.contains("unlisted")),
+        "{requests:?}"
+    );
     Ok(())
 }
 
-fn install(Installation { admin, url, clone, helm, .. }: &Installation) -> Result<()> {
+fn install(
+    Installation {
+        admin,
+        url,
+        clone,
+        helm,
+        ..
+    }: &Installation,
+) -> Result<()> {
     releases::write_charts(clone)?;
     clone.write(&format!("{PANEL}/templates/costly.yaml"), TEMPLATE)?;
     let names = ["unlisted", "endless", "hungry", "modest"];
@@ -84,8 +106,13 @@ fn install(Installation { admin, url, clone, helm, .. }: &Installation) -> Resul
     clone.commit("Add the releases")?;
     clone.pull_and_push()?;
     let mut entries = names.map(|name| releases::entry(name, PANEL));
-    let remote = json!({"repository": format!("{url}/unlisted"), "chart": "panel", "version": "1.0.0"});
+    let remote =
+        json!({"repository": format!("{url}/unlisted"), "chart": "panel", "version": "1.0.0"});
     entries[0] = e2e::chart::overlay(entries[0].take(), &remote);
     admin.apply_all(&releases::target(&entries, &["configmaps"]))?;
-    kubectl(admin, &format!("wait gittarget/{TARGET} --for=condition=Ready --timeout=2m")).map(drop)
+    kubectl(
+        admin,
+        &format!("wait gittarget/{TARGET} --for=condition=Ready --timeout=2m"),
+    )
+    .map(drop)
 }

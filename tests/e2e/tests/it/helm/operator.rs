@@ -19,7 +19,11 @@ const VALUES: &str = "replicaCount: 2 # one for each zone\n";
 fn edits_become_values_and_helms_own_writes_reach_only_a_mirror() -> Result<()> {
     let (mut env, workbench) = (prepare()?, Workbench::new("wrapper")?);
     let calls = record_calls(&mut env, &workbench)?;
-    let (helm, admin, clone) = (Helm::new()?, env.control_plane.admin().clone(), env.git.clone(REPOSITORY)?);
+    let (helm, admin, clone) = (
+        Helm::new()?,
+        env.control_plane.admin().clone(),
+        env.git.clone(REPOSITORY)?,
+    );
     releases::write_charts(&clone)?;
     let mut entries = Vec::new();
     for index in 0..from_environment("HELM_RELEASES", 2) {
@@ -30,33 +34,57 @@ fn edits_become_values_and_helms_own_writes_reach_only_a_mirror() -> Result<()> 
     }
     let seed = clone.commit("Add the releases")?;
     clone.push()?;
-    env.admin.apply_all(&releases::target(&entries, &["configmaps", "deployments"]))?;
+    env.admin
+        .apply_all(&releases::target(&entries, &["configmaps", "deployments"]))?;
     let rules = json!({"spec": {"rules": [{"apiGroups": ["apps"], "resources": ["deployments"]}]}});
-    kubectl(&env.admin, &format!("patch watchrule configmaps --type=merge -p {rules}"))?;
+    kubectl(
+        &env.admin,
+        &format!("patch watchrule configmaps --type=merge -p {rules}"),
+    )?;
     env.start_operator()?;
     env.wait_synced(TARGET)?;
-    ensure!(!fs::read_to_string(&calls)?.contains("template"), "an unedited release was rendered");
+    ensure!(
+        !fs::read_to_string(&calls)?.contains("template"),
+        "an unedited release was rendered"
+    );
 
     let mut upgrade = releases::upgrade(&clone, "web-1", SERVER);
     upgrade.push("--set=image.tag=v2,banner=true,extraEnv[0].name=MODE".to_owned());
     helm.run(Some(&admin), &upgrade)?;
-    env.wait_file("team-a/apps/deployments/web-1.yaml", |text| text.contains("server:v2"))?;
+    env.wait_file("team-a/apps/deployments/web-1.yaml", |text| {
+        text.contains("server:v2")
+    })?;
     helm.run(Some(&admin), &["rollback", "web-1", "-n", TEAM])?;
     helm.run(Some(&admin), &["uninstall", "web-1", "-n", TEAM])?;
 
-    kubectl(&env.admin, r#"patch deployment web-0 -p {"spec":{"replicas":3,"revisionHistoryLimit":9}}"#)?;
+    kubectl(
+        &env.admin,
+        r#"patch deployment web-0 -p {"spec":{"replicas":3,"revisionHistoryLimit":9}}"#,
+    )?;
     wait_count(&env, "3")?;
     ensure!(fs::read_to_string(&calls)?.contains("template"));
-    wait_refusal(&env.admin, "web-0", &["helm-no-value", "templates/deployment.yaml"])?;
+    wait_refusal(
+        &env.admin,
+        "web-0",
+        &["helm-no-value", "templates/deployment.yaml"],
+    )?;
     env.wait_ready(TARGET)?;
-wait::until_ok("a GitChange with the values' file", wait::GENEROUS, || {
- let files = kubectl(&env.admin, "get gitchanges -o jsonpath={.items[*].status.valuesFile}")?;
- ensure!(files.trim() == "releases/web-0.yaml", "{files}");
- Ok(())
-})?;
-    kubectl(&env.admin, r#"patch deployment web-0 -p {"spec":{"revisionHistoryLimit":4}}"#)?;
+    wait::until_ok("a GitChange with the values' file", wait::GENEROUS, || {
+        let files = kubectl(
+            &env.admin,
+            "get gitchanges -o jsonpath={.items[*].status.valuesFile}",
+        )?;
+        ensure!(files.trim() == "releases/web-0.yaml", "{files}");
+        Ok(())
+    })?;
+    kubectl(
+        &env.admin,
+        r#"patch deployment web-0 -p {"spec":{"revisionHistoryLimit":4}}"#,
+    )?;
     wait::until_ok("the refusal to end", wait::GENEROUS, || {
-        let refusals = env.admin.json(&["get", "refusalexplanations", "-n", TEAM])?;
+        let refusals = env
+            .admin
+            .json(&["get", "refusalexplanations", "-n", TEAM])?;
         ensure!(refusals["items"] == json!([]), "{refusals}");
         Ok(())
     })?;
@@ -66,44 +94,62 @@ wait::until_ok("a GitChange with the values' file", wait::GENEROUS, || {
     kubectl(&env.admin, "scale deployment web-0 --replicas=5")?;
     env.start_operator()?;
     wait_count(&env, "5")?;
-    let log = ["log", "--format=", "--name-only", &format!("{seed}..main"), "--", TARGET, "charts"];
+    let log = [
+        "log",
+        "--format=",
+        "--name-only",
+        &format!("{seed}..main"),
+        "--",
+        TARGET,
+        "charts",
+    ];
     let files = env.repository.git(&log)?;
     ensure!(files.lines().eq(["releases/web-0.yaml"; 2]), "{files}");
 
-kubectl(&env.admin, "set env deployment/web-0 MODE=fast")?;
-let values = || env.repository.file("main", &releases::values_file("web-0"));
-let wait_values = |text: &str| wait::until_ok(text, wait::GENEROUS, || {
-    ensure!(values()?.contains(text));
-    Ok(())
-});
-wait_values("MODE")?;
-// Two revisions that differ only in a field which kubectl owns.
-for text in [VALUES.replace('2', "5"), values()?] {
-    clone.write(&releases::values_file("web-0"), &text)?;
-    helm.run(Some(&admin), &releases::upgrade(&clone, "web-0", SERVER))?;
-}
-helm.run(Some(&admin), &["rollback", "web-0", "-n", TEAM])?;
-kubectl(&env.admin, "scale deployment web-0 --replicas=6")?;
-wait_values("replicaCount: 6")?;
-ensure!(values()?.contains("MODE"), "the rollback was committed");
+    kubectl(&env.admin, "set env deployment/web-0 MODE=fast")?;
+    let values = || env.repository.file("main", &releases::values_file("web-0"));
+    let wait_values = |text: &str| {
+        wait::until_ok(text, wait::GENEROUS, || {
+            ensure!(values()?.contains(text));
+            Ok(())
+        })
+    };
+    wait_values("MODE")?;
+    // Two revisions that differ only in a field which kubectl owns.
+    for text in [VALUES.replace('2', "5"), values()?] {
+        clone.write(&releases::values_file("web-0"), &text)?;
+        helm.run(Some(&admin), &releases::upgrade(&clone, "web-0", SERVER))?;
+    }
+    helm.run(Some(&admin), &["rollback", "web-0", "-n", TEAM])?;
+    kubectl(&env.admin, "scale deployment web-0 --replicas=6")?;
+    wait_values("replicaCount: 6")?;
+    ensure!(values()?.contains("MODE"), "the rollback was committed");
 
-kubectl(&env.admin, "delete deployment web-0")?;
-let is_reported = |env: &TestEnv| {
-    let reasons = kubectl(&env.admin, &format!("get gittarget {TARGET} -o jsonpath={{.status.unwritten.remembered[*].reason}}"))?;
-    ensure!(reasons.trim() == "HelmValues", "{reasons}");
-    Ok(())
-};
-wait::until_ok("the refused deletion", wait::GENEROUS, || is_reported(&env))?;
-env.stop_operator()?;
-env.start_operator()?;
-env.wait_synced(TARGET)?;
-is_reported(&env)?;
+    kubectl(&env.admin, "delete deployment web-0")?;
+    let is_reported = |env: &TestEnv| {
+        let reasons = kubectl(
+            &env.admin,
+            &format!(
+                "get gittarget {TARGET} -o jsonpath={{.status.unwritten.remembered[*].reason}}"
+            ),
+        )?;
+        ensure!(reasons.trim() == "HelmValues", "{reasons}");
+        Ok(())
+    };
+    wait::until_ok("the refused deletion", wait::GENEROUS, || is_reported(&env))?;
+    env.stop_operator()?;
+    env.start_operator()?;
+    env.wait_synced(TARGET)?;
+    is_reported(&env)?;
     Ok(())
 }
 
 /// Returns the usual mirror in an installation that may run Helm. The operator does not run yet.
 pub(super) fn prepare() -> Result<TestEnv> {
-    let options = EnvOptions { values: json!({"helmValues": {"enabled": true}}), ..EnvOptions::default() };
+    let options = EnvOptions {
+        values: json!({"helmValues": {"enabled": true}}),
+        ..EnvOptions::default()
+    };
     let env = TestEnv::prepare(&options, options.control_plane.clone().start()?)?;
     env.apply_mirror(&options)?;
     Ok(env)
@@ -115,30 +161,52 @@ pub(super) fn kubectl(user: &Kubectl, line: &str) -> Result<String> {
 
 /// Waits for a refusal of that object with all of these words.
 pub(super) fn wait_refusal(user: &Kubectl, object: &str, words: &[&str]) -> Result<()> {
-    wait::until_ok(format!("a refusal of {object} with {words:?}"), wait::GENEROUS, || {
-        let list = user.json(&["get", "refusalexplanations", "-n", TEAM])?;
-        let all = list["items"].as_array().into_iter().flatten();
-        let mut its = all.filter(|it| it["spec"]["object"]["name"] == object);
-        ensure!(its.any(|it| words.iter().all(|word| it.to_string().contains(word))), "{list}");
-        Ok(())
-    })
+    wait::until_ok(
+        format!("a refusal of {object} with {words:?}"),
+        wait::GENEROUS,
+        || {
+            let list = user.json(&["get", "refusalexplanations", "-n", TEAM])?;
+            let all = list["items"].as_array().into_iter().flatten();
+            let mut its = all.filter(|it| it["spec"]["object"]["name"] == object);
+            ensure!(
+                its.any(|it| words.iter().all(|word| it.to_string().contains(word))),
+                "{list}"
+            );
+            Ok(())
+        },
+    )
 }
 
 /// Returns a file that gets a line whenever the operator runs Helm.
 fn record_calls(env: &mut TestEnv, workbench: &Workbench) -> Result<PathBuf> {
-    let (calls, helm) = (workbench.write("calls", "")?, testkit::tools::helm::program()?);
-    let script = format!("#!/bin/sh\necho \"$1\" >>'{}'\nexec '{}' \"$@\"\n", calls.display(), helm.display());
+    let (calls, helm) = (
+        workbench.write("calls", "")?,
+        testkit::tools::helm::program()?,
+    );
+    let script = format!(
+        "#!/bin/sh\necho \"$1\" >>'{}'\nexec '{}' \"$@\"\n",
+        calls.display(),
+        helm.display()
+    );
     let wrapper = workbench.write("helm", script)?;
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o700))?;
-    env.chart.args.push(format!("--helm-program={}", wrapper.display()));
+    env.chart
+        .args
+        .push(format!("--helm-program={}", wrapper.display()));
     Ok(calls)
 }
 
 fn wait_count(env: &TestEnv, count: &str) -> Result<()> {
-    let waited = wait::until_ok(format!("{count} replicas in the values"), wait::GENEROUS, || {
-        let values = env.repository.file("main", &releases::values_file("web-0"))?;
-        ensure!(values == VALUES.replace('2', count), "{values}");
-        Ok(())
-    });
+    let waited = wait::until_ok(
+        format!("{count} replicas in the values"),
+        wait::GENEROUS,
+        || {
+            let values = env
+                .repository
+                .file("main", &releases::values_file("web-0"))?;
+            ensure!(values == VALUES.replace('2', count), "{values}");
+            Ok(())
+        },
+    );
     waited.map_err(|error| error.context(env.explain(TARGET)))
 }

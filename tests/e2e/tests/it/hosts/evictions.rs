@@ -45,7 +45,8 @@ fn a_refused_value_holds_back_only_its_object_and_is_neither_shown_nor_sent_afte
         })
         .unwrap_or_else(|error| panic!("{error}\n{}", tenant.explain()));
         tenant.wait_ready();
-        let shown = get("gittargets,gitbranches,gitchanges,events").to_string() + &tenant.env.operator().unwrap().log();
+        let shown = get("gittargets,gitbranches,gitchanges,events").to_string()
+            + &tenant.env.operator().unwrap().log();
         assert!(!shown.contains("pasted-token"), "{shown}");
     };
     env.admin.run(&["create", "namespace", CASE]).unwrap();
@@ -69,7 +70,14 @@ fn a_refused_value_holds_back_only_its_object_and_is_neither_shown_nor_sent_afte
     assert_eq!(sent(), before);
 
     tenant.repository.remove_hook("update").unwrap();
-    let request = ["annotate", "gittargets", "--all", "-n", CASE, "reconcile.configbutler.ai/requestedAt=now"];
+    let request = [
+        "annotate",
+        "gittargets",
+        "--all",
+        "-n",
+        CASE,
+        "reconcile.configbutler.ai/requestedAt=now",
+    ];
     env.admin.run(&request).unwrap();
     tenant.wait("listed", "pasted-token");
     wait_held(&tenant, 0);

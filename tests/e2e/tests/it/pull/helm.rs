@@ -63,13 +63,22 @@ fn committed() -> Shop {
 fn a_signal_ends_helm_too(cli: &Cli) {
     let shell = |script: &str| {
         let mut command = cli.program("sh".as_ref(), "-c");
-        command.arg(script).current_dir(cli.home.folder()).output().unwrap()
+        command
+            .arg(script)
+            .current_dir(cli.home.folder())
+            .output()
+            .unwrap()
     };
-    shell("echo '#!/bin/sh\nsleep 600 & echo $! > $0.pid; kill $PPID; wait' > hangs; chmod +x hangs");
+    shell(
+        "echo '#!/bin/sh\nsleep 600 & echo $! > $0.pid; kill $PPID; wait' > hangs; chmod +x hangs",
+    );
     cli.run(&format!("diff {FLAGS} --helm-program hangs"), 143);
     wait::until("the wrapper's child to end", wait::GENEROUS, || {
         // A zombie has no command line.
-        shell("cat /proc/$(cat hangs.pid)/cmdline").stdout.is_empty().then_some(())
+        shell("cat /proc/$(cat hangs.pid)/cmdline")
+            .stdout
+            .is_empty()
+            .then_some(())
     })
     .unwrap();
 }

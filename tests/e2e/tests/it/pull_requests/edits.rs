@@ -24,7 +24,12 @@ pub(super) fn edits_share_one_pull_request_across_a_restart_and_a_failover(case:
         "{description}"
     );
     assert!(pull.title.ends_with("set web's color to red"), "{pull:?}");
-    for part in ["change `data.size` from", "to `large`", "in the cluster `", "\nCo-authored-by: bob <"] {
+    for part in [
+        "change `data.size` from",
+        "to `large`",
+        "in the cluster `",
+        "\nCo-authored-by: bob <",
+    ] {
         assert!(description.contains(part), "{description}");
     }
 
@@ -35,7 +40,12 @@ pub(super) fn edits_share_one_pull_request_across_a_restart_and_a_failover(case:
     case.reach(Phase::Restarted);
     let found = case.wait_proposed(1, &["color: red", "size: large"]);
     assert_eq!(found.description, description);
-    assert!(found.title.ends_with("update configmaps/db and configmaps/web"), "{found:?}");
+    assert!(
+        found
+            .title
+            .ends_with("update configmaps/db and configmaps/web"),
+        "{found:?}"
+    );
 
     case.reach(Phase::FailedOver);
     case.set_color("green");
@@ -62,7 +72,10 @@ pub(super) fn hostile_text_stays_text_in_a_labelled_draft(case: &mut Case<'_>) {
     let pull = case.wait_proposed(1, &["color: red"]);
     assert!(pull.is_draft && pull.title.ends_with(title), "{pull:?}");
     let text = &pull.description;
-    assert!(text.contains("@\u{200b}all"), "the user is not named: {text}");
+    assert!(
+        text.contains("@\u{200b}all"),
+        "the user is not named: {text}"
+    );
     assert_eq!(
         text.matches("<!-- gitops-reverser:end -->").count(),
         1,

@@ -50,12 +50,25 @@ fn with_a_protected_branch() {
     let cluster = Cluster::of(&env);
     let seeds = env::var("TEAM_SEEDS").unwrap_or_else(|_| "1,2,3,4,5".to_owned());
     let sites = Vec::from_iter(seeds.split(',').map(|seed| {
-        let (name, data) = (format!("seed-{seed}"), KEYS.map(|key| format!("{key}: first")).join("\n  "));
+        let (name, data) = (
+            format!("seed-{seed}"),
+            KEYS.map(|key| format!("{key}: first")).join("\n  "),
+        );
         let files = OBJECTS.map(|object| (file(object), document(&name, object, &data)));
-        let files = files.each_ref().map(|(path, text)| (path.as_str(), text.as_str()));
-        (seed.parse().unwrap(), gitea.host(&name, &files).unwrap(), name)
+        let files = files
+            .each_ref()
+            .map(|(path, text)| (path.as_str(), text.as_str()));
+        (
+            seed.parse().unwrap(),
+            gitea.host(&name, &files).unwrap(),
+            name,
+        )
     }));
-    let mut teams = Vec::from_iter(sites.iter().map(|(seed, host, name)| Team::new(Case::new(name, &cluster, &**host), *seed)));
+    let mut teams = Vec::from_iter(
+        sites
+            .iter()
+            .map(|(seed, host, name)| Team::new(Case::new(name, &cluster, &**host), *seed)),
+    );
 
     let end = Instant::now() + Duration::from_secs(from_environment("TEAM_SECONDS", 300));
     for round in (0..).take_while(|round| *round < 4 || Instant::now() < end) {
@@ -85,7 +98,9 @@ fn with_a_protected_branch() {
 }
 
 fn fields() -> impl Iterator<Item = Field> {
-    OBJECTS.into_iter().flat_map(|object| KEYS.map(|key| (object, key)))
+    OBJECTS
+        .into_iter()
+        .flat_map(|object| KEYS.map(|key| (object, key)))
 }
 
 /// Acting.
@@ -93,7 +108,9 @@ impl<'a> Team<'a> {
     fn new(case: Case<'a>, seed: u64) -> Self {
         let flux = flux::apply_and_connect(&case);
         let repository = case.host.repository();
-        repository.git(&["config", "receive.denyNonFastForwards", "false"]).unwrap();
+        repository
+            .git(&["config", "receive.denyNonFastForwards", "false"])
+            .unwrap();
         Self {
             case,
             flux,
@@ -106,7 +123,11 @@ impl<'a> Team<'a> {
     }
 
     fn note(&self, what: &str) {
-        eprintln!("{} {}: {what}", jiff::Timestamp::now().strftime("%T%.3f"), self.case.name);
+        eprintln!(
+            "{} {}: {what}",
+            jiff::Timestamp::now().strftime("%T%.3f"),
+            self.case.name
+        );
     }
 
     fn value(&mut self, writer: &str, field: Field) -> String {
@@ -136,11 +157,17 @@ impl<'a> Team<'a> {
     }
 
     fn push(&mut self, branch: &str, writer: &str, field: Field) -> String {
-        let (value, clone) = (self.value(writer, field), self.case.host.checkout().unwrap());
+        let (value, clone) = (
+            self.value(writer, field),
+            self.case.host.checkout().unwrap(),
+        );
         clone.git(&["switch", branch]).unwrap();
-        let [old, new] = [&self.values_at(branch).unwrap()[&field], &value].map(|it| format!(" {}: {it}\n", field.1));
+        let [old, new] = [&self.values_at(branch).unwrap()[&field], &value]
+            .map(|it| format!(" {}: {it}\n", field.1));
         let path = file(field.0);
-        clone.write(&path, &clone.read(&path).unwrap().replace(&old, &new)).unwrap();
+        clone
+            .write(&path, &clone.read(&path).unwrap().replace(&old, &new))
+            .unwrap();
         clone.commit("Change the shop").unwrap();
         clone.push().unwrap();
         self.contested.insert(field);
@@ -172,20 +199,30 @@ impl<'a> Team<'a> {
             2 | 3 => {
                 self.note("closes");
                 self.case.host.close(self.number()).unwrap();
-                self.contested.extend(std::mem::take(&mut self.proposed).into_keys());
+                self.contested
+                    .extend(std::mem::take(&mut self.proposed).into_keys());
             }
             _ => {}
         }
     }
 
     fn number(&self) -> u64 {
-        self.case.host.pull_requests().unwrap().pop().unwrap().number
+        self.case
+            .host
+            .pull_requests()
+            .unwrap()
+            .pop()
+            .unwrap()
+            .number
     }
 
     fn merge(&mut self, method: MergeMethod) {
         let deletes = self.rng.below(2) == 0;
         self.note(&format!("{method:?}, deleting the branch: {deletes}"));
-        self.case.host.merge(self.number(), method, deletes).unwrap();
+        self.case
+            .host
+            .merge(self.number(), method, deletes)
+            .unwrap();
         self.main.append(&mut self.proposed);
     }
 
@@ -204,7 +241,12 @@ impl Team<'_> {
         for object in OBJECTS {
             let text = self.case.host.repository().file(branch, &file(object))?;
             let document: Value = serde_yaml::from_str(&text)?;
-            values.extend(KEYS.map(|key| ((object, key), document["data"][key].as_str().unwrap().to_owned())));
+            values.extend(KEYS.map(|key| {
+                (
+                    (object, key),
+                    document["data"][key].as_str().unwrap().to_owned(),
+                )
+            }));
         }
         Ok(values)
     }
@@ -214,20 +256,29 @@ impl Team<'_> {
         let case = &self.case;
         assert_eq!(self.values_at("main").unwrap(), self.main);
         case.reconcile();
-        case.wait(&format!("{} to propose {:?}", case.name, self.proposed), || {
-            let is_open = case.states().contains(&State::Open);
-            ensure!(is_open != self.proposed.is_empty(), "open: {is_open}");
-            if is_open {
-                let mut found = self.values_at(case.branch)?;
-                found.retain(|field, value| self.main[field] != *value);
-                ensure!(found == self.proposed, "{found:?}");
-                case.git(&["merge-base", "--is-ancestor", "main", case.branch])?;
-            }
-            let status = &case.get(&case.path("gitbranches/main"))?["status"];
-            ensure!((status["pullRequest"]["state"] == "Open") == is_open, "{status}");
-            ensure!(status["pullRequestBranch"]["commit"] == json!(case.tip()), "{status}");
-            Ok(())
-        });
+        case.wait(
+            &format!("{} to propose {:?}", case.name, self.proposed),
+            || {
+                let is_open = case.states().contains(&State::Open);
+                ensure!(is_open != self.proposed.is_empty(), "open: {is_open}");
+                if is_open {
+                    let mut found = self.values_at(case.branch)?;
+                    found.retain(|field, value| self.main[field] != *value);
+                    ensure!(found == self.proposed, "{found:?}");
+                    case.git(&["merge-base", "--is-ancestor", "main", case.branch])?;
+                }
+                let status = &case.get(&case.path("gitbranches/main"))?["status"];
+                ensure!(
+                    (status["pullRequest"]["state"] == "Open") == is_open,
+                    "{status}"
+                );
+                ensure!(
+                    status["pullRequestBranch"]["commit"] == json!(case.tip()),
+                    "{status}"
+                );
+                Ok(())
+            },
+        );
         self.contested.clear();
     }
 
@@ -241,9 +292,16 @@ impl Team<'_> {
         self.deploy();
         let case = &self.case;
         for ((object, key), value) in &self.main {
-            case.wait_text(&api::config_map(case.name, object), &format!("/data/{key}"), value);
+            case.wait_text(
+                &api::config_map(case.name, object),
+                &format!("/data/{key}"),
+                value,
+            );
         }
-        let refusals = format!("/apis/views.configbutler.ai/v1alpha1/namespaces/{}/refusalexplanations", case.name);
+        let refusals = format!(
+            "/apis/views.configbutler.ai/v1alpha1/namespaces/{}/refusalexplanations",
+            case.name
+        );
         case.wait("every report to end", || {
             let found = &case.get(&refusals)?["items"];
             ensure!(found[0].is_null(), "{found}");

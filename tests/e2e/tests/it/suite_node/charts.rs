@@ -25,7 +25,10 @@ fn the_pod_edits_values_and_outlives_costly_templates() -> Result<()> {
                 git: &site.git,
                 url: "https://git.example.com",
                 clone: site.git.clone_directly(Folder::REPOSITORY)?,
-                helm: &|arguments| site.terminal.run(&format!("helm '{}'", arguments.join("' '"))),
+                helm: &|arguments| {
+                    site.terminal
+                        .run(&format!("helm '{}'", arguments.join("' '")))
+                },
             })
         })?;
         ensure!(process()? == before, "the operator was restarted");

@@ -70,7 +70,9 @@ impl Comparison<'_> {
             true => FieldChanges::default(),
             false => FieldChanges::between(held, wanted),
         };
-        self.differences.changes.insert(self.object.id().clone(), changes);
+        self.differences
+            .changes
+            .insert(self.object.id().clone(), changes);
     }
 
     /// Records fields, without the secrets of these states of the object.

@@ -254,7 +254,10 @@ enum Write {
 impl Comparison<'_> {
     fn write_of(&mut self, object: &DesiredObject) -> Result<Write, ReadError> {
         // The planner compares it with its release.
-        if self.tip.policy().capture.helm.is_some() && object.other_applier().is_none() && crate::charts::is_installed(object) {
+        if self.tip.policy().capture.helm.is_some()
+            && object.other_applier().is_none()
+            && crate::charts::is_installed(object)
+        {
             return Ok(Write::Nothing);
         }
         let (id, owners) = (object.id(), object.ownership());
@@ -281,7 +284,8 @@ impl Comparison<'_> {
             .other_applier()
             .or(object.applier().filter(|_| has_no_document))
         {
-            let may_have_values = self.tip.policy().capture.helm.is_some() && !matches!(owner, ApplierOwner::Flux { .. });
+            let may_have_values = self.tip.policy().capture.helm.is_some()
+                && !matches!(owner, ApplierOwner::Flux { .. });
             if !may_have_values || object.other_applier().is_some() {
                 self.left_out.push((id.clone(), owner.clone()));
             }

@@ -19,11 +19,16 @@ impl<'s> Reduction<'s> {
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn differences(&self, tip: &mut RenderedFolder<'_>) -> Result<Vec<Difference<'s>>, ReadError> {
+    pub fn differences(
+        &self,
+        tip: &mut RenderedFolder<'_>,
+    ) -> Result<Vec<Difference<'s>>, ReadError> {
         let mut found = Vec::new();
         for object in &self.snapshot.objects {
             let mut fields = match self.writes.get(object.id()) {
-                Some(Write::Fields(fields) | Write::Restore(fields)) if !fields.is_empty() => fields.clone(),
+                Some(Write::Fields(fields) | Write::Restore(fields)) if !fields.is_empty() => {
+                    fields.clone()
+                }
                 Some(Write::Whole) if !tip.contains(object.id()) => vec![FieldPath::default()],
                 _ => continue,
             };
@@ -33,7 +38,11 @@ impl<'s> Reduction<'s> {
                 fields.retain(|field| field.get(&live) != field.get(&at_tip));
             }
             if !fields.is_empty() {
-                found.push(Difference { object, fields, at_tip });
+                found.push(Difference {
+                    object,
+                    fields,
+                    at_tip,
+                });
             }
         }
         Ok(found)
@@ -50,7 +59,12 @@ impl<'s> Reduction<'s> {
         decided: &mut RenderedFolder<'_>,
     ) -> Result<(), ReadError> {
         self.limit_sweep(|id| proposed.contains(id) || !decided.contains(id));
-        for Difference { object, fields, at_tip } in differences.iter_mut() {
+        for Difference {
+            object,
+            fields,
+            at_tip,
+        } in differences.iter_mut()
+        {
             let after = decided.value(object.id())?.unwrap_or_default();
             let Some(before) = proposed.value(object.id())?.filter(|it| *it != after) else {
                 continue;
@@ -62,7 +76,9 @@ impl<'s> Reduction<'s> {
                     return *at_tip == after;
                 }
                 let change = [field.get(&after), field.get(&before)];
-                change[0] != change[1] && has_change(field.get(&live), change) && !has_change(field.get(at_tip), change)
+                change[0] != change[1]
+                    && has_change(field.get(&live), change)
+                    && !has_change(field.get(at_tip), change)
             };
             for field in fields.extract_if(.., is_overruled) {
                 self.skip(object.id(), &field);

@@ -24,10 +24,19 @@ fn next_proposal(mut world: World, events: &[Event]) -> u8 {
     world.edit(1, 1);
     world.settle();
     let branch = &world.refs.branch;
-    let mut overruled = branch.overruled.iter().map(|it| [&it.proposed, &it.decided].map(|it| world.git.tree(it)[0]));
-    assert!(overruled.any(|[proposed, decided]| proposed == 1 && decided != 1), "{events:?}: {world:?}");
+    let mut overruled = branch
+        .overruled
+        .iter()
+        .map(|it| [&it.proposed, &it.decided].map(|it| world.git.tree(it)[0]));
+    assert!(
+        overruled.any(|[proposed, decided]| proposed == 1 && decided != 1),
+        "{events:?}: {world:?}"
+    );
     let tree = world.git.tree(world.tip.as_ref().unwrap());
-    assert!(world.is_open() && branch.is_created && tree[1] == 1, "{events:?}: {world:?}");
+    assert!(
+        world.is_open() && branch.is_created && tree[1] == 1,
+        "{events:?}: {world:?}"
+    );
     tree[0]
 }
 
@@ -47,7 +56,11 @@ fn a_corrected_value_is_not_proposed_again() {
     for (end, value) in [(Event::Merge { squash: true }, 2), (Event::Close, 0)] {
         for events in AFTERWARDS.into_iter().chain([&[Event::DeleteBranch][..]]) {
             let mut world = proposing();
-            world.tip = Some(world.git.add([2, 0, 0, 0], &[world.tip.as_ref().unwrap()], None));
+            world.tip = Some(
+                world
+                    .git
+                    .add([2, 0, 0, 0], &[world.tip.as_ref().unwrap()], None),
+            );
             world.apply(end);
             assert_eq!(next_proposal(world, events), value, "{end:?} {events:?}");
         }

@@ -48,7 +48,10 @@ impl Applies {
 
     /// Stops expecting an object's edits back from Git.
     pub(in crate::state) fn forget_round_trips(&mut self, target: &TargetKey, id: &ResourceId) {
-        if let Some(observed) = self.of_target(target).and_then(|it| it.observed.get_mut(target)) {
+        if let Some(observed) = self
+            .of_target(target)
+            .and_then(|it| it.observed.get_mut(target))
+        {
             observed.round_trips.forget(id);
         }
     }

@@ -138,7 +138,9 @@ impl Observed {
                 match (object.other_applier(), object.applier()) {
                     (Some(other), _) => drop(self.left_out.insert(id.clone(), other.clone())),
                     // Chart output is not left out if it has values.
-                    (None, Some(own)) if self.capture.helm.is_some() && !matches!(own, model::ApplierOwner::Flux { .. }) => {}
+                    (None, Some(own))
+                        if self.capture.helm.is_some()
+                            && !matches!(own, model::ApplierOwner::Flux { .. }) => {}
                     (None, Some(own)) if may_differ && writer == Writer::Applier => {
                         self.unchecked.insert(id.clone(), own.clone());
                     }

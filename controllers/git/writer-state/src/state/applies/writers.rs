@@ -71,7 +71,10 @@ impl Applier {
         let is_withheld = parked.evidence.objection.is_some();
         // No reading shows when Helm runs.
         let may_be_helms = !matches!(delivery.writer, Writer::User | Writer::UnknownMigration)
-            && self.observed.get(&delivery.target).is_some_and(|it| it.capture.helm.is_some());
+            && self
+                .observed
+                .get(&delivery.target)
+                .is_some_and(|it| it.capture.helm.is_some());
         if operation.is_none() && !is_withheld && !may_be_helms {
             return Some(Writer::User);
         }
@@ -101,7 +104,12 @@ impl Applier {
             }
         }
         let attempted = operation.map(|(facts, _)| &facts.attempted);
-        let attempted = attempted.or(parked.evidence.facts.as_ref().filter(|_| is_withheld).map(|facts| &facts.attempted));
+        let attempted = attempted.or(parked
+            .evidence
+            .facts
+            .as_ref()
+            .filter(|_| is_withheld)
+            .map(|facts| &facts.attempted));
         parked
             .attempted
             .get_or_insert_with(|| attempted.cloned().unwrap_or_default());
@@ -120,7 +128,12 @@ impl Applier {
                 parked.answer = Some(RemovalAnswer::Unexplained);
                 Writer::Applier
             }
-            _ if operation.is_none() && !is_withheld && parked.answer == Some(RemovalAnswer::NotInGit) => Writer::User,
+            _ if operation.is_none()
+                && !is_withheld
+                && parked.answer == Some(RemovalAnswer::NotInGit) =>
+            {
+                Writer::User
+            }
             RemovalAnswer::Unexplained if !is_withheld => Writer::User,
             RemovalAnswer::NotInGit if !is_withheld && is_supplied => Writer::User,
             RemovalAnswer::Unexplained | RemovalAnswer::NotInGit | RemovalAnswer::Applied => {

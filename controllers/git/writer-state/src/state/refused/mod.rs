@@ -49,7 +49,9 @@ enum Stage {
     /// The next cycle tries it again.
     Due,
     /// Its edits are in the queue, and the report stays until they have left that.
-    Trying { awaits_snapshot: bool },
+    Trying {
+        awaits_snapshot: bool,
+    },
 }
 
 impl Held {
@@ -60,7 +62,9 @@ impl Held {
     fn has_state(&self, live: Option<&Arc<DesiredObject>>) -> bool {
         match (&self.state, live) {
             (Some(held), Some(live)) => {
-                held.resource_version() == live.resource_version() || held.digest() == live.digest() || held.content_digest() == live.content_digest()
+                held.resource_version() == live.resource_version()
+                    || held.digest() == live.digest()
+                    || held.content_digest() == live.content_digest()
             }
             (held, live) => held.is_none() && live.is_none(),
         }
@@ -77,10 +81,15 @@ impl HeldObjects {
     fn is_refused_again(&self, write: &PendingWrite, words: &str) -> bool {
         fn gist(text: &str) -> impl Iterator<Item = &str> {
             let words = text.split(|it: char| !it.is_alphanumeric());
-            words.filter(|it| !it.bytes().all(|it| it.is_ascii_hexdigit())).take(COMPARED_WORDS)
+            words
+                .filter(|it| !it.bytes().all(|it| it.is_ascii_hexdigit()))
+                .take(COMPARED_WORDS)
         }
         let message = entries::push_refused(None, words).message;
-        let mut known = write.objects.iter().filter_map(|id| self.0.get(&(write.target.key.clone(), id.clone())));
+        let mut known = write
+            .objects
+            .iter()
+            .filter_map(|id| self.0.get(&(write.target.key.clone(), id.clone())));
         known.any(|it| gist(&it.entry.refusal.message).eq(gist(&message)))
     }
 }
@@ -98,12 +107,21 @@ fn state_after(change: &Change) -> Option<Arc<DesiredObject>> {
 
 impl BranchState {
     /// Takes objects of a refused write out of all pending ones.
-    fn set_aside(&mut self, refused: &PendingWrite, objects: &Objects, words: &str, effects: &mut Vec<Effect>) {
+    fn set_aside(
+        &mut self,
+        refused: &PendingWrite,
+        objects: &Objects,
+        words: &str,
+        effects: &mut Vec<Effect>,
+    ) {
         let (key, now) = (&refused.target.key, self.step_time);
         // An empty commit has no objects, and ends with its save.
         let mut affected = BTreeMap::from([(refused.id, Arc::new(refused.clone()))]);
         for id in objects {
-            let (place, refusal) = ((key.clone(), id.clone()), entries::push_refused(Some(id), words));
+            let (place, refusal) = (
+                (key.clone(), id.clone()),
+                entries::push_refused(Some(id), words),
+            );
             let writes = self.writes_of(key, id);
             let edits = self.edits_in(&writes, id);
             let numbers = numbers_of(&edits);
@@ -111,42 +129,89 @@ impl BranchState {
             let changes = || edits.iter().flat_map(entries_of);
             let state = match changes().next_back() {
                 Some(last) => state_after(&last.change),
-                None => refused.actions.upserts.iter().find(|it| it.id() == id).cloned(),
+                None => refused
+                    .actions
+                    .upserts
+                    .iter()
+                    .find(|it| it.id() == id)
+                    .cloned(),
             };
             let mut entry = match changes().next() {
-                Some(first) => entries::observed(now, UnwrittenKind::Refused, refusal.clone(), first),
+                Some(first) => {
+                    entries::observed(now, UnwrittenKind::Refused, refusal.clone(), first)
+                }
                 None => entries::found(now, UnwrittenKind::Refused, refusal.clone()),
             };
             entry.is_deletion = state.is_none();
-            if let Some(target) = self.targets.get_mut(key).filter(|_| found.is_some() && writes.len() > 1) {
+            if let Some(target) = self
+                .targets
+                .get_mut(key)
+                .filter(|_| found.is_some() && writes.len() > 1)
+            {
                 target.request_snapshot_of(id);
             }
             self.note_held(&numbers, &entry);
             self.changes.note_refused_snapshot(refused.id, &refusal);
             if objects.first() == Some(id) {
-                effects.push(Effect::Announce(Box::new(Occurrence::Refused { target: key.clone(), refusal })));
+                effects.push(Effect::Announce(Box::new(Occurrence::Refused {
+                    target: key.clone(),
+                    refusal,
+                })));
             }
             let known = self.held.0.remove(&place);
             let tried_before = known.as_ref().map(|it| it.tried_before).unwrap_or_default();
             let is_corrected = writes.len() > 1 && numbers.after_last() > tried_before;
-            let stage = if is_corrected { Stage::Due } else { Stage::Aside };
-            let edits = edits.into_iter().chain(known.into_iter().flat_map(|it| it.edits)).collect();
-            self.held.0.insert(place, Held { entry, edits, state, stage, tried_before });
+            let stage = if is_corrected {
+                Stage::Due
+            } else {
+                Stage::Aside
+            };
+            let edits = edits
+                .into_iter()
+                .chain(known.into_iter().flat_map(|it| it.edits))
+                .collect();
+            self.held.0.insert(
+                place,
+                Held {
+                    entry,
+                    edits,
+                    state,
+                    stage,
+                    tried_before,
+                },
+            );
             affected.extend(writes.into_iter().map(|it| (it.id, it)));
         }
         let cause = entries::push_refused(None, words).to_string();
-        self.take_out(key, &Vec::from_iter(affected.into_values()), objects, &cause);
+        self.take_out(
+            key,
+            &Vec::from_iter(affected.into_values()),
+            objects,
+            &cause,
+        );
         // A later save without a commit may have found its content in these.
-        self.saves.fail_writes(key, |it| it > refused.id && !self.writes.contains(it), &cause);
+        self.saves.fail_writes(
+            key,
+            |it| it > refused.id && !self.writes.contains(it),
+            &cause,
+        );
     }
 
     /// Cuts objects out of writes, and fails the saves that count on them.
-    fn take_out(&mut self, key: &TargetKey, writes: &[Arc<PendingWrite>], objects: &Objects, cause: &str) {
+    fn take_out(
+        &mut self,
+        key: &TargetKey,
+        writes: &[Arc<PendingWrite>],
+        objects: &Objects,
+        cause: &str,
+    ) {
         for write in writes {
             self.cut(write.id, objects);
             self.saves.fail_writes(key, |it| it == write.id, cause);
         }
-        objects.iter().for_each(|id| self.applies.forget_round_trips(key, id));
+        objects
+            .iter()
+            .for_each(|id| self.applies.forget_round_trips(key, id));
     }
 
     fn note_held(&mut self, numbers: &Numbers, entry: &Unwritten) {
@@ -158,7 +223,12 @@ impl BranchState {
     /// Takes its part out of a request about the record. The target need not be configured yet.
     pub(super) fn take_held_request(&mut self, key: &TargetKey, request: &mut RecordRequest) {
         let RecordRequest::Restore { entries, .. } = request else {
-            for (_, held) in self.held.0.iter_mut().filter(|((of, _), it)| of == key && !it.is_trying()) {
+            for (_, held) in self
+                .held
+                .0
+                .iter_mut()
+                .filter(|((of, _), it)| of == key && !it.is_trying())
+            {
                 (held.stage, self.ls_remote_wanted) = (Stage::Due, true);
             }
             return;
@@ -167,7 +237,10 @@ impl BranchState {
         for entry in entries.extract_if(.., |it| it.refusal.code == RefusalCode::PushRefused) {
             if let Some(id) = entry.refusal.object.clone().filter(|_| is_new) {
                 self.held.0.entry((key.clone(), id)).or_insert(Held {
-                    entry: Unwritten { kind: UnwrittenKind::Refused, ..entry },
+                    entry: Unwritten {
+                        kind: UnwrittenKind::Refused,
+                        ..entry
+                    },
                     edits: Vec::new(),
                     state: None,
                     stage: Stage::Restored,
@@ -186,7 +259,9 @@ impl BranchState {
         for draft in std::mem::take(&mut self.writes.drafts) {
             let mut draft = Arc::unwrap_or_clone(draft);
             match &mut draft.kind {
-                DraftKind::Resync(snapshot) => self.screen_snapshot(snapshot, draft.target.coordination.is_some()),
+                DraftKind::Resync(snapshot) => {
+                    self.screen_snapshot(snapshot, draft.target.coordination.is_some())
+                }
                 DraftKind::Window { .. } => self.screen_window(&mut draft),
             }
             if self.writes.next_id() != first_new {
@@ -197,16 +272,28 @@ impl BranchState {
             }
             self.writes.drafts.push_back(Arc::new(draft));
         }
-        let due = self.held.0.iter().filter(|((key, _), it)| it.stage == Stage::Due && self.targets.get(key).is_some());
+        let due = self
+            .held
+            .0
+            .iter()
+            .filter(|((key, _), it)| it.stage == Stage::Due && self.targets.get(key).is_some());
         for place in Vec::from_iter(due.map(|(place, _)| place.clone())) {
-            self.try_again(&place).into_iter().for_each(|it| self.queue_again(it));
+            self.try_again(&place)
+                .into_iter()
+                .for_each(|it| self.queue_again(it));
         }
     }
 
     fn screen_window(&mut self, window: &mut Draft) {
         let is_held = |place: &Place| self.held.0.get(place).is_some_and(|it| !it.is_trying());
-        let places = entries_of(window).iter().map(|it| ((it.target.clone(), it.object_id().clone()), it));
-        for (place, new) in Vec::from_iter(places.filter(|it| is_held(&it.0)).map(|(place, it)| (place, it.clone()))) {
+        let places = entries_of(window)
+            .iter()
+            .map(|it| ((it.target.clone(), it.object_id().clone()), it));
+        for (place, new) in Vec::from_iter(
+            places
+                .filter(|it| is_held(&it.0))
+                .map(|(place, it)| (place, it.clone())),
+        ) {
             let edit = self.window_part(window, |it| *it == place.1);
             let Some(held) = self.held.0.get_mut(&place) else {
                 continue;
@@ -214,10 +301,12 @@ impl BranchState {
             let numbers = edit.numbers.clone();
             held.edits.push(edit);
             if held.stage == Stage::Restored && new.recovered.is_none() {
-                (held.stage, held.state, held.entry.author) = (Stage::Aside, state_after(&new.change), new.author);
+                (held.stage, held.state, held.entry.author) =
+                    (Stage::Aside, state_after(&new.change), new.author);
                 let entry = held.entry.clone();
                 self.note_held(&numbers, &entry);
-                self.saves.fail_writes(&place.0, |it| it == window.id, &entry.refusal.to_string());
+                self.saves
+                    .fail_writes(&place.0, |it| it == window.id, &entry.refusal.to_string());
                 *window = self.window_part(window, |it| *it != place.1);
                 continue;
             }
@@ -227,7 +316,9 @@ impl BranchState {
             let mut edits = self.try_again(&place);
             if let Some(last) = edits.pop() {
                 window.numbers.extend(&last.numbers);
-                entries_of(&last).iter().for_each(|it| replace_entry(window, it.clone()));
+                entries_of(&last)
+                    .iter()
+                    .for_each(|it| replace_entry(window, it.clone()));
             }
             edits.into_iter().for_each(|it| self.queue_again(it));
         }
@@ -236,7 +327,8 @@ impl BranchState {
     fn screen_snapshot(&mut self, snapshot: &mut Snapshot, is_shared: bool) {
         let live = BTreeMap::from_iter(snapshot.objects.iter().map(|it| (it.id(), it)));
         let (mut left_out, mut outdated) = (Objects::new(), Vec::new());
-        let is_listed = |(key, id): &Place| *key == snapshot.target && snapshot.collection.holds(id);
+        let is_listed =
+            |(key, id): &Place| *key == snapshot.target && snapshot.collection.holds(id);
         for ((_, id), held) in self.held.0.iter_mut().filter(|(place, _)| is_listed(place)) {
             let live = live.get(id).copied();
             if !held.is_trying() && snapshot.protected.contains(id) {
@@ -250,7 +342,9 @@ impl BranchState {
             if is_same && matches!(held.stage, Stage::Aside | Stage::Due) {
                 left_out.insert(id.clone());
             } else {
-                held.stage = Stage::Trying { awaits_snapshot: false };
+                held.stage = Stage::Trying {
+                    awaits_snapshot: false,
+                };
                 outdated.append(&mut held.edits);
             }
         }
@@ -266,13 +360,19 @@ impl BranchState {
         };
         let (edits, replaced) = last_values(&std::mem::take(&mut held.edits));
         // In a shared folder, edits write only their own fields.
-        let target = self.targets.get_mut(&place.0).filter(|it| edits.is_empty() || it.config.coordination.is_some());
-        held.stage = Stage::Trying { awaits_snapshot: target.is_some() };
+        let target = self
+            .targets
+            .get_mut(&place.0)
+            .filter(|it| edits.is_empty() || it.config.coordination.is_some());
+        held.stage = Stage::Trying {
+            awaits_snapshot: target.is_some(),
+        };
         held.tried_before = numbers_of(&edits).after_last();
         if let Some(target) = target {
             target.request_snapshot_of(&place.1);
         }
-        self.changes.note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced);
+        self.changes
+            .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced);
         edits
     }
 
@@ -280,11 +380,21 @@ impl BranchState {
     /// stays in the journal with that, or a restart would bring the value back.
     pub(super) fn keep_undoing(&mut self, draft: &Draft) -> Numbers {
         let (key, mut numbers) = (draft.target_key(), draft.numbers.clone());
-        for entry in entries_of(draft).iter().filter(|_| draft.target.coordination.is_some()) {
-            if self.held.0.contains_key(&(key.clone(), entry.object_id().clone()))
+        for entry in entries_of(draft)
+            .iter()
+            .filter(|_| draft.target.coordination.is_some())
+        {
+            if self
+                .held
+                .0
+                .contains_key(&(key.clone(), entry.object_id().clone()))
                 && let Some(earlier) = self.writes_of(key, entry.object_id()).pop()
                 && let Some(window) = self.deferred.windows.get_mut(&earlier.id)
-                && let Some(write) = self.writes.pending.iter_mut().find(|it| it.id == earlier.id)
+                && let Some(write) = self
+                    .writes
+                    .pending
+                    .iter_mut()
+                    .find(|it| it.id == earlier.id)
             {
                 let own;
                 (own, numbers) = self.changes.split(&numbers, std::slice::from_ref(entry));
@@ -303,17 +413,27 @@ impl BranchState {
                 DraftKind::Window { entries, .. } => entries.iter().any(|it| it.object_id() == id),
                 DraftKind::Resync(snapshot) => snapshot.collection.holds(id),
             };
-            let is_queued = held.is_trying() && (self.writes.drafts.iter().any(is_in) || !self.writes_of(key, id).is_empty());
+            let is_queued = held.is_trying()
+                && (self.writes.drafts.iter().any(is_in) || !self.writes_of(key, id).is_empty());
             let Some(target) = self.targets.get_mut(key) else {
                 self.held.0.insert(place, held);
                 continue;
             };
             let is_over = matches!(held.stage, Stage::Trying { awaits_snapshot }
                 if !(is_queued || awaits_snapshot && target.collections.keys().any(|it| it.holds(id))));
-            let is_moved = held.edits.iter().any(|it| it.target.folder != target.config.folder);
+            let is_moved = held
+                .edits
+                .iter()
+                .any(|it| it.target.folder != target.config.folder);
             if is_over || is_moved || target.config.suspended {
-                target.record.resolve(id, |it| it.refusal.code == RefusalCode::PushRefused);
-                let why = if is_moved { DropReason::FolderChanged } else { DropReason::Suspended };
+                target
+                    .record
+                    .resolve(id, |it| it.refusal.code == RefusalCode::PushRefused);
+                let why = if is_moved {
+                    DropReason::FolderChanged
+                } else {
+                    DropReason::Suspended
+                };
                 self.let_go(key, numbers_of(&held.edits), why);
             } else {
                 target.record.insert(held.entry.clone());

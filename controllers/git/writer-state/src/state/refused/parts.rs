@@ -20,7 +20,9 @@ pub(super) fn entries_of(draft: &Draft) -> &[Delivery] {
 /// Replaces the entry of the same object.
 pub(super) fn replace_entry(draft: &mut Draft, entry: Delivery) {
     if let DraftKind::Window { entries, .. } = &mut draft.kind
-        && let Some(known) = entries.iter_mut().find(|it| it.object_id() == entry.object_id())
+        && let Some(known) = entries
+            .iter_mut()
+            .find(|it| it.object_id() == entry.object_id())
     {
         *known = entry;
     }
@@ -32,54 +34,96 @@ pub(super) fn prepend_found(edits: &mut Vec<Draft>, found: &Arc<DesiredObject>) 
         return;
     };
     let entries = entries_of(first).iter().map(|it| Delivery {
-        change: Change::Upsert { object: Arc::clone(found), operation: Operation::Update },
+        change: Change::Upsert {
+            object: Arc::clone(found),
+            operation: Operation::Update,
+        },
         author: Author::Operator,
         recovered: None,
         ..it.clone()
     });
-    let kind = DraftKind::Window { author: Author::Operator, entries: entries.collect() };
-    let draft = Draft { kind, numbers: Numbers::default(), ..first.clone() };
+    let kind = DraftKind::Window {
+        author: Author::Operator,
+        entries: entries.collect(),
+    };
+    let draft = Draft {
+        kind,
+        numbers: Numbers::default(),
+        ..first.clone()
+    };
     edits.insert(0, draft);
 }
 
 impl BranchState {
     /// Returns the objects of a write, with those that only an earlier write has left unchanged. Some come twice.
-    pub(super) fn objects_of<'a>(&'a self, write: &'a PendingWrite) -> impl Iterator<Item = &'a ResourceId> {
+    pub(super) fn objects_of<'a>(
+        &'a self,
+        write: &'a PendingWrite,
+    ) -> impl Iterator<Item = &'a ResourceId> {
         let window = self.deferred.windows.get(&write.id).into_iter();
-        window.flat_map(|it| entries_of(it)).map(Delivery::object_id).chain(&write.objects)
+        window
+            .flat_map(|it| entries_of(it))
+            .map(Delivery::object_id)
+            .chain(&write.objects)
     }
 
     /// Returns the pending writes of an object, oldest first.
     pub(super) fn writes_of(&self, key: &TargetKey, id: &ResourceId) -> Vec<Arc<PendingWrite>> {
-        let writes = self.writes.pending.iter().filter(|it| it.target.key == *key);
-        writes.filter(|write| self.objects_of(write).any(|it| it == id)).cloned().collect()
+        let writes = self
+            .writes
+            .pending
+            .iter()
+            .filter(|it| it.target.key == *key);
+        writes
+            .filter(|write| self.objects_of(write).any(|it| it == id))
+            .cloned()
+            .collect()
     }
 
     /// Returns a draft for each edit of an object in these writes.
     pub(super) fn edits_in(&self, writes: &[Arc<PendingWrite>], id: &ResourceId) -> Vec<Draft> {
-        let windows = writes.iter().filter_map(|it| self.deferred.windows.get(&it.id));
+        let windows = writes
+            .iter()
+            .filter_map(|it| self.deferred.windows.get(&it.id));
         let edits = windows.map(|window| self.window_part(window, |it| it == id));
         let mut edits = Vec::from_iter(edits.filter(|it| !it.is_empty()));
         let snapshot = writes.first().filter(|it| it.source == WriteSource::Resync);
-        if let Some(found) = snapshot.and_then(|it| it.actions.upserts.iter().find(|it| it.id() == id)) {
+        if let Some(found) =
+            snapshot.and_then(|it| it.actions.upserts.iter().find(|it| it.id() == id))
+        {
             prepend_found(&mut edits, found);
         }
         edits
     }
 
     pub(super) fn window_part(&self, window: &Draft, keeps: impl Fn(&ResourceId) -> bool) -> Draft {
-        let entries = Vec::from_iter(entries_of(window).iter().filter(|it| keeps(it.object_id())).cloned());
+        let entries = Vec::from_iter(
+            entries_of(window)
+                .iter()
+                .filter(|it| keeps(it.object_id()))
+                .cloned(),
+        );
         Draft {
             numbers: self.changes.split(&window.numbers, &entries).0,
-            bytes: entries.iter().map(|it| it.size() + self.settings.item_charge).sum(),
-            kind: DraftKind::Window { author: window.author(), entries },
+            bytes: entries
+                .iter()
+                .map(|it| it.size() + self.settings.item_charge)
+                .sum(),
+            kind: DraftKind::Window {
+                author: window.author(),
+                entries,
+            },
             target: Arc::clone(&window.target),
             base: None,
             ..*window
         }
     }
 
-    pub(super) fn write_part(&self, write: &PendingWrite, keeps: impl Fn(&ResourceId) -> bool) -> PendingWrite {
+    pub(super) fn write_part(
+        &self,
+        write: &PendingWrite,
+        keeps: impl Fn(&ResourceId) -> bool,
+    ) -> PendingWrite {
         let mut part = write.clone();
         part.objects.retain(&keeps);
         part.actions.upserts.retain(|it| keeps(it.id()));
@@ -108,15 +152,25 @@ impl BranchState {
 pub(super) fn last_values(edits: &[Draft]) -> (Vec<Draft>, Numbers) {
     let entries = Vec::from_iter(edits.iter().flat_map(entries_of));
     let left = model::capture::last_values(&Vec::from_iter(entries.iter().map(|it| &it.change)));
-    let (mut drafts, mut numbers, mut replaced) = (Vec::new(), Numbers::default(), Numbers::default());
+    let (mut drafts, mut numbers, mut replaced) =
+        (Vec::new(), Numbers::default(), Numbers::default());
     for ((edit, entry), change) in edits.iter().zip(entries).zip(left) {
         numbers.extend(&edit.numbers);
         let Some(change) = change else {
             replaced.extend(&edit.numbers);
             continue;
         };
-        let mut draft = Draft { numbers: std::mem::take(&mut numbers), ..edit.clone() };
-        replace_entry(&mut draft, Delivery { change, ..entry.clone() });
+        let mut draft = Draft {
+            numbers: std::mem::take(&mut numbers),
+            ..edit.clone()
+        };
+        replace_entry(
+            &mut draft,
+            Delivery {
+                change,
+                ..entry.clone()
+            },
+        );
         drafts.push(draft);
     }
     (drafts, replaced)

@@ -22,7 +22,8 @@ const MAX_HASTENED: usize = 8;
 /// The id of a part of a write. The rest keeps the write's own, and with that its save.
 const PART: WriteId = WriteId(0);
 
-const SAVE_REPLACED: &str = "the host refused the commit; the object's last values were committed without this message";
+const SAVE_REPLACED: &str =
+    "the host refused the commit; the object's last values were committed without this message";
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::state) struct Search {
@@ -65,8 +66,13 @@ impl BranchState {
             return Some(0);
         }
         let (_, at) = self.search.refusal.as_ref()?;
-        let has_news = self.writes.drafts.iter().any(|it| it.source() == WriteSource::Live);
-        (has_news && self.writes.pending.len() < MAX_HASTENED).then(|| at + self.settings.retry_first)
+        let has_news = self
+            .writes
+            .drafts
+            .iter()
+            .any(|it| it.source() == WriteSource::Live);
+        (has_news && self.writes.pending.len() < MAX_HASTENED)
+            .then(|| at + self.settings.retry_first)
     }
 
     /// Turns a cycle into the next trial, if there is one.
@@ -81,7 +87,11 @@ impl BranchState {
         };
         let running = self.prepare(trial);
         if let Some((from, to)) = running.save {
-            request.saves.iter_mut().filter(|it| it.write == from).for_each(|it| it.write = to);
+            request
+                .saves
+                .iter_mut()
+                .filter(|it| it.write == from)
+                .for_each(|it| it.write = to);
         }
         (request.pending, request.drafts) = (running.pending.clone(), running.drafts.clone());
         (request.backlog, request.publish) = (Backlog::Trial, true);
@@ -90,9 +100,14 @@ impl BranchState {
     }
 
     fn prepare(&mut self, trial: Trial) -> Running {
-        let (mut pending, mut drafts, mut replaced, mut save) = (Vec::new(), Vec::new(), Numbers::default(), None);
+        let (mut pending, mut drafts, mut replaced, mut save) =
+            (Vec::new(), Vec::new(), Numbers::default(), None);
         match &trial {
-            Trial::Part(write, objects) if self.objects_of(write).all(|it| objects.contains(it)) => pending.push(Arc::clone(write)),
+            Trial::Part(write, objects)
+                if self.objects_of(write).all(|it| objects.contains(it)) =>
+            {
+                pending.push(Arc::clone(write))
+            }
             Trial::Part(write, objects) => pending.push(Arc::new(PendingWrite {
                 id: PART,
                 overwritten: Vec::new(),
@@ -103,21 +118,42 @@ impl BranchState {
                 (edits, replaced) = last_values(&self.edits_in(&self.writes_of(key, id), id));
                 for edit in edits {
                     let id = self.writes.new_id();
-                    save = self.deferred.windows.get(&edit.id).filter(|it| it.len() == 1).map(|it| (it.id, id));
+                    save = self
+                        .deferred
+                        .windows
+                        .get(&edit.id)
+                        .filter(|it| it.len() == 1)
+                        .map(|it| (it.id, id));
                     drafts.push(Arc::new(Draft { id, ..edit }));
                 }
             }
         }
-        Running { trial, pending, drafts, replaced, save }
+        Running {
+            trial,
+            pending,
+            drafts,
+            replaced,
+            save,
+        }
     }
 
     /// Takes the outcome of a cycle, and decides how the search goes on.
-    pub(in crate::state) fn end_cycle(&mut self, now: Now, outcome: CycleOutcome, effects: &mut Vec<Effect>) {
+    pub(in crate::state) fn end_cycle(
+        &mut self,
+        now: Now,
+        outcome: CycleOutcome,
+        effects: &mut Vec<Effect>,
+    ) {
         if let Some(running) = self.search.running.take() {
             return self.end_trial(now, running, outcome, effects);
         }
         // Only after a refusal or a lost race does a cycle push twice.
-        if outcome.lost_races == 0 && outcome.published.as_ref().is_some_and(|it| it.by == ProvedBy::Push) {
+        if outcome.lost_races == 0
+            && outcome
+                .published
+                .as_ref()
+                .is_some_and(|it| it.by == ProvedBy::Push)
+        {
             self.search.credit = MAX_REFUSALS;
         }
         let words = outcome.refused.clone();
@@ -126,10 +162,16 @@ impl BranchState {
             self.search = Search::default();
             return;
         };
-        self.search.is_splitting = self.unanswered.is_empty() && (self.search.credit > 0 || self.held.is_refused_again(&write, &words));
+        self.search.is_splitting = self.unanswered.is_empty()
+            && (self.search.credit > 0 || self.held.is_refused_again(&write, &words));
         self.search.refusal = Some((words.clone(), now.monotonic));
         if self.search.is_splitting {
-            self.narrow(&write, write.objects.iter().cloned().collect(), &words, effects);
+            self.narrow(
+                &write,
+                write.objects.iter().cloned().collect(),
+                &words,
+                effects,
+            );
             // The second half is what remains of the write.
             self.search.trials.pop_back();
         } else {
@@ -138,14 +180,23 @@ impl BranchState {
     }
 
     /// Halves the refused objects of a write, or sets them aside.
-    fn narrow(&mut self, write: &Arc<PendingWrite>, mut objects: Objects, words: &str, effects: &mut Vec<Effect>) {
+    fn narrow(
+        &mut self,
+        write: &Arc<PendingWrite>,
+        mut objects: Objects,
+        words: &str,
+        effects: &mut Vec<Effect>,
+    ) {
         let search = &mut self.search;
         let may_split = search.credit > 0 || search.trials.is_empty();
-        (search.credit, search.is_due, search.is_changed) = (search.credit.saturating_sub(1), true, true);
+        (search.credit, search.is_due, search.is_changed) =
+            (search.credit.saturating_sub(1), true, true);
         match objects.iter().nth(objects.len() / 2).cloned() {
             Some(middle) if objects.len() > 1 && may_split => {
                 for half in [objects.split_off(&middle), objects] {
-                    search.trials.push_front(Trial::Part(Arc::clone(write), half));
+                    search
+                        .trials
+                        .push_front(Trial::Part(Arc::clone(write), half));
                 }
             }
             // It was evicted during the push, and the next cycle drops it.
@@ -159,14 +210,29 @@ impl BranchState {
         let (mut seen, mut parts, mut corrected) = (BTreeSet::new(), Vec::new(), None);
         for (at, write) in self.writes.pending.iter().enumerate() {
             let key = &write.target.key;
-            let new: Objects = self.objects_of(write).filter(|id| seen.insert((key, *id))).cloned().collect();
-            if let Some(id) = write.objects.iter().find(|it| !new.contains(it) && write.source == WriteSource::Live) {
+            let new: Objects = self
+                .objects_of(write)
+                .filter(|id| seen.insert((key, *id)))
+                .cloned()
+                .collect();
+            if let Some(id) = write
+                .objects
+                .iter()
+                .find(|it| !new.contains(it) && write.source == WriteSource::Live)
+            {
                 corrected = Some(Trial::LastValues(key.clone(), id.clone()));
             }
             let part = |objects| Trial::Part(Arc::clone(write), objects);
             if at == 0 && write.objects.len() > 1 {
-                parts.extend(write.objects.iter().map(|it| part(Objects::from([it.clone()]))));
-            } else if at > 0 && (write.objects.is_empty() || write.objects.iter().any(|it| new.contains(it))) {
+                parts.extend(
+                    write
+                        .objects
+                        .iter()
+                        .map(|it| part(Objects::from([it.clone()]))),
+                );
+            } else if at > 0
+                && (write.objects.is_empty() || write.objects.iter().any(|it| new.contains(it)))
+            {
                 parts.push(part(new));
             }
         }
@@ -174,10 +240,20 @@ impl BranchState {
         let attempt = self.retry.as_ref().map_or(0, |it| it.attempts as usize - 1);
         let first = (2 * attempt).checked_rem(parts.len()).unwrap_or(0);
         parts.rotate_left(first);
-        corrected.into_iter().chain(parts.into_iter().take(2)).chain(newest).collect()
+        corrected
+            .into_iter()
+            .chain(parts.into_iter().take(2))
+            .chain(newest)
+            .collect()
     }
 
-    fn end_trial(&mut self, now: Now, running: Running, mut outcome: CycleOutcome, effects: &mut Vec<Effect>) {
+    fn end_trial(
+        &mut self,
+        now: Now,
+        running: Running,
+        mut outcome: CycleOutcome,
+        effects: &mut Vec<Effect>,
+    ) {
         let (retry, words) = (self.retry.clone(), outcome.refused.take());
         if outcome.published.is_some() {
             self.take_trial(now, running, outcome, effects);
@@ -192,16 +268,27 @@ impl BranchState {
         outcome.drafts.clear();
         outcome.replayed.clear();
         outcome.cycle_error.take_if(|_| words.is_some());
-        let words = words.or_else(|| Some(self.search.refusal.clone()?.0)).unwrap_or_default();
+        let words = words
+            .or_else(|| Some(self.search.refusal.clone()?.0))
+            .unwrap_or_default();
         if outcome.cycle_error.is_some() || !outcome.landed.is_empty() {
             // If it has landed unanswered, the backlog finds its content on the branch.
-            let sent = outcome.cycle_error.as_mut().and_then(|it| it.unanswered.as_mut());
+            let sent = outcome
+                .cycle_error
+                .as_mut()
+                .and_then(|it| it.unanswered.as_mut());
             let may_have_landed = sent.map(|it| it.through = None).is_some();
             self.take_outcome(now, outcome, effects);
-            self.search = Search { is_changed: true, ..Search::default() };
+            self.search = Search {
+                is_changed: true,
+                ..Search::default()
+            };
             // Earlier values must not follow the last ones.
             if let Trial::LastValues(key, id) = running.trial
-                && let Some(write) = self.writes_of(&key, &id).first().filter(|_| may_have_landed)
+                && let Some(write) = self
+                    .writes_of(&key, &id)
+                    .first()
+                    .filter(|_| may_have_landed)
             {
                 self.set_aside(write, &Objects::from([id]), &words, effects);
             }
@@ -216,21 +303,39 @@ impl BranchState {
     }
 
     /// Takes what a trial has published out of the backlog.
-    fn take_trial(&mut self, now: Now, running: Running, outcome: CycleOutcome, effects: &mut Vec<Effect>) {
+    fn take_trial(
+        &mut self,
+        now: Now,
+        running: Running,
+        outcome: CycleOutcome,
+        effects: &mut Vec<Effect>,
+    ) {
         match &running.trial {
-            Trial::Part(write, objects) if running.pending.iter().any(|it| it.id == PART) => self.cut(write.id, objects),
+            Trial::Part(write, objects) if running.pending.iter().any(|it| it.id == PART) => {
+                self.cut(write.id, objects)
+            }
             Trial::Part(write, _) => self.writes.remove(write.id),
             Trial::LastValues(key, id) => {
                 if let Some((from, to)) = running.save {
                     self.saves.renumber(from, to);
                 }
-                self.changes.note_replaced(running.drafts.iter().rev().skip(1).map(|it| &it.numbers), &running.replaced);
+                self.changes.note_replaced(
+                    running.drafts.iter().rev().skip(1).map(|it| &it.numbers),
+                    &running.replaced,
+                );
                 let writes = self.writes_of(key, id);
                 self.take_out(key, &writes, &Objects::from([id.clone()]), SAVE_REPLACED);
-                if let Some(target) = self.targets.get_mut(key).filter(|_| writes.iter().any(|it| it.source == WriteSource::Resync)) {
+                if let Some(target) = self
+                    .targets
+                    .get_mut(key)
+                    .filter(|_| writes.iter().any(|it| it.source == WriteSource::Resync))
+                {
                     target.request_snapshot_of(id);
                 }
-                running.drafts.iter().for_each(|it| self.applies.record_deferred(it));
+                running
+                    .drafts
+                    .iter()
+                    .for_each(|it| self.applies.record_deferred(it));
             }
         }
         // A publication covers every pending write up to its last one.

@@ -25,7 +25,16 @@ struct Host {
 
 impl Host {
     fn new(reverts: bool) -> Self {
-        Self { sim: Simulation::settled(), is_frozen: false, reverts, live: BTreeMap::new(), git: BTreeMap::new(), log: Vec::new(), refusals: 0, version: 0 }
+        Self {
+            sim: Simulation::settled(),
+            is_frozen: false,
+            reverts,
+            live: BTreeMap::new(),
+            git: BTreeMap::new(),
+            log: Vec::new(),
+            refusals: 0,
+            version: 0,
+        }
     }
 
     fn set(&mut self, name: &str, field: &str, value: &str) -> Arc<model::DesiredObject> {
@@ -34,9 +43,15 @@ impl Host {
         let mut data = before.map_or(json!({}), |it| it.value()["data"].clone());
         data[field] = value.into();
         let metadata = json!({"name": name, "namespace": "team-a", "resourceVersion": self.version.to_string()});
-        let value = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
-        let live = LiveObject { served: Arc::clone(object(name, 1).served()), value: value.as_object().unwrap().clone() };
-        let fields = self.reverts.then(|| vec![FieldPath::of_keys(&["data", field])]);
+        let value =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
+        let live = LiveObject {
+            served: Arc::clone(object(name, 1).served()),
+            value: value.as_object().unwrap().clone(),
+        };
+        let fields = self
+            .reverts
+            .then(|| vec![FieldPath::of_keys(&["data", field])]);
         let object = Arc::new(sanitize(&live).unwrap().restricted_to(fields));
         self.live.insert(name.to_owned(), Arc::clone(&object));
         object
@@ -45,7 +60,10 @@ impl Host {
     fn edit(&mut self, by: &str, name: &str, field: &str, value: &str) {
         let mut message = delivery("a", name, 0, by);
         if let BranchMessage::Deliver(it) = &mut message {
-            it.delivery.change = Change::Upsert { object: self.set(name, field, value), operation: Operation::Update };
+            it.delivery.change = Change::Upsert {
+                object: self.set(name, field, value),
+                operation: Operation::Update,
+            };
         }
         self.sim.send(message);
         if self.reverts {
@@ -68,51 +86,104 @@ impl Host {
     fn record(&self) -> Vec<status_store::Unwritten> {
         let views = self.sim.state.view().targets.into_values();
         let entries = views.flat_map(|it| it.unwritten.entries.clone());
-        entries.filter(|it| it.refusal.code == RefusalCode::PushRefused).map(Arc::unwrap_or_clone).collect()
+        entries
+            .filter(|it| it.refusal.code == RefusalCode::PushRefused)
+            .map(Arc::unwrap_or_clone)
+            .collect()
     }
 
     fn held(&self) -> Vec<String> {
-        self.record().into_iter().map(|it| it.refusal.object.unwrap().name.to_string()).collect()
+        self.record()
+            .into_iter()
+            .map(|it| it.refusal.object.unwrap().name.to_string())
+            .collect()
     }
 
     fn restart(&mut self) {
         let entries = self.record();
         (self.sim.state, self.sim.running) = (Simulation::new_state(), None);
         let deliveries = self.sim.unsettled.values().cloned().collect();
-        self.sim.feed(Event::Recovered { deliveries, sent: Vec::new(), saves: Vec::new() });
-        self.sim.send(BranchMessage::Record(target("a"), RecordRequest::Restore { entries, unnamed: 0 }));
+        self.sim.feed(Event::Recovered {
+            deliveries,
+            sent: Vec::new(),
+            saves: Vec::new(),
+        });
+        self.sim.send(BranchMessage::Record(
+            target("a"),
+            RecordRequest::Restore {
+                entries,
+                unnamed: 0,
+            },
+        ));
         self.sim.send(config("a"));
     }
 
     fn request(&mut self) {
-        self.sim.send(BranchMessage::Record(target("a"), RecordRequest::Acknowledge));
+        self.sim.send(BranchMessage::Record(
+            target("a"),
+            RecordRequest::Acknowledge,
+        ));
     }
 
     fn end_cycle(&mut self) {
-        let Some(request) = self.sim.running.take() else { return };
-        let mut outcome = self.sim.outcome(&CycleRequest { publish: false, ..request.clone() }, End::Works);
-        let (mut git, mut commits) = (self.git.clone(), Vec::new());
-        let mut plan = |mut write: PendingWrite| {
-            let (by, mut lines) = (write.author.signature(&Signature::default()).name, Vec::new());
-            write.actions.upserts.retain(|object| {
-                let name = object.id().name.to_string();
-                let (document, count) = (git.get(&name).cloned().unwrap_or(json!({"data": {}})), lines.len());
-                let mut wanted = document.clone();
-                model::fields::copy_fields(&mut wanted, &object.value().into(), object.changed_fields().unwrap_or(&[FieldPath::default()]));
-                object.keep(&document, &mut wanted);
-                let changed = wanted["data"].as_object().into_iter().flatten().filter(|(key, value)| document["data"][key] != **value);
-                lines.extend(changed.map(|(key, value)| format!("{by} {name}.{key}={}", value.as_str().unwrap())));
-                git.insert(name, wanted);
-                lines.len() > count
-            });
-            write.objects = write.actions.upserts.iter().map(|it| it.id().clone()).collect();
-            (!lines.is_empty()).then(|| {
-                commits.push((write.clone(), lines, git.clone()));
-                write
-            })
+        let Some(request) = self.sim.running.take() else {
+            return;
         };
+        let mut outcome = self.sim.outcome(
+            &CycleRequest {
+                publish: false,
+                ..request.clone()
+            },
+            End::Works,
+        );
+        let (mut git, mut commits) = (self.git.clone(), Vec::new());
+        let mut plan =
+            |mut write: PendingWrite| {
+                let (by, mut lines) = (
+                    write.author.signature(&Signature::default()).name,
+                    Vec::new(),
+                );
+                write.actions.upserts.retain(|object| {
+                    let name = object.id().name.to_string();
+                    let (document, count) = (
+                        git.get(&name).cloned().unwrap_or(json!({"data": {}})),
+                        lines.len(),
+                    );
+                    let mut wanted = document.clone();
+                    model::fields::copy_fields(
+                        &mut wanted,
+                        &object.value().into(),
+                        object.changed_fields().unwrap_or(&[FieldPath::default()]),
+                    );
+                    object.keep(&document, &mut wanted);
+                    let changed = wanted["data"]
+                        .as_object()
+                        .into_iter()
+                        .flatten()
+                        .filter(|(key, value)| document["data"][key] != **value);
+                    lines.extend(changed.map(|(key, value)| {
+                        format!("{by} {name}.{key}={}", value.as_str().unwrap())
+                    }));
+                    git.insert(name, wanted);
+                    lines.len() > count
+                });
+                write.objects = write
+                    .actions
+                    .upserts
+                    .iter()
+                    .map(|it| it.id().clone())
+                    .collect();
+                (!lines.is_empty()).then(|| {
+                    commits.push((write.clone(), lines, git.clone()));
+                    write
+                })
+            };
         for write in &request.pending {
-            outcome.replayed.push(Replay { id: write.id, write: plan(PendingWrite::clone(write)), refusals: Vec::new() });
+            outcome.replayed.push(Replay {
+                id: write.id,
+                write: plan(PendingWrite::clone(write)),
+                refusals: Vec::new(),
+            });
         }
         for draft in &mut outcome.drafts {
             if let DraftResult::Classified(verdict) = &mut draft.result {
@@ -120,17 +191,37 @@ impl Host {
             }
         }
         commits.retain(|_| request.publish);
-        if let Some(at) = commits.iter().position(|it| self.is_frozen || it.1.concat().contains("token")) {
+        if let Some(at) = commits
+            .iter()
+            .position(|it| self.is_frozen || it.1.concat().contains("token"))
+        {
             self.refusals += 1;
-            outcome.refused = Some(if self.is_frozen { "frozen".to_owned() } else { format!("secret in {}", commits[at].0.commit) });
-            outcome.cycle_error = Some(CycleError { kind: PublicationErrorKind::PushRefused, ..cycle_error(None) });
-            commits.truncate(if request.backlog == Backlog::Trial { 0 } else { at });
+            outcome.refused = Some(if self.is_frozen {
+                "frozen".to_owned()
+            } else {
+                format!("secret in {}", commits[at].0.commit)
+            });
+            outcome.cycle_error = Some(CycleError {
+                kind: PublicationErrorKind::PushRefused,
+                ..cycle_error(None)
+            });
+            commits.truncate(if request.backlog == Backlog::Trial {
+                0
+            } else {
+                at
+            });
         }
         for (write, lines, git) in commits {
             self.git = git;
             self.log.extend(lines);
-            self.sim.remote.push((write.commit.clone(), write.id, Vec::new()));
-            outcome.published = Some(Published { tip: write.commit, through: write.id, by: ProvedBy::Push });
+            self.sim
+                .remote
+                .push((write.commit.clone(), write.id, Vec::new()));
+            outcome.published = Some(Published {
+                tip: write.commit,
+                through: write.id,
+                by: ProvedBy::Push,
+            });
         }
         self.sim.feed(Event::CycleDone(Box::new(outcome)));
     }
@@ -166,7 +257,10 @@ fn a_refused_object_waits_alone_and_each_field_keeps_its_author() {
         host.edit("carol", "x", "a", "3");
         host.run(20);
         assert_eq!(host.log, ["bob y.a=1", "bob x.b=2", "carol x.a=3"]);
-        assert_eq!([1, 2, 4].map(|it| host.sim.reports.shown(it)), ["PushRefused", "Pushed", "Pushed"]);
+        assert_eq!(
+            [1, 2, 4].map(|it| host.sim.reports.shown(it)),
+            ["PushRefused", "Pushed", "Pushed"]
+        );
         assert!(host.held().is_empty() && host.sim.unsettled.is_empty());
     }
 }
@@ -176,7 +270,15 @@ fn neither_a_snapshot_nor_a_restart_sends_a_refused_value_again() {
     let mut host = Host::new(false);
     host.set("p", "b", "found");
     for name in ["p", "q", "r", "s", "t"] {
-        host.set(name, "a", if ["p", "t"].contains(&name) { "token" } else { "1" });
+        host.set(
+            name,
+            "a",
+            if ["p", "t"].contains(&name) {
+                "token"
+            } else {
+                "1"
+            },
+        );
     }
     host.snapshot();
     host.edit("alice", "x", "a", "token");
@@ -187,7 +289,10 @@ fn neither_a_snapshot_nor_a_restart_sends_a_refused_value_again() {
         host.snapshot();
         host.run(20);
         assert_eq!(host.held(), ["p", "t", "x"]);
-        assert_eq!((host.refusals, host.log.len(), host.sim.unsettled.len()), (refusals, 4, 1));
+        assert_eq!(
+            (host.refusals, host.log.len(), host.sim.unsettled.len()),
+            (refusals, 4, 1)
+        );
         host.restart();
     }
     host.set("x", "a", "unseen");
@@ -212,7 +317,10 @@ fn a_host_that_refuses_everything_gets_every_commit_in_the_end() {
     assert!(!host.is_healthy() && host.held().is_empty() && host.refusals < 100);
     host.is_frozen = false;
     host.run(400);
-    assert_eq!(host.log, ["alice x.a=1", "alice y.a=1", "bob x.a=2", "carol z.a=1"]);
+    assert_eq!(
+        host.log,
+        ["alice x.a=1", "alice y.a=1", "bob x.a=2", "carol z.a=1"]
+    );
     assert_eq!(host.sim.result("s").1, Some(0));
 }
 
@@ -229,8 +337,14 @@ fn the_save_of_a_refused_edit_fails_and_that_of_its_correction_succeeds() {
         host.edit("alice", "x", "a", "2");
         host.sim.save(saves::save("corrected", "alice"));
         host.run(30);
-        assert!(matches!(host.sim.result("refused"), (SaveResult::Failed(_), None)));
-        assert_eq!(host.sim.result("corrected").1, Some(usize::from(is_set_aside)));
+        assert!(matches!(
+            host.sim.result("refused"),
+            (SaveResult::Failed(_), None)
+        ));
+        assert_eq!(
+            host.sim.result("corrected").1,
+            Some(usize::from(is_set_aside))
+        );
     }
 }
 

@@ -30,11 +30,11 @@ pub(super) fn is_planned(entry: &Unwritten) -> bool {
 /// Returns whether the entry is about a document that is kept as it is, and so ends with that document.
 fn ends_with_document(entry: &Unwritten) -> bool {
     match entry.refusal.code {
-// Chart output has no document.
-RefusalCode::HelmValues => false,
-RefusalCode::ControllerOwned => true,
-_ => entry.kind == UnwrittenKind::Deletion,
-}
+        // Chart output has no document.
+        RefusalCode::HelmValues => false,
+        RefusalCode::ControllerOwned => true,
+        _ => entry.kind == UnwrittenKind::Deletion,
+    }
 }
 
 /// Returns `None` for a change of the whole object.
@@ -219,7 +219,9 @@ impl TargetState {
             .record
             .of_reason(UnwrittenKind::State, RefusalCode::ControllerOwned);
         let entries = self.record.of_kind(UnwrittenKind::Deletion).chain(owned);
-        entries.filter(|it| ends_with_document(it)).filter_map(|entry| entry.refusal.object.as_ref())
+        entries
+            .filter(|it| ends_with_document(it))
+            .filter_map(|entry| entry.refusal.object.as_ref())
     }
 
     pub(super) fn note_removed_documents(&mut self, objects: &[ResourceId]) {
@@ -288,7 +290,8 @@ impl TargetState {
                     .filter(|(collection, _)| collection.holds(id));
                 self.record
                     .has(id, |known| known.refusal.code == entry.refusal.code)
-                    || (entry.refusal.code != RefusalCode::HelmValues && listed.any(|(_, absent)| absent.contains(id) != entry.is_deletion))
+                    || (entry.refusal.code != RefusalCode::HelmValues
+                        && listed.any(|(_, absent)| absent.contains(id) != entry.is_deletion))
             });
             if !is_outdated {
                 self.record.insert(entry);

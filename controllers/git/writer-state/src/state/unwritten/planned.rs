@@ -259,12 +259,10 @@ impl TargetState {
         });
         // A snapshot does not repeat a refused deletion. It only finds a document without an object.
         for entry in ended.into_iter().filter(|it| it.is_deletion) {
-            if entry
-                .refusal
-                .object
-                .as_ref()
-                .is_some_and(|id| verdict.retained.contains(id) || (entry.refusal.code == RefusalCode::HelmValues && !live.contains(id)))
-            {
+            if entry.refusal.object.as_ref().is_some_and(|id| {
+                verdict.retained.contains(id)
+                    || (entry.refusal.code == RefusalCode::HelmValues && !live.contains(id))
+            }) {
                 let mut entry = Arc::unwrap_or_clone(entry);
                 (entry.kind, entry.refusal) = (
                     UnwrittenKind::Deletion,

@@ -59,7 +59,9 @@ impl<'a> History<'a> {
     /// Returns the last closes and corrections of pull requests.
     pub(super) fn overruled(&self) -> Vec<status_store::Overruled> {
         let proposal = self.git.proposal.as_ref();
-        proposal.map(|it| it.state().record.overruled.clone()).unwrap_or_default()
+        proposal
+            .map(|it| it.state().record.overruled.clone())
+            .unwrap_or_default()
     }
 
     /// Returns the tip of the branch, or that of a pull request's base while the branch does not exist.

@@ -51,7 +51,10 @@ impl Cycle<'_> {
         let key = (
             tip.clone(),
             base.clone(),
-            targets.iter().map(|it| (it.key.clone(), it.coordination.is_some())).collect(),
+            targets
+                .iter()
+                .map(|it| (it.key.clone(), it.coordination.is_some()))
+                .collect(),
         );
         if let Some(listed) = self
             .git
@@ -93,7 +96,12 @@ impl Cycle<'_> {
             if !authors.is_empty() {
                 let policy = self.git.policy(target, target.prune, &[]);
                 self.history().compare_at(&policy, &base, tip, |old, new| {
-                    documented.extend(authors.keys().filter(|id| old.contains(id) || new.contains(id)).cloned());
+                    documented.extend(
+                        authors
+                            .keys()
+                            .filter(|id| old.contains(id) || new.contains(id))
+                            .cloned(),
+                    );
                     list_objects(&mut changes, old, new, authors)
                 })?;
             }
@@ -106,7 +114,9 @@ impl Cycle<'_> {
         for commit in commits.iter().rev() {
             // A merge, or a commit whose files are back as they were, has no part in the result.
             let summary = self.summary(commit)?;
-            if summary.parent.is_some() && (summary.files.is_empty() || summary.files.iter().any(|it| files.contains(it))) {
+            if summary.parent.is_some()
+                && (summary.files.is_empty() || summary.files.iter().any(|it| files.contains(it)))
+            {
                 self.list_commit(&mut changes, commit, &documented)?;
             }
         }
@@ -120,18 +130,32 @@ impl Cycle<'_> {
     }
 
     /// Adds a commit's author, and its message unless the list of objects says the same.
-    fn list_commit(&mut self, changes: &mut Changes, commit: &CommitId, documented: &BTreeSet<ResourceId>) -> Result<(), Error> {
-        let nobody = [Author::Operator, Author::Unresolved].map(|it| it.signature(&self.request.committer));
+    fn list_commit(
+        &mut self,
+        changes: &mut Changes,
+        commit: &CommitId,
+        documented: &BTreeSet<ResourceId>,
+    ) -> Result<(), Error> {
+        let nobody =
+            [Author::Operator, Author::Unresolved].map(|it| it.signature(&self.request.committer));
         let summary = self.summary(commit)?;
         if !nobody.contains(&summary.author) && !changes.authors.contains(&summary.author) {
             changes.authors.push(summary.author.clone());
         }
         if is_built_in(&summary.message) {
             // An object that was created and deleted again has no document either.
-            if !summary.message.contains("\n- [UPDATE] ") || summary.objects.values().flatten().any(|id| documented.contains(id)) {
+            if !summary.message.contains("\n- [UPDATE] ")
+                || summary
+                    .objects
+                    .values()
+                    .flatten()
+                    .any(|id| documented.contains(id))
+            {
                 return Ok(());
             }
-            changes.other_subjects.push(summary.message.lines().take(1).collect());
+            changes
+                .other_subjects
+                .push(summary.message.lines().take(1).collect());
         }
         let message = (summary.author.name.clone(), summary.message.clone());
         if !changes.messages.contains(&message) {
@@ -206,8 +230,15 @@ fn list_objects(
             fields = found.shown_in(diff.as_ref().unwrap_or(&DiffSides::default()));
         }
         // A generated object has had several hashes.
-let listed = changes.objects.entry(new.rendered_id(&id).clone());
-listed.or_insert(ObjectChange { operation, fields, authors: BTreeSet::new() }).authors.extend(authors);
+        let listed = changes.objects.entry(new.rendered_id(&id).clone());
+        listed
+            .or_insert(ObjectChange {
+                operation,
+                fields,
+                authors: BTreeSet::new(),
+            })
+            .authors
+            .extend(authors);
     }
     Ok(())
 }

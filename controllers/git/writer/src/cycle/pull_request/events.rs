@@ -65,8 +65,12 @@ impl Cycle<'_> {
             BranchUpdate::Revert { .. } => Some(ProposalEvent::Reverted),
             // The parent has everything that was not closed.
             BranchUpdate::Forget if !is_closed => gone(ProposalState::Merged),
-            BranchUpdate::Delete | BranchUpdate::Forget if self.is_in_parent(refs) => gone(ProposalState::Merged),
-            BranchUpdate::Delete | BranchUpdate::Forget | BranchUpdate::GiveUp => gone(ProposalState::Withdrawn),
+            BranchUpdate::Delete | BranchUpdate::Forget if self.is_in_parent(refs) => {
+                gone(ProposalState::Merged)
+            }
+            BranchUpdate::Delete | BranchUpdate::Forget | BranchUpdate::GiveUp => {
+                gone(ProposalState::Withdrawn)
+            }
         };
         let result = self.update_branch(proposal, refs, update);
         let mut state = proposal.state();

@@ -72,7 +72,8 @@ impl Cycle<'_> {
                 self.push_merge(proposal, (&base, tip, &theirs), Some(&theirs), message)?;
             }
             BranchUpdate::Revert { head, base } => {
-                let message = self.own_message("revert the closed pull request") + &format!("\n\n{FOLLOWS}{head}");
+                let message = self.own_message("revert the closed pull request")
+                    + &format!("\n\n{FOLLOWS}{head}");
                 self.push_merge(
                     proposal,
                     (&MergeBase::Commit(head), tip, &base),

@@ -56,8 +56,12 @@ impl<'a> SharedEdits<'a> {
         let known = &self.folder.refused_fields;
         if !known.is_empty() {
             // Chart output was refused before its values could be edited.
-            let is_output = |it: &DesiredObject| self.policy.edits_helm_values && helm::carrier::installed_as(it).is_some();
-            upserts(intents).filter(|it| !is_output(it)).for_each(|object| recall_refused_fields(object, known));
+            let is_output = |it: &DesiredObject| {
+                self.policy.edits_helm_values && helm::carrier::installed_as(it).is_some()
+            };
+            upserts(intents)
+                .filter(|it| !is_output(it))
+                .for_each(|object| recall_refused_fields(object, known));
         }
     }
 
@@ -92,17 +96,29 @@ impl<'a> SharedEdits<'a> {
     ) -> Vec<Leftover> {
         let mut fields = outcome.supplied.clone();
         // Without values, no later snapshot can tell such an edit from a controller's write.
-        let without_release = outcome.refusals().filter(|it| it.issue == Some(model::IssueKind::HelmValuesNotWritable) && it.at.is_none());
-        fields.extend(without_release.filter_map(|it| Some((it.object.clone()?, model::FieldPath::default()))));
+        let without_release = outcome.refusals().filter(|it| {
+            it.issue == Some(model::IssueKind::HelmValuesNotWritable) && it.at.is_none()
+        });
+        fields.extend(
+            without_release
+                .filter_map(|it| Some((it.object.clone()?, model::FieldPath::default()))),
+        );
         // A removal from chart output leaves no editor behind.
-for object in upserts(intents).filter(|it| helm::carrier::installed_as(it).is_some()) {
-if matches!(refusal_code(object, outcome), Some(RefusalCode::HelmValues | RefusalCode::SuppliedByApplier)) {
-let live = object.value_with_withheld();
-let removed = object.changed_fields().unwrap_or_default().iter().filter(|it| it.get(&live).is_none() && !object.is_sensitive());
-fields.extend(removed.map(|it| (object.id().clone(), it.clone())));
-}
-}
-for object in upserts(intents)
+        for object in upserts(intents).filter(|it| helm::carrier::installed_as(it).is_some()) {
+            if matches!(
+                refusal_code(object, outcome),
+                Some(RefusalCode::HelmValues | RefusalCode::SuppliedByApplier)
+            ) {
+                let live = object.value_with_withheld();
+                let removed = object
+                    .changed_fields()
+                    .unwrap_or_default()
+                    .iter()
+                    .filter(|it| it.get(&live).is_none() && !object.is_sensitive());
+                fields.extend(removed.map(|it| (object.id().clone(), it.clone())));
+            }
+        }
+        for object in upserts(intents)
             .filter(|it| refusal_code(it, outcome) == Some(RefusalCode::AppliedElsewhere))
         {
             let changed = object.changed_fields().unwrap_or_default().iter();

@@ -132,21 +132,32 @@ impl<'a> SnapshotReducer<'a> {
     }
 
     /// Leaves out what reviewers have closed or corrected.
-    fn yield_to_reviews(&mut self, reduction: &mut Reduction<'_>, files: &Files) -> Result<(), CycleError> {
+    fn yield_to_reviews(
+        &mut self,
+        reduction: &mut Reduction<'_>,
+        files: &Files,
+    ) -> Result<(), CycleError> {
         let (policy, reviews) = (self.policy, self.history.overruled());
         if reviews.is_empty() {
             return Ok(());
         }
-        let open = self.history.compare_pending(policy, files, None, |mut tip, _| reduction.differences(&mut tip));
+        let open = self
+            .history
+            .compare_pending(policy, files, None, |mut tip, _| {
+                reduction.differences(&mut tip)
+            });
         let mut open = open?.unwrap_or_default();
         for review in reviews {
             let sweeps = policy.prune == PruneMode::Always && reduction.has_doubtful_removals();
             if open.is_empty() && !sweeps {
                 break;
             }
-            self.history.compare_at(policy, &review.proposed, &review.decided, |proposed, decided| {
-                reduction.yield_to_review(&mut open, proposed, decided)
-            })?;
+            self.history.compare_at(
+                policy,
+                &review.proposed,
+                &review.decided,
+                |proposed, decided| reduction.yield_to_review(&mut open, proposed, decided),
+            )?;
         }
         Ok(())
     }

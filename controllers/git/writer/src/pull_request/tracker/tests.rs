@@ -25,7 +25,11 @@ struct Stub {
 
 impl Stub {
     fn has_ended(&self) -> bool {
-        self.pull.lock().unwrap().as_ref().is_some_and(|it| it.state != PullRequestState::Open)
+        self.pull
+            .lock()
+            .unwrap()
+            .as_ref()
+            .is_some_and(|it| it.state != PullRequestState::Open)
     }
 }
 
@@ -48,11 +52,14 @@ impl Host for Stub {
     }
 
     fn request_reviews<'a>(&'a self, _: u64, reviewers: &'a [String]) -> Call<'a, ()> {
-        Box::pin(ready(reviewers.is_empty().then_some(()).ok_or_else(refused)))
+        Box::pin(ready(
+            reviewers.is_empty().then_some(()).ok_or_else(refused),
+        ))
     }
 
     fn find<'a>(&'a self, _: &'a Branches, _: Option<u64>) -> Call<'a, Option<PullRequest>> {
-        self.requests.fetch_add(if self.has_ended() { 4 } else { 1 }, Ordering::Relaxed);
+        self.requests
+            .fetch_add(if self.has_ended() { 4 } else { 1 }, Ordering::Relaxed);
         Box::pin(ready(Ok(self.pull.lock().unwrap().clone())))
     }
 
@@ -171,7 +178,10 @@ async fn a_new_token_is_pending_until_the_host_has_answered_it() {
 
 #[tokio::test]
 async fn a_refused_reviewer_fails_until_the_setting_is_corrected() {
-    let host = Arc::new(Stub { allows_labels: true.into(), ..Stub::default() });
+    let host = Arc::new(Stub {
+        allows_labels: true.into(),
+        ..Stub::default()
+    });
     let mut tracker = start(Arc::clone(&host));
     tracker.proposal.state().order.reviewers = vec!["nobody".to_owned()];
     assert!(matches!(after_round(&mut tracker).await, Failing(..)));
@@ -188,7 +198,10 @@ async fn an_edit_does_not_rely_on_an_old_answer_that_the_pull_request_is_closed(
     let head = CommitId::new("b".repeat(40)).unwrap();
     tracker.proposal.state().record.tip = Some(head.clone());
     host.pull.lock().unwrap().as_mut().unwrap().state = PullRequestState::Closed(head);
-    let decision = Decision { call: None, ..tracker.handled.clone().unwrap() };
+    let decision = Decision {
+        call: None,
+        ..tracker.handled.clone().unwrap()
+    };
     tracker.proposal.decide(Closed, Some(decision));
     for (age, counts) in [(POLL_INTERVAL * 2, false), (EDIT_SPACING, true)] {
         after_round(&mut tracker).await;
@@ -206,16 +219,25 @@ async fn an_idle_hour_with_200_pull_requests_takes_under_half_of_the_limit() {
     let closed = PullRequestState::Closed(CommitId::new("b".repeat(40)).unwrap());
     for (kind, limit) in [(HostKind::GitHub, 5000), (HostKind::BitbucketCloud, 1000)] {
         for (progress, state) in [(Proposed, PullRequestState::Open), (Closed, closed.clone())] {
-            let host = Arc::new(Stub { kind: Some(kind), allows_labels: true.into(), ..Stub::default() });
+            let host = Arc::new(Stub {
+                kind: Some(kind),
+                allows_labels: true.into(),
+                ..Stub::default()
+            });
             let mut first = start(Arc::clone(&host));
             after_round(&mut first).await;
             first.share = None;
             host.pull.lock().unwrap().as_mut().unwrap().state = state;
-            let decision = Decision { call: None, ..first.handled.clone().unwrap() };
+            let decision = Decision {
+                call: None,
+                ..first.handled.clone().unwrap()
+            };
             let (mut running, mut proposals) = (tokio::task::JoinSet::new(), Vec::new());
             for _ in 0..200 {
                 let tracker = start(Arc::clone(&host));
-                tracker.proposal.decide(progress.clone(), Some(decision.clone()));
+                tracker
+                    .proposal
+                    .decide(progress.clone(), Some(decision.clone()));
                 proposals.push(Arc::clone(&tracker.proposal));
                 running.spawn(tracker.run());
             }
@@ -228,7 +250,10 @@ async fn an_idle_hour_with_200_pull_requests_takes_under_half_of_the_limit() {
 
             host.pull.lock().unwrap().as_mut().unwrap().state = PullRequestState::Open;
             sleep(HOUR).await;
-            assert!(proposals.iter().all(|it| it.state().is_open()), "reopening is noticed");
+            assert!(
+                proposals.iter().all(|it| it.state().is_open()),
+                "reopening is noticed"
+            );
             running.shutdown().await;
         }
     }
