@@ -3,6 +3,7 @@
 //! Their edits stay unsettled, and so keep their authors, and snapshots leave them out. Unlike
 //! [`deferred`](super::deferred) edits they wait for a person, and are never sent again as they were.
 
+mod outdated;
 mod parts;
 mod search;
 
@@ -372,9 +373,7 @@ impl BranchState {
             target.request_snapshot_of(&place.1);
         }
         self.changes
-            .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced);
-        edits
-    }
+            .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced); self.with_exclusions(edits) }
 
     /// Takes a window that needs no commit, and returns the changes to settle. An edit that undoes part of a retried one
     /// stays in the journal with that, or a restart would bring the value back.

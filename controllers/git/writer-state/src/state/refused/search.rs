@@ -116,7 +116,7 @@ impl BranchState {
             Trial::LastValues(key, id) => {
                 let edits;
                 (edits, replaced) = last_values(&self.edits_in(&self.writes_of(key, id), id));
-                for edit in edits {
+                for edit in self.with_exclusions(edits) {
                     let id = self.writes.new_id();
                     save = self
                         .deferred
@@ -144,7 +144,8 @@ impl BranchState {
         outcome: CycleOutcome,
         effects: &mut Vec<Effect>,
     ) {
-        if let Some(running) = self.search.running.take() {
+        self.yield_held(&outcome);
+if let Some(running) = self.search.running.take() {
             return self.end_trial(now, running, outcome, effects);
         }
         // Only after a refusal or a lost race does a cycle push twice.
