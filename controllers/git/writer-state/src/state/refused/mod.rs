@@ -335,7 +335,11 @@ impl BranchState {
             if !held.is_trying() && snapshot.protected.contains(id) {
                 continue;
             }
-            if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
+            if held.stage == Stage::Restored && is_shared && !held.entry.fields.is_empty()
+&& let Some(target) = self.targets.get_mut(&snapshot.target) {
+target.record.insert(entries::lost_with_journal(&held.entry));
+}
+if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
                 (held.stage, held.state) = (Stage::Aside, live.cloned());
             }
             // An applier may have reverted the edits. Elsewhere, another state is an edit that no watch saw.
