@@ -234,7 +234,10 @@ if let Some(running) = self.search.running.take() {
             } else if at > 0
                 && (write.objects.is_empty() || write.objects.iter().any(|it| new.contains(it)))
             {
-                parts.push(part(new));
+                // It may have a refused object of its own.
+let alone = write.objects.iter().filter(|it| new.len() > 1 && new.contains(it));
+parts.extend(alone.map(|it| part(Objects::from([it.clone()]))));
+parts.push(part(new));
             }
         }
         let newest = parts.pop();
