@@ -168,15 +168,17 @@ impl DesiredObject {
     }
 
     /// Adds the exclusions that a target has got since the object was read.
-#[must_use]
-pub fn excluding(&self, exclusions: &Exclusions) -> Self {
-let (mut object, fields) = (self.clone(), exclusions.fields(self.id()));
-if fields.is_empty() || self.kept.excluded.contains(&fields) { return object; }
-object.kept.excluded.push(fields);
-object.finish()
-}
+    #[must_use]
+    pub fn excluding(&self, exclusions: &Exclusions) -> Self {
+        let (mut object, fields) = (self.clone(), exclusions.fields(self.id()));
+        if fields.is_empty() || self.kept.excluded.contains(&fields) {
+            return object;
+        }
+        object.kept.excluded.push(fields);
+        object.finish()
+    }
 
-/// Takes the kept fields and the creator from the same state in another API version.
+    /// Takes the kept fields and the creator from the same state in another API version.
     #[must_use]
     pub fn with_marks_of(mut self, other: &Self) -> Self {
         self.kept.clone_from(&other.kept);

@@ -35,7 +35,7 @@ pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
         match (object.changed_fields(), earlier.clone().next_back()) {
             (Some(changed), _) => fields.extend_from_slice(changed),
             (None, Some(before)) => {
-                fields.extend(diff_by_name(&before.value().into(), &object.value().into()))
+                fields.extend(diff_by_name(&before.value().into(), &object.value().into()));
             }
             (None, None) => {}
         }

@@ -118,7 +118,7 @@ impl Work<'_> {
             )
         } else {
             match program.installed(release, name, tree, &mut |commit, visit| {
-                live.commits.read(commit, visit)
+                live.commits.read(commit, visit);
             }) {
                 Ok(installed) => {
                     settings.deployed =

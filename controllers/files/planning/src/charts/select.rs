@@ -178,7 +178,7 @@ fn latest(intents: &mut [Intent], live: Option<&Live<'_>>) -> Latest {
         match intent {
             Intent::Remove { id } => drop(latest.insert(id.clone(), None)),
             Intent::Replay(actions) if live.is_some() => {
-                latest.extend(actions.upserts.iter().map(entry))
+                latest.extend(actions.upserts.iter().map(entry));
             }
             _ => {}
         }

@@ -335,11 +335,16 @@ impl BranchState {
             if !held.is_trying() && snapshot.protected.contains(id) {
                 continue;
             }
-            if held.stage == Stage::Restored && is_shared && !held.entry.fields.is_empty()
-&& let Some(target) = self.targets.get_mut(&snapshot.target) {
-target.record.insert(entries::lost_with_journal(&held.entry));
-}
-if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
+            if held.stage == Stage::Restored
+                && is_shared
+                && !held.entry.fields.is_empty()
+                && let Some(target) = self.targets.get_mut(&snapshot.target)
+            {
+                target
+                    .record
+                    .insert(entries::lost_with_journal(&held.entry));
+            }
+            if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
                 (held.stage, held.state) = (Stage::Aside, live.cloned());
             }
             // An applier may have reverted the edits. Elsewhere, another state is an edit that no watch saw.
@@ -377,7 +382,9 @@ if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
             target.request_snapshot_of(&place.1);
         }
         self.changes
-            .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced); self.with_exclusions(edits) }
+            .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced);
+        self.with_exclusions(edits)
+    }
 
     /// Takes a window that needs no commit, and returns the changes to settle. An edit that undoes part of a retried one
     /// stays in the journal with that, or a restart would bring the value back.

@@ -145,7 +145,7 @@ impl BranchState {
         effects: &mut Vec<Effect>,
     ) {
         self.yield_held(&outcome);
-if let Some(running) = self.search.running.take() {
+        if let Some(running) = self.search.running.take() {
             return self.end_trial(now, running, outcome, effects);
         }
         // Only after a refusal or a lost race does a cycle push twice.
@@ -235,9 +235,12 @@ if let Some(running) = self.search.running.take() {
                 && (write.objects.is_empty() || write.objects.iter().any(|it| new.contains(it)))
             {
                 // It may have a refused object of its own.
-let alone = write.objects.iter().filter(|it| new.len() > 1 && new.contains(it));
-parts.extend(alone.map(|it| part(Objects::from([it.clone()]))));
-parts.push(part(new));
+                let alone = write
+                    .objects
+                    .iter()
+                    .filter(|it| new.len() > 1 && new.contains(it));
+                parts.extend(alone.map(|it| part(Objects::from([it.clone()]))));
+                parts.push(part(new));
             }
         }
         let newest = parts.pop();

@@ -266,6 +266,28 @@ fn a_refused_object_waits_alone_and_each_field_keeps_its_author() {
 }
 
 #[test]
+fn a_field_that_is_excluded_afterwards_is_not_sent_again() {
+    let mut host = Host::new(false);
+    host.edit("alice", "x", "a", "token");
+    host.edit("alice", "x", "b", "2");
+    host.edit("bob", "y", "a", "token");
+    host.edit("bob", "z", "b", "1");
+    host.run(1_000);
+    assert_eq!(host.held(), ["x", "y"]);
+    let mut message = config("a");
+    if let BranchMessage::ConfigureTarget(it) = &mut message {
+        let exclude = &mut Arc::make_mut(&mut it.capture).exclude;
+        exclude
+            .add(&[], &[], &["x".to_owned()], &["/data/a".to_owned()])
+            .unwrap();
+    }
+    host.sim.send(message);
+    host.request();
+    host.run(20);
+    assert_eq!(host.log, ["bob z.b=1", "alice x.b=2"]);
+}
+
+#[test]
 fn neither_a_snapshot_nor_a_restart_sends_a_refused_value_again() {
     let mut host = Host::new(false);
     host.set("p", "b", "found");

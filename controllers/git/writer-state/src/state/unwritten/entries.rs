@@ -93,8 +93,17 @@ pub(crate) fn push_refused(id: Option<&ResourceId>, words: &str) -> Refusal {
 
 /// Returns the entry for a refused edit that only the status remembers.
 pub(crate) fn lost_with_journal(held: &Unwritten) -> Unwritten {
-let lost = refusal(RefusalCode::HistoryUnavailable, held.refusal.object.as_ref(), "an edit that the Git host refused was lost with the journal", "repeat the edit if the applier has reverted it");
-Unwritten { kind: UnwrittenKind::Fields, refusal: acknowledgeable(lost), ..held.clone() }
+    let lost = refusal(
+        RefusalCode::HistoryUnavailable,
+        held.refusal.object.as_ref(),
+        "an edit that the Git host refused was lost with the journal",
+        "repeat the edit if the applier has reverted it",
+    );
+    Unwritten {
+        kind: UnwrittenKind::Fields,
+        refusal: acknowledgeable(lost),
+        ..held.clone()
+    }
 }
 
 pub(crate) fn withheld_removal(now: Now, change: &Delivery, cause: &str) -> Unwritten {

@@ -77,3 +77,26 @@ a list from a Secret is not replaced:
   deployed: {extraEnv: [{name: PASSWORD, value: planted-password}]}
   edit: {web/CONTAINER/env/-: {name: MODE, value: fast}}
   refused: [SuppliedByApplier]
+
+a renamed key of a Secret layer:
+  applier: Flux
+  flags: --path prod --helm-chart web=charts/web
+  files:
+    charts/web/templates/database.yaml: |
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: database}
+      data: {{ toJson .Values.database }}
+    prod/web.yaml: |
+      apiVersion: helm.toolkit.fluxcd.io/v2
+      kind: HelmRelease
+      metadata: {name: web, namespace: shop}
+      spec:
+        chart:
+          spec: {chart: web, sourceRef: {kind: HelmRepository, name: charts}}
+        valuesFrom: [{kind: Secret, name: values}]
+        values:
+          database: {pool: small}
+  deployed: {database: {pool: small, url: planted-password}}
+  edit: {database/data/url: null, database/data/dsn: planted-password}
+  refused: [SuppliedByApplier]
