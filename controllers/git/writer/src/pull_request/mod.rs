@@ -146,13 +146,6 @@ impl Proposal {
 
     pub(crate) fn request_read(&self, request: ReadRequest) {
         let mut state = self.state();
-        // An edit deletes the branch of a closed pull request, which may have been reopened since the last poll.
-        if request == ReadRequest::BeforeEdit
-            && state.idle_closed().is_some()
-            && state.answered_at.elapsed() > tracker::POLL_INTERVAL
-        {
-            state.expire_reading();
-        }
         if request == ReadRequest::Now || state.record.tip.is_some() {
             state.request = state.request.max(request);
             self.tracker.notify_one();

@@ -11,12 +11,10 @@ use tokio::time::{Instant, sleep, timeout_at};
 use writer_state::pull_request::{HostCall, description};
 
 use super::budget::Share;
-use super::{Decision, Proposal, ReadRequest, State, link};
+use super::{Decision, Proposal, ReadRequest, link};
 use crate::metrics::BranchMetrics;
 
-pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// A closed pull request is rarely reopened, and is read before each edit anyway.
-const CLOSED_POLL_INTERVAL: Duration = Duration::from_secs(600);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The least time between the reads that a burst of edits asks for.
 const EDIT_SPACING: Duration = Duration::from_secs(1);
 /// Hosts close the pull requests of a deleted branch in the background, which must not hit the next one.
@@ -78,11 +76,8 @@ impl Tracker {
             .map_or(interval, |share| interval.max(share.interval()))
     }
 
-    fn poll_delay(&self, state: &State) -> Duration {
-        let interval = state
-            .idle_closed()
-            .map_or(POLL_INTERVAL, |_| CLOSED_POLL_INTERVAL);
-        self.within_budget(interval).mul_f64(self.phase)
+    fn poll_delay(&self) -> Duration {
+        self.within_budget(POLL_INTERVAL).mul_f64(self.phase)
     }
 
     fn next_round(&mut self) -> Option<(Instant, Arc<dyn Host>, Decision)> {
@@ -105,7 +100,7 @@ impl Tracker {
                 .max(error.retry_after.unwrap_or_default()),
             _ if is_new => Duration::ZERO,
             (None, ReadRequest::BeforeEdit) => EDIT_SPACING,
-            _ if polls => self.poll_delay(&state),
+            _ if polls => self.poll_delay(),
             _ if decision.call.is_some() => self.within_budget(POLL_INTERVAL),
             _ => return None,
         };
@@ -119,7 +114,7 @@ impl Tracker {
     async fn run_round(&mut self, host: &Arc<dyn Host>, decision: Decision) {
         let closed = {
             let mut state = self.proposal.state();
-            if self.share.is_some() && state.answered_at.elapsed() >= self.poll_delay(&state) {
+            if self.share.is_some() && state.answered_at.elapsed() >= self.poll_delay() {
                 self.phase = 1.0;
             }
             let closed = state.idle_closed();

@@ -190,27 +190,6 @@ async fn a_refused_reviewer_fails_until_the_setting_is_corrected() {
     assert_eq!(after_round(&mut tracker).await, Proposed);
 }
 
-#[tokio::test(start_paused = true)]
-async fn an_edit_does_not_rely_on_an_old_answer_that_the_pull_request_is_closed() {
-    let host = Arc::new(Stub::default());
-    let mut tracker = start(Arc::clone(&host));
-    after_round(&mut tracker).await;
-    let head = CommitId::new("b".repeat(40)).unwrap();
-    tracker.proposal.state().record.tip = Some(head.clone());
-    host.pull.lock().unwrap().as_mut().unwrap().state = PullRequestState::Closed(head);
-    let decision = Decision {
-        call: None,
-        ..tracker.handled.clone().unwrap()
-    };
-    tracker.proposal.decide(Closed, Some(decision));
-    for (age, counts) in [(POLL_INTERVAL * 2, false), (EDIT_SPACING, true)] {
-        after_round(&mut tracker).await;
-        sleep(age).await;
-        tracker.proposal.request_read(ReadRequest::BeforeEdit);
-        assert_eq!(tracker.proposal.state().reading.refs.is_some(), counts);
-    }
-}
-
 /// Also a benchmark: `--nocapture` prints the counts.
 #[tokio::test(start_paused = true)]
 #[allow(clippy::print_stdout)]
