@@ -104,6 +104,17 @@ fn after_deletion<C: Commits>(
     {
         return forget;
     }
+    // A reviewer may have corrected them after that rebase.
+    if let Some(merged) = situation.merged_head().and(head.as_ref())
+        && commits.divergence(&fork, merged)?.1.is_empty()
+    {
+        let rewritten = commits.divergence(merged, last)?.1;
+        for commit in rewritten.iter().take(MAX_SEARCHED / ahead.len().max(1)) {
+            if merged_head::has_changes(commit, [&fork].into_iter().chain(&ahead), last, commits)? {
+                return forget;
+            }
+        }
+    }
     if let Some(closed) = situation.closed_head().and(head.as_ref())
         && commits.try_merge(&MergeBase::Commit(fork), closed, last)? == Trial::Unchanged
     {
