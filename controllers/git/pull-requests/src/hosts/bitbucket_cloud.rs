@@ -203,7 +203,11 @@ impl HostApi for BitbucketCloud {
         let url = self
             .client
             .url("effective-default-reviewers", &[("pagelen", "100")]);
-        let defaults = self.client.get(url).await?;
+        // A token that may open pull requests need not be allowed to read these.
+        let defaults = match self.client.get_optional(url).await {
+            Err(error) if error.kind == crate::HostErrorKind::Unauthorized => Value::Null,
+            answer => answer?.unwrap_or_default(),
+        };
         let path = format!("pullrequests/{number}");
         let mut pull = self.client.get(self.client.url(&path, &[])).await?;
         let present = json::names(&pull["reviewers"], "uuid");

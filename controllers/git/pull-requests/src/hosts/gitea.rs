@@ -109,10 +109,23 @@ impl HostApi for Gitea {
 
     /// The request fails for a reviewer who cannot be added.
     async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
-        let path = format!("pulls/{number}/requested_reviewers");
-        self.client
-            .write(Method::POST, &path, users_and_teams(reviewers))
-            .await?;
+        // Asking somebody again would cancel their request for changes.
+        let reviews = self
+            .client
+            .url(&format!("pulls/{number}/reviews"), &[("limit", PAGE_SIZE)]);
+        let reviews = self.client.get(reviews).await?;
+        let is_asked = |name: &str| {
+            json::items(&reviews)
+                .filter_map(|it| it["user"]["login"].as_str())
+                .any(|it| it.eq_ignore_ascii_case(name))
+        };
+        let new = Vec::from_iter(reviewers.iter().filter(|it| !is_asked(it)).cloned());
+        if !new.is_empty() {
+            let path = format!("pulls/{number}/requested_reviewers");
+            self.client
+                .write(Method::POST, &path, users_and_teams(&new))
+                .await?;
+        }
         Ok(reviewers.to_vec())
     }
 

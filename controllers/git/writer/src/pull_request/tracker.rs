@@ -96,6 +96,12 @@ impl Tracker {
         let delay = match (&state.failure, state.request) {
             // The host's client itself sends nothing during a rate limit.
             (_, ReadRequest::Now) => Duration::ZERO,
+            // A wrong label or reviewer must not hold up the description.
+            (Some(error), _)
+                if is_new && state.unlabelled().is_some() && error.retry_after.is_none() =>
+            {
+                FIRST_RETRY
+            }
             (Some(error), _) => model::time::backoff(FIRST_RETRY, longest_retry, self.failures - 1)
                 .max(error.retry_after.unwrap_or_default()),
             _ if is_new => Duration::ZERO,
