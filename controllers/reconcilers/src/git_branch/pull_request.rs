@@ -182,7 +182,12 @@ fn of_progress(view: &PullRequestView) -> (Verdict, Reason, String) {
                 PullRequestFailure::Unauthorized => (Verdict::Stalled, Reason::HostUnauthorized),
                 PullRequestFailure::RateLimited => (Verdict::Progressing, Reason::RateLimited),
                 PullRequestFailure::Api => (Verdict::Progressing, Reason::HostApiFailed),
-                PullRequestFailure::Branch => (Verdict::Progressing, Reason::BranchUpdateFailed),
+                PullRequestFailure::Branch => {
+                    let cause = format!(
+                        "{cause}; meanwhile, edits of objects that {base} has changed are refused"
+                    );
+                    return (Verdict::Progressing, Reason::BranchUpdateFailed, cause);
+                }
             };
             failing(verdict, reason, cause)
         }

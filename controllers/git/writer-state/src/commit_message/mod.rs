@@ -24,6 +24,7 @@ use self::context::{Entry, Live, Reconcile};
 use templates::{Template, TemplateError, Value};
 
 pub use defaults::is_built_in;
+pub use summary::with_scope_of;
 
 /// How many fields of an object are listed before the rest is only counted.
 pub(crate) const LISTED_FIELDS: usize = 10;

@@ -18,6 +18,17 @@ pub(crate) fn subject(objects: &[Changed<'_>]) -> String {
     prefix(objects) + &summary(objects)
 }
 
+/// Gives a Conventional Commits message without a scope that of another one.
+pub fn with_scope_of(message: &str, other: &str) -> Option<String> {
+    let (prefix, _) = other.lines().next()?.split_once(": ")?;
+    let (scope, _) = prefix.split_once('(')?.1.split_once(')')?;
+    let (kind, rest) = message.split_once(": ")?;
+    let kind = kind.trim_end_matches("()");
+    kind.chars()
+        .all(char::is_alphabetic)
+        .then(|| format!("{kind}({}): {rest}", inert::text(scope)))
+}
+
 /// Returns the most detailed phrase that fits into the subject.
 pub(super) fn summary(objects: &[Changed<'_>]) -> String {
     let mut phrases = Vec::new();

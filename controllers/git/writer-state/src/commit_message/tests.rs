@@ -502,3 +502,11 @@ fn a_merge_is_worded_by_the_live_template() {
         );
     }
 }
+
+#[test]
+fn a_merge_takes_the_scope_of_an_edit() {
+    let scoped = |message| super::with_scope_of(message, "feat(shop)!: more");
+    assert_eq!(scoped("chore: merge").unwrap(), "chore(shop): merge");
+    assert_eq!(scoped("fix(): merge").unwrap(), "fix(shop): merge");
+    assert_eq!(scoped("fix(own): merge"), None);
+}

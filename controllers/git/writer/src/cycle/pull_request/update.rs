@@ -2,10 +2,11 @@
 
 use model::CommitId;
 use repository::{Merge, PushOutcome, PushRequest};
-use writer_state::pull_request::{BranchUpdate, MergeBase, Refs};
+use writer_state::pull_request::{BranchUpdate, Commits, MergeBase, Refs};
 
 use super::Error;
 use super::commits::FOLLOWS;
+use crate::commit_message::with_scope_of;
 use crate::cycle::cycle_error::from_remote;
 use crate::cycle::order::Cycle;
 use crate::pull_request::Proposal;
@@ -68,11 +69,13 @@ impl Cycle<'_> {
                 let trailer = follows
                     .map(|head| format!("\n\n{FOLLOWS}{head}"))
                     .unwrap_or_default();
-                let message = self.own_message(&format!("merge {parent} into {branch}")) + &trailer;
+                let message =
+                    self.scoped_message(refs, tip, &format!("merge {parent} into {branch}"))?
+                        + &trailer;
                 self.push_merge(proposal, (&base, tip, &theirs), Some(&theirs), message)?;
             }
             BranchUpdate::Revert { head, base } => {
-                let message = self.own_message("revert the closed pull request")
+                let message = self.scoped_message(refs, tip, "revert the closed pull request")?
                     + &format!("\n\n{FOLLOWS}{head}");
                 self.push_merge(
                     proposal,
@@ -84,6 +87,25 @@ impl Cycle<'_> {
         }
         self.ls_remote()?;
         Ok(())
+    }
+
+    /// Returns a message with the scope of our newest commit, since a host's rule may require one.
+    fn scoped_message(
+        &mut self,
+        refs: &Refs,
+        tip: &CommitId,
+        summary: &str,
+    ) -> Result<String, Error> {
+        let message = self.own_message(summary);
+        for commit in self.divergence(tip, &refs.parent)?.1 {
+            let accepted = self.summary(&commit)?;
+            if let Some(scoped) =
+                with_scope_of(&message, &accepted.message).filter(|_| accepted.is_mirrored)
+            {
+                return Ok(scoped);
+            }
+        }
+        Ok(message)
     }
 
     fn push_merge(
