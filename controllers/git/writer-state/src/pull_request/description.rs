@@ -26,7 +26,7 @@ pub fn new(changes: &Changes, limit: usize) -> String {
 
 /// Like [`new`], for a pull request that is yet to get labels.
 pub fn new_unlabelled(changes: &Changes, limit: usize) -> String {
-    new(changes, limit.saturating_sub(UNLABELLED.len())) + UNLABELLED
+    new(changes, limit.saturating_sub(UNLABELLED.len())).replace(END, &[END, UNLABELLED].concat())
 }
 
 /// Returns whether we have yet to set the labels.
@@ -42,9 +42,21 @@ pub fn labelled(description: &str) -> String {
 /// Returns a description that lists these changes; `None` if it does already, or has no section of ours.
 pub fn updated(description: &str, changes: &Changes, limit: usize) -> Option<String> {
     let (before, old, after) = split(description)?;
-    let room =
-        |after: &str| limit.saturating_sub(before.len() + BEGIN.len() + END.len() + after.len());
-    let mut credited = after.to_owned();
+    let (marker, after) = after
+        .strip_prefix(UNLABELLED)
+        .map_or(("", after), |rest| (UNLABELLED, rest));
+    let room = |after: &str| {
+        limit.saturating_sub(before.len() + BEGIN.len() + END.len() + marker.len() + after.len())
+    };
+    // A trailer for somebody whom our section did not name is a reviewer's.
+    let is_outdated = |line: &str| {
+        let author = line
+            .strip_prefix("Co-authored-by: ")
+            .and_then(|it| it.split_once(" <"));
+        author.is_some_and(|(name, _)| old.contains(&format!("`{name}`")))
+            && changes.co_authors().all(|it| it != line.trim_end())
+    };
+    let mut credited = String::from_iter(after.split_inclusive('\n').filter(|it| !is_outdated(it)));
     // Git reads trailers only from the last paragraph, so they follow the marker.
     for line in changes.co_authors() {
         if !credited.contains(&line) && room(&credited) > line.len() + limit / 2 {
@@ -59,7 +71,7 @@ pub fn updated(description: &str, changes: &Changes, limit: usize) -> Option<Str
     }
     let section = changes.section(room(&credited));
     (old.replace('\r', "") != section || credited != after)
-        .then(|| format!("{before}{BEGIN}{section}{END}{credited}"))
+        .then(|| format!("{before}{BEGIN}{section}{END}{marker}{credited}"))
 }
 
 /// Returns the title for these changes, if it still has the one that heads our section. A draft's prefix stays.
@@ -137,6 +149,8 @@ mod tests {
             "{text}"
         );
         assert_eq!(updated(&text, &changes, 4000), None);
+        changes.authors.remove(0);
+        assert!(!updated(&text, &changes, 4000).unwrap().contains("a@x.org"));
     }
 
     #[test]
