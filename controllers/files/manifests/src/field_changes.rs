@@ -73,10 +73,11 @@ impl FieldChanges {
         for (index, field) in self.0.iter_mut().enumerate() {
             // Kustomizations and charts have an image's name and tag on separate lines.
             let is_image = field.name == "image";
+            let is_secret = names_secret(&field.name);
             for (value, side) in [(&mut field.old, &diff.old), (&mut field.new, &diff.new)] {
                 value.take_if(|value| {
                     let mut parts = value.split(|c| is_image && c == ':');
-                    index >= MAX_SEARCHED || !parts.all(|part| has_word(side, part))
+                    is_secret || index >= MAX_SEARCHED || !parts.all(|part| has_word(side, part))
                 });
             }
         }
@@ -157,7 +158,22 @@ fn short(value: &Value) -> Option<String> {
         _ => return None,
     };
     let is_readable = !text.is_empty() && text.trim() == text && !text.contains('\n');
-    (is_readable && !kustomize::has_credentials(&text)).then_some(text)
+    let has_login = text
+        .split_once('@')
+        .is_some_and(|(user, host)| user.contains(':') && !host.starts_with("sha256:"));
+    (is_readable
+        && !has_login
+        && !(text.contains('=') && names_secret(&text))
+        && !kustomize::has_credentials(&text))
+    .then_some(text)
+}
+
+/// A title goes out by mail and chat, unlike the diff.
+fn names_secret(text: &str) -> bool {
+    let text = text.to_lowercase().replace(['_', '-'], "");
+    ["passw", "pwd", "secret", "token", "apikey"]
+        .iter()
+        .any(|it| text.contains(it))
 }
 
 fn has_word(text: &str, word: &str) -> bool {
@@ -182,7 +198,7 @@ mod tests {
         let old = json!({"image": "web:1.3", "env": [{"name": "A", "value": "off"}], "gone": 7});
         let new = json!({
             "image": "web:1.4", "env": [{"name": "A", "value": "on"}, {"name": "B", "value": "hunter"}],
-            "long": long, "url": "db://u:p@h",
+            "long": long, "password": "on", "url": "db://u:p@h",
         });
         let path = RepoPath::new("a.yaml").unwrap();
         let files =
@@ -211,8 +227,11 @@ mod tests {
         };
         assert_eq!(
             shown(false),
-            "env A=off>on;env B=>;gone=7>;image=web:1.3>web:1.4;long=>;url=>;"
+            "env A=off>on;env B=>;gone=7>;image=web:1.3>web:1.4;long=>;password=>;url=>;"
         );
-        assert_eq!(shown(true), "env A=>;env B=>;gone=>;image=>;long=>;url=>;");
+        assert_eq!(
+            shown(true),
+            "env A=>;env B=>;gone=>;image=>;long=>;password=>;url=>;"
+        );
     }
 }
