@@ -20,8 +20,13 @@ async fn request(kind: HostKind, names: &[&str], replies: &[Value]) -> Result<Va
 #[tokio::test]
 async fn users_and_teams_are_sent_apart() {
     for kind in [GitHub, Gitea] {
-        let replies = [json!({"requested_reviewers": [{"login": "Ann"}]})];
-        let sent = request(kind, &["ann", "acme/shop"], &replies).await;
+        let mut replies = vec![json!({"requested_reviewers": [{"login": "Ann"}]})];
+        let mut names = vec!["ann", "acme/shop"];
+        if kind == Gitea {
+            replies.insert(0, json!([{"user": {"login": "Asked"}}]));
+            names.push("asked");
+        }
+        let sent = request(kind, &names, &replies).await;
         assert_eq!(
             sent,
             Ok(json!({"reviewers": ["ann"], "team_reviewers": ["shop"]}))
