@@ -165,7 +165,7 @@ impl BranchState {
             };
             let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
             queue.drafts.sort_by_key(|it| it.id);
-            for draft in queue.drafts {
+            for draft in self.with_exclusions(queue.drafts) {
                 match config.folder == draft.target.folder {
                     true => self.queue_again(draft),
                     false => self.let_go(&key, draft.numbers, DropReason::FolderChanged),

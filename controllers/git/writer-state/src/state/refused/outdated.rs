@@ -14,27 +14,47 @@ impl BranchState {
         let Some(since) = self.base.as_ref().and_then(|it| it.commit.as_ref()) else {
             return;
         };
-        for ((key, id), held) in &mut self.held.0 {
-            if outcome
+        let is_changed = |entry: &Delivery| {
+            outcome
                 .changed_by_others
-                .get(key)
-                .is_some_and(|it| it.contains(id))
-                && !held.is_trying()
-                && held.edits.iter().any(|it| it.target.coordination.is_some())
-            {
-                for entry in entries_mut(&mut held.edits) {
+                .get(&entry.target)
+                .is_some_and(|it| it.contains(entry.object_id()))
+        };
+        let mark = |edit: &mut Draft| {
+            // Only a render shows whether a commit has changed chart output.
+            let may_be_changed = outcome.foreign.is_some() && edit.target.capture.helm.is_some();
+            let is_shared = edit.target.coordination.is_some();
+            for entry in entries_mut(std::slice::from_mut(edit)) {
+                if is_shared && (may_be_changed || is_changed(entry)) {
                     entry.recovered.get_or_insert(Recovered {
                         since: Some(since.clone()),
                         at: None,
                     });
                 }
+            }
+        };
+        if outcome.refused.is_some() {
+            self.deferred
+                .windows
+                .values_mut()
+                .map(Arc::make_mut)
+                .for_each(mark);
+        }
+        for held in self.held.0.values_mut().filter(|it| !it.is_trying()) {
+            held.edits.iter_mut().for_each(mark);
+            if held
+                .edits
+                .iter()
+                .flat_map(super::entries_of)
+                .any(|it| it.recovered.is_some() && is_changed(it))
+            {
                 (held.stage, self.ls_remote_wanted) = (Stage::Due, true);
             }
         }
     }
 
     /// Applies the current exclusions, which are the obvious answer to a refused secret.
-    pub(super) fn with_exclusions(&self, mut edits: Vec<Draft>) -> Vec<Draft> {
+    pub(in crate::state) fn with_exclusions(&self, mut edits: Vec<Draft>) -> Vec<Draft> {
         for entry in entries_mut(&mut edits) {
             if let (Some(target), Change::Upsert { object, .. }) =
                 (self.targets.get(&entry.target), &mut entry.change)
