@@ -90,7 +90,7 @@ impl DiffBase<'_> {
         };
         // The values of chart output have no document of their own. A line with several may hold a password.
         let has_several = |line: &Line<'_>| {
-            line.tag == ChangeTag::Delete && (line.text.contains(',') || line.text.contains("\\n"))
+            line.tag != ChangeTag::Equal && (line.text.contains(',') || line.text.contains("\\n"))
         };
         let is_shared = match self.policy.edits_helm_values && folder.find(id).is_none() {
             true => lines.iter().any(has_several),
