@@ -251,7 +251,10 @@ impl TargetState {
                 UnwrittenKind::Deletion => {
                     live.contains(id) || left_out.contains(id) || written.contains(id)
                 }
-                UnwrittenKind::Fields => !live.contains(id) || (is_shared && written.contains(id)),
+                UnwrittenKind::Fields => {
+                    !(live.contains(id) || (is_shared && left_out.contains(id)))
+                        || (is_shared && written.contains(id))
+                }
                 UnwrittenKind::State | UnwrittenKind::Period => {
                     is_leftover(entry) && !live.contains(id)
                 }
