@@ -51,6 +51,8 @@ impl Outcome {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
     last_id: u64,
+    /// The last of the changes that came from the journal.
+    last_replayed: u64,
     open: BTreeMap<DeliveryNumber, Open>,
     snapshots: BTreeMap<WriteId, Open>,
     reports: Vec<ChangeReport>,
@@ -122,6 +124,7 @@ impl Changes {
             Event::Recovered { deliveries, .. } => {
                 for it in deliveries {
                     self.open(it.number, &it.delivery, it.arrived);
+                    self.last_replayed = self.last_id;
                 }
             }
             Event::Received {
@@ -292,6 +295,12 @@ impl Changes {
                 open.replaced = open.replaced.max(replaced)
             });
         }
+    }
+
+    /// Returns when the first of these changes was accepted, if a previous process did that.
+    pub(super) fn replayed_from(&self, numbers: &Numbers) -> Option<Millis> {
+        let first = &self.open.get(&numbers.iter().next()?)?.report;
+        (first.id <= self.last_replayed).then_some(first.at)
     }
 
     /// Splits changes into those of these entries' objects, and the others.

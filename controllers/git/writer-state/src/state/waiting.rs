@@ -194,6 +194,14 @@ impl BranchState {
                 .get(key)
                 .filter(|it| it.config.capture.helm.is_some())
             {
+                let drafts = self
+                    .writes
+                    .drafts
+                    .iter()
+                    .filter(|it| it.target_key() == key);
+                folder.replayed.extend(
+                    drafts.filter_map(|it| Some((it.id, self.changes.replayed_from(&it.numbers)?))),
+                );
                 let entries = target
                     .record
                     .of_kind(UnwrittenKind::Refused)

@@ -146,8 +146,21 @@ impl Cycle<'_> {
                 );
             }
             Some(DraftKind::Window { entries, .. }) => {
+                let accepted = draft.and_then(|it| {
+                    self.request
+                        .shared
+                        .get(target)?
+                        .replayed
+                        .get(&it.id)
+                        .copied()
+                });
+                let later = match accepted.zip(past.tip()) {
+                    Some((at, root)) => self.commits_since(&root, at)?,
+                    None => Vec::new(),
+                };
                 for entry in entries {
                     let id = entry.object_id().clone();
+                    live.recovered.insert(id.clone(), later.clone());
                     if entry.change.operation() == Operation::Delete {
                         live.deleted
                             .extend(entry.applier().map(|it| (id, it.clone())));
@@ -155,13 +168,35 @@ impl Cycle<'_> {
                         let commits = self
                             .history()
                             .unmirrored_commits(&root, recovered.since.as_ref())?;
-                        live.recovered.insert(id, commits.unwrap_or_default());
+                        live.recovered
+                            .entry(id)
+                            .or_default()
+                            .extend(commits.unwrap_or_default());
                     }
                 }
             }
             None => {}
         }
         Ok(live)
+    }
+
+    /// Returns what others have committed after a time. The journal does not say which commit an edit was made on.
+    fn commits_since(
+        &mut self,
+        root: &CommitId,
+        at: model::Millis,
+    ) -> Result<Vec<super::history::Step>, CycleError> {
+        let history = self
+            .history()
+            .search(root, None, |it| it.commits.len() >= FETCHED_COMMITS)?;
+        let (store, mut steps) = (self.git.opened_store()?, Vec::new());
+        for commit in history.commits.into_iter().take(FETCHED_COMMITS - 1) {
+            let header = store.header(&commit).map_err(|error| from_store(&error))?;
+            if header.time_ms > at && header.committer.as_ref() != Some(&self.request.committer) {
+                steps.push((commit, header.parents.into_iter().next()));
+            }
+        }
+        Ok(steps)
     }
 
     /// Remembers the releases whose edits wait.

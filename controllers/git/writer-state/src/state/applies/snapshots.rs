@@ -90,6 +90,7 @@ impl Applies {
             let earlier = earlier.chain(observed.clone().flat_map(Observed::earlier_commits));
             let mut known = BTreeSet::new();
             let folder = SharedFolder {
+                replayed: BTreeMap::new(),
                 waiting: BTreeMap::new(),
                 reported: BTreeSet::new(),
                 applied: applied

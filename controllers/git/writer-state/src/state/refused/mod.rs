@@ -304,6 +304,7 @@ impl BranchState {
             if held.stage == Stage::Restored && new.recovered.is_none() {
                 (held.stage, held.state, held.entry.author) =
                     (Stage::Aside, state_after(&new.change), new.author);
+                held.edits.iter_mut().for_each(outdated::yield_to_downtime);
                 let entry = held.entry.clone();
                 self.note_held(&numbers, &entry);
                 self.saves

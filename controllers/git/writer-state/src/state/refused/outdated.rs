@@ -66,6 +66,21 @@ impl BranchState {
     }
 }
 
+/// Makes an edit from the journal yield to the commits that the previous process has not seen applied.
+pub(super) fn yield_to_downtime(edit: &mut Draft) {
+    let since = edit
+        .target
+        .coordination
+        .as_ref()
+        .and_then(|it| it.recorded.base_commit.clone());
+    for entry in entries_mut(std::slice::from_mut(edit)).filter(|_| since.is_some()) {
+        entry.recovered = Some(Recovered {
+            since: since.clone(),
+            at: None,
+        });
+    }
+}
+
 fn entries_mut(edits: &mut [Draft]) -> impl Iterator<Item = &mut Delivery> {
     edits.iter_mut().flat_map(|it| match &mut it.kind {
         DraftKind::Window { entries, .. } => entries.as_mut_slice(),
