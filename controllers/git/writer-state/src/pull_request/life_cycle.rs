@@ -106,14 +106,9 @@ fn after_deletion<C: Commits>(
     }
     // A reviewer may have corrected them after that rebase.
     if let Some(merged) = situation.merged_head().and(head.as_ref())
-        && commits.divergence(&fork, merged)?.1.is_empty()
+        && was_rebased_into(merged, (&fork, &ahead, last), commits)?
     {
-        let rewritten = commits.divergence(merged, last)?.1;
-        for commit in rewritten.iter().take(MAX_SEARCHED / ahead.len().max(1)) {
-            if merged_head::has_changes(commit, [&fork].into_iter().chain(&ahead), last, commits)? {
-                return forget;
-            }
-        }
+        return forget;
     }
     if let Some(closed) = situation.closed_head().and(head.as_ref())
         && commits.try_merge(&MergeBase::Commit(fork), closed, last)? == Trial::Unchanged
@@ -131,6 +126,24 @@ fn after_deletion<C: Commits>(
         return forget;
     }
     Ok(Step::Update(BranchUpdate::Restore(ahead)))
+}
+
+/// Returns whether one of the commits that only `head` has holds all changes of a branch.
+fn was_rebased_into<C: Commits>(
+    head: &CommitId,
+    (fork, ahead, tip): (&CommitId, &[CommitId], &CommitId),
+    commits: &mut C,
+) -> Result<bool, C::Error> {
+    if ahead.is_empty() || !commits.divergence(fork, head)?.1.is_empty() {
+        return Ok(false);
+    }
+    let rewritten = commits.divergence(head, tip)?.1;
+    for commit in rewritten.iter().take(MAX_SEARCHED / ahead.len()) {
+        if merged_head::has_changes(commit, [fork].into_iter().chain(ahead), tip, commits)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// A branch that exists, compared with its parent.
@@ -264,6 +277,12 @@ impl<C: Commits> Branch<'_, C> {
         }
         // An old pull request may be from before the repository's history was replaced.
         let shared = self.commits.divergence(self.tip, head).ok();
+        if shared.is_some()
+            && self.situation.merged_head() == Some(head)
+            && was_rebased_into(head, (&self.base, &self.ahead, self.tip), self.commits)?
+        {
+            return Ok(Some(self.tip.clone()));
+        }
         Ok(shared
             .map(|(base, _)| base)
             .filter(|it| self.ahead.contains(it)))
