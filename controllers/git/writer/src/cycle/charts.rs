@@ -131,6 +131,20 @@ impl Cycle<'_> {
         match draft.map(|it| &it.kind) {
             Some(DraftKind::Resync(snapshot)) => {
                 live.listed = &snapshot.objects;
+                let mut reviews = Vec::new();
+                for review in self.history().overruled() {
+                    if self.history().fetch_if_there(&review.decided)?
+                        && self.history().fetch_if_there(&review.proposed)?
+                    {
+                        reviews.push((review.decided, Some(review.proposed)));
+                    }
+                }
+                let output = live
+                    .listed
+                    .iter()
+                    .filter(|it| !reviews.is_empty() && it.applier().is_some());
+                live.recovered
+                    .extend(output.map(|it| (it.id().clone(), reviews.clone())));
                 // The status keeps these across a restart.
                 let refused = draft
                     .iter()
