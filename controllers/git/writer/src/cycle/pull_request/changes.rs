@@ -144,13 +144,13 @@ impl Cycle<'_> {
         }
         if is_built_in(&summary.message) {
             // An object that was created and deleted again has no document either.
-            if !summary.message.contains("\n- [UPDATE] ")
+            let is_listed = !summary.message.contains("\n- [UPDATE] ")
                 || summary
                     .objects
                     .values()
                     .flatten()
-                    .any(|id| documented.contains(id))
-            {
+                    .any(|id| documented.contains(id));
+            if is_listed && !summary.message.contains("\nValues of release ") {
                 return Ok(());
             }
             changes
