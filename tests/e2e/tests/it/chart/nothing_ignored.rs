@@ -129,9 +129,9 @@ fn changing_any_flag_changes_the_settings_of_a_component() {
     let command_lines = [
         "--leader-elect --redis-addr=valkey:6379 --author-attribution --audit-cert-path=/audit \
          --metrics-bind-address=:8443 --metrics-cert-path=/metrics",
-        "--metrics-bind-address=:8080",
+        "--metrics-bind-address=:8080 --helm-program=/helm",
     ];
-    let samples = "true false 7 7s 7m 70000 other team/other :7 other:7 debug";
+    let samples = r#"true false 7 7s 7m 70000 other team/other :7 other:7 debug https://other [{"username":"a","name":"b"}]"#;
     let mut ignored = Vec::new();
     let command = flags::command();
     let arguments = command.get_arguments();
