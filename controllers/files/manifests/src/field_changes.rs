@@ -161,11 +161,10 @@ fn short(value: &Value) -> Option<String> {
     let has_login = text
         .split_once('@')
         .is_some_and(|(user, host)| user.contains(':') && !host.starts_with("sha256:"));
-    (is_readable
-        && !has_login
-        && !(text.contains('=') && names_secret(&text))
-        && !kustomize::has_credentials(&text))
-    .then_some(text)
+    let is_secret = has_login
+        || kustomize::has_credentials(&text)
+        || (text.contains('=') && names_secret(&text));
+    (is_readable && !is_secret).then_some(text)
 }
 
 /// A title goes out by mail and chat, unlike the diff.

@@ -292,7 +292,7 @@ impl Changes {
             .chain([(all, Replaced::All)])
         {
             self.update(numbers, |_, open| {
-                open.replaced = open.replaced.max(replaced)
+                open.replaced = open.replaced.max(replaced);
             });
         }
     }

@@ -261,7 +261,7 @@ impl BranchState {
             let mut draft = Arc::unwrap_or_clone(draft);
             match &mut draft.kind {
                 DraftKind::Resync(snapshot) => {
-                    self.screen_snapshot(snapshot, draft.target.coordination.is_some())
+                    self.screen_snapshot(snapshot, draft.target.coordination.is_some());
                 }
                 DraftKind::Window { .. } => self.screen_window(&mut draft),
             }

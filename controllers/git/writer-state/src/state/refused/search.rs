@@ -106,7 +106,7 @@ impl BranchState {
             Trial::Part(write, objects)
                 if self.objects_of(write).all(|it| objects.contains(it)) =>
             {
-                pending.push(Arc::clone(write))
+                pending.push(Arc::clone(write));
             }
             Trial::Part(write, objects) => pending.push(Arc::new(PendingWrite {
                 id: PART,
@@ -319,7 +319,7 @@ impl BranchState {
     ) {
         match &running.trial {
             Trial::Part(write, objects) if running.pending.iter().any(|it| it.id == PART) => {
-                self.cut(write.id, objects)
+                self.cut(write.id, objects);
             }
             Trial::Part(write, _) => self.writes.remove(write.id),
             Trial::LastValues(key, id) => {
