@@ -62,7 +62,9 @@ impl Planner<'_, '_> {
             }
             let lost_tokens = divergences(&held, &value);
             comparison.differs(&held, &value, !lost_tokens.is_empty());
-            comparison.changes(&held, &value);
+            if lost_tokens.is_empty() {
+                comparison.changes(&held, &value);
+            }
             if let Some(divergence) = lost_tokens.first() {
                 let at = self.supply(render, rendered, &divergence.field, &path)?;
                 let refusal = refuse::token_at(id, at, divergence);

@@ -266,7 +266,9 @@ impl<'a, 's> Planner<'a, 's> {
         }
         let lost_tokens = divergences(held, &value);
         comparison.differs(held, &value, !lost_tokens.is_empty());
-        comparison.changes(held, &value);
+        if lost_tokens.is_empty() {
+            comparison.changes(held, &value);
+        }
         if let Some(refusal) = refuse::read_only(self.folder, id, document) {
             return Ok(Decision::refused(refusal));
         }
