@@ -51,6 +51,8 @@ fn another(path: &str, present: &Value, schema: &Value) -> Value {
     match (name, present) {
         ("inClusterKubeProviders", _) => json!(["team/own"]),
         ("additionalSensitiveResources" | "drop", _) => json!(["other"]),
+        ("authorMapping", _) => json!([{"username": "a", "name": "b"}]),
+        ("chartSources", _) => json!(["https://other"]),
         ("accessModes", _) => json!(["ReadWriteMany"]),
         ("disabled", _) => json!(["GitOpsReverserWatchDown"]),
         ("selected", _) => json!([{"apiGroups": [""], "resources": ["services"]}]),

@@ -41,6 +41,8 @@ struct Case {
     values: Vec<String>,
     /// Words in the only refusal.
     refused: Vec<String>,
+    /// How many refusals there are besides the first.
+    more_refusals: usize,
     /// Words anywhere in the output.
     says: Vec<String>,
     /// Whether to check that the opposite edit restores the files.
@@ -131,7 +133,7 @@ impl Case {
         let refusals = &report["refusals"];
         assert_eq!(
             refusals.as_array().unwrap().len(),
-            self.refused.len().min(1),
+            self.refused.len().min(1) + self.more_refusals,
             "{output}"
         );
         assert!(

@@ -100,3 +100,4 @@ a renamed key of a Secret layer:
   deployed: {database: {pool: small, url: planted-password}}
   edit: {database/data/url: null, database/data/dsn: planted-password}
   refused: [SuppliedByApplier]
+  more_refusals: 1
