@@ -137,9 +137,13 @@ fn put(object: &mut Value, path: &str, value: &Value) -> Result<()> {
             Value::Array(items) => items
                 .get_mut(step.parse::<usize>()?)
                 .context("no such item")?,
-            Value::Object(map) => map
-                .entry(*step)
-                .or_insert_with(|| Value::Object(Map::new())),
+            Value::Object(map) => {
+                map.entry(*step)
+                    .or_insert_with(|| match path.ends_with(&format!(".{step}[0]")) {
+                        true => json!([null]),
+                        false => Value::Object(Map::new()),
+                    })
+            }
             _ => bail!("{path}: {step} is not in an object"),
         };
     }
