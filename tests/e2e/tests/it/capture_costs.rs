@@ -24,7 +24,15 @@ fn requests_of_busy_controllers_and_of_restarts() -> Result<()> {
         })?;
         let api = Api::start(&env.admin)?;
         let file = format!("{TEAM}/configmaps/web.yaml");
-        env.admin.run(&["create", "configmap", "web", "-n", TEAM])?;
+        // The API server never records the field managers of an object that was created empty.
+        env.admin.run(&[
+            "create",
+            "configmap",
+            "web",
+            "--from-literal=a=b",
+            "-n",
+            TEAM,
+        ])?;
         env.wait_file(&file, |_| true)?;
         let spec = json!({"spec": {"capture": capture}}).to_string();
         env.admin.run(&[
