@@ -55,7 +55,9 @@ impl RegistrationPlan {
         let present = present.and_then(|bundle| str::from_utf8(&bundle.0).ok());
         let desired = self.desired(ca_bundle.or(present));
         match (self.mode, seen) {
-            (RegistrationMode::SelfManaged, Some(seen)) if is_true(seen, &desired) => Repair::None,
+            (RegistrationMode::SelfManaged, Some(seen)) if is_up_to_date(seen, &desired) => {
+                Repair::None
+            }
             (RegistrationMode::SelfManaged, _) => Repair::Apply(Box::new(desired)),
             (RegistrationMode::Chart, None) => Repair::Wait,
             (RegistrationMode::Chart, Some(seen)) if verifies_alike(seen, &desired) => Repair::None,
@@ -91,7 +93,7 @@ impl RegistrationPlan {
     }
 }
 
-fn is_true(seen: &APIService, desired: &APIService) -> bool {
+fn is_up_to_date(seen: &APIService, desired: &APIService) -> bool {
     let (Some(seen_spec), Some(desired_spec)) = (&seen.spec, &desired.spec) else {
         return false;
     };

@@ -52,16 +52,16 @@ pub struct Operation {
     pub finished_at: Option<Time>,
 }
 
-/// An object or field that Git no longer has and that the apply did not remove from the cluster.
+/// A live object or field that Git does not have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Leftover {
     /// The type, namespace and name of the object.
     pub object: String,
-    /// The field. Absent if the whole object is left over.
+    /// The field. Absent if the entry is about the whole object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// The field manager that keeps it.
+    /// The field manager that keeps a leftover. Absent for a refused field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manager: Option<String>,
 }

@@ -8,7 +8,7 @@ use crate::words::words;
 words! {
     /// The type of a condition.
     pub enum ConditionType {
-        /// Summary of all other conditions.
+        /// The object works as specified. Otherwise, the reason names the main obstacle.
         Ready = "Ready",
         /// The operator is making progress or retrying.
         Reconciling = "Reconciling",

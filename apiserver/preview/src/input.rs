@@ -14,7 +14,7 @@ use model::{
 use serde_json::{Map, Value};
 use status_store::{ApiHealth, RuleResolution, TargetStreams};
 use supervisor::Mirror;
-use views::planner::{PlanError, Question};
+use views::planner::{PlanError, PlanRequest};
 
 use crate::sharing::{sanitize, with_owners};
 use crate::unavailable;
@@ -30,7 +30,7 @@ pub(crate) struct Input {
     pub(crate) left_out: BTreeMap<ResourceId, LeftOut>,
     /// The type of every object that the answer can name.
     pub(crate) types: BTreeMap<TypeId, Arc<ServedType>>,
-    /// Whether the question is about one object, so that the answer has a diff and details.
+    /// Whether the request is about one object, so that the answer has a diff and details.
     pub(crate) is_single: bool,
     /// Whether the object was submitted by the caller and not read from the cluster.
     pub(crate) is_submitted: bool,
@@ -41,15 +41,15 @@ pub(crate) struct Input {
     bytes: usize,
 }
 
-/// Reads what the question needs. Blocks while it asks the cluster.
-pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, PlanError> {
+/// Reads what the request needs. Blocks while it asks the cluster.
+pub(crate) fn gather(mirror: &Mirror, request: &PlanRequest) -> Result<Input, PlanError> {
     let mut input = Input {
-        is_single: !matches!(question, Question::All),
-        is_submitted: matches!(question, Question::Upsert(_) | Question::Delete(_)),
+        is_single: !matches!(request, PlanRequest::All),
+        is_submitted: matches!(request, PlanRequest::Upsert(_) | PlanRequest::Delete(_)),
         ..Input::default()
     };
-    match question {
-        Question::All => {
+    match request {
+        PlanRequest::All => {
             for (collection, served) in collections(mirror)? {
                 let objects = input.read(mirror, &collection, served, None)?;
                 let protected = input.protected(&collection).collect();
@@ -60,8 +60,8 @@ pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, Plan
                 });
             }
         }
-        Question::Live(id) => input.read_one(mirror, id)?,
-        Question::Upsert(manifest) => {
+        PlanRequest::Live(id) => input.read_one(mirror, id)?,
+        PlanRequest::Upsert(manifest) => {
             let (live, id) = input.submitted(mirror, manifest)?;
             match sanitize(mirror, &live) {
                 Ok(object) => {
@@ -71,7 +71,7 @@ pub(crate) fn gather(mirror: &Mirror, question: &Question) -> Result<Input, Plan
                 Err(why) => drop(input.left_out.insert(id, why)),
             }
         }
-        Question::Delete(manifest) => {
+        PlanRequest::Delete(manifest) => {
             let (live, id) = input.submitted(mirror, manifest)?;
             if mirror.config.capture.exclude.excludes_object(&id) {
                 input.left_out.insert(id, LeftOut::Excluded);

@@ -19,9 +19,9 @@ use model::{Collection, ResourceId, ServedType, TargetKey, TypeId};
 use status_store::Explanations;
 use supervisor::{Mirror, Mirrors};
 use views::Planner;
-use views::planner::{Plan, PlanError, Question};
+use views::planner::{Plan, PlanError, PlanRequest};
 
-/// How many parsed folders are kept, so that several questions in a row parse a folder once.
+/// How many parsed folders are kept, so that several requests in a row parse a folder once.
 const KEPT_FOLDERS: usize = 2;
 /// How long a folder is kept after its last use.
 const KEPT_FOR: Duration = Duration::from_secs(60);
@@ -94,7 +94,7 @@ impl Planner for Previewer {
         self.mirror(target)?.branch.explanations(target)
     }
 
-    fn plan(&self, target: &TargetKey, question: &Question) -> Result<Plan, PlanError> {
+    fn plan(&self, target: &TargetKey, request: &PlanRequest) -> Result<Plan, PlanError> {
         let mirror = self.mirror(target);
         let mirror = mirror.ok_or_else(|| {
             let TargetKey { namespace, name } = target;
@@ -102,7 +102,7 @@ impl Planner for Previewer {
                 "it is not active; see kubectl describe gittarget {name} -n {namespace}"
             ))
         })?;
-        let input = input::gather(&mirror, question)?;
+        let input = input::gather(&mirror, request)?;
         let new_folder = || Folder::new(mirror.config.folder.clone());
         let mut folder = self.take_folder(target).unwrap_or_else(new_folder);
         let mut plan = plan::run(&mirror, &input, &mut folder);

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::fields::{Content, ObjectRef, PlacementStatus, Subject, column, subject_name, text_at};
 use crate::listings::Listing;
-use crate::planner::{PlanError, Planned, Question};
+use crate::planner::{PlanError, PlanRequest, Planned};
 use crate::queue::failure;
 use crate::{Views, access, names};
 
@@ -112,7 +112,7 @@ impl PlacementPreviews {
             return Ok(Ok(listing));
         }
         let begun = views.next_revision();
-        let plan = slot.plan(&views.planner, target, Question::All).await;
+        let plan = slot.plan(&views.planner, target, PlanRequest::All).await;
         Ok(plan.map(|plan| views.listings.keep(Listing::new(target, begun, plan))))
     }
 
@@ -210,7 +210,7 @@ impl PlacementPreviews {
             });
             for id in candidates {
                 let slot = queue.slot().await?;
-                let plan = slot.plan(planner, &target, Question::Live(id)).await;
+                let plan = slot.plan(planner, &target, PlanRequest::Live(id)).await;
                 let plan = plan.map_err(|error| Status::unavailable(failure(&target, &error)))?;
                 let Some(planned) = plan.objects.first() else {
                     continue;

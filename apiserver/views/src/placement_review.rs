@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::fields::{Content, PlacementStatus};
-use crate::planner::{Action, PlanError, Planned, Question};
+use crate::planner::{Action, PlanError, PlanRequest, Planned};
 use crate::queue::{Slot, failure};
 use crate::{GROUP, Views, access, names};
 
@@ -117,11 +117,11 @@ impl PlacementReviews {
 
         let manifest = std::mem::take(&mut spec.object);
         let labels = labels_of(&manifest);
-        let question = match spec.operation {
-            Operation::Upsert => Question::Upsert(manifest),
-            Operation::Delete => Question::Delete(manifest),
+        let request = match spec.operation {
+            Operation::Upsert => PlanRequest::Upsert(manifest),
+            Operation::Delete => PlanRequest::Delete(manifest),
         };
-        let plan = slot.plan(planner, &target, question).await;
+        let plan = slot.plan(planner, &target, request).await;
         let plan = plan.map_err(|error| match error {
             PlanError::InvalidManifest(why) => invalid("spec.object", why),
             PlanError::Unavailable(_) => Status::unavailable(failure(&target, &error)),

@@ -35,14 +35,14 @@ pub trait Planner: Send + Sync {
     ///
     /// # Errors
     /// Fails if the cluster or branch cannot be read, or the manifest is invalid.
-    fn plan(&self, target: &TargetKey, question: &Question) -> Result<Plan, PlanError>;
+    fn plan(&self, target: &TargetKey, request: &PlanRequest) -> Result<Plan, PlanError>;
 
-    /// Frees what was kept for further questions and has not been used for a while.
+    /// Frees what was kept for further requests and has not been used for a while.
     fn expire(&self);
 }
 
 /// A request to the planner.
-pub enum Question {
+pub enum PlanRequest {
     /// Everything that the rules select, without diffs.
     All,
     /// One live object, or its document if the rules select no such object.
@@ -87,9 +87,9 @@ pub struct Planned {
     pub placement: Option<(&'static str, Option<String>)>,
     /// The reason and the message, where the object or a part of it is not written.
     pub why: Option<(&'static str, String)>,
-    /// The unified diff; empty for [`Question::All`].
+    /// The unified diff; empty for [`PlanRequest::All`].
     pub diff: String,
-    /// The details of a refusal; `None` for [`Question::All`].
+    /// The details of a refusal; `None` for [`PlanRequest::All`].
     pub refusal: Option<Box<Explanation>>,
     /// Whether the answer depends on what the document in Git says.
     pub compares_content: bool,

@@ -7,7 +7,7 @@ use aggregation::status::Status;
 use model::TargetKey;
 use tokio::sync::Semaphore;
 
-use crate::planner::{Plan, PlanError, Planner, Question};
+use crate::planner::{Plan, PlanError, PlanRequest, Planner};
 
 /// How many plans are computed at the same time.
 const RUNNING: usize = 2;
@@ -45,12 +45,12 @@ impl Slot {
         self,
         planner: &Arc<dyn Planner>,
         target: &TargetKey,
-        question: Question,
+        request: PlanRequest,
     ) -> Result<Plan, PlanError> {
         let (planner, key, Self(permits)) = (Arc::clone(planner), target.clone(), self);
         let planning = tokio::task::spawn_blocking(move || {
             let _held = permits;
-            planner.plan(&key, &question)
+            planner.plan(&key, &request)
         });
         planning.await.unwrap_or_else(|_| {
             let message = "planning failed unexpectedly; see the operator's log";

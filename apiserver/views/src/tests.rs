@@ -21,7 +21,7 @@ use status_store::{
 use tokio_util::sync::CancellationToken;
 
 use crate::placement_preview::PlacementPreviews;
-use crate::planner::{Action, Plan, PlanError, Planned, Question};
+use crate::planner::{Action, Plan, PlanError, PlanRequest, Planned};
 use crate::queue::Queue;
 use crate::{Planner, Projector, Views};
 
@@ -80,7 +80,7 @@ impl Planner for FakePlanner {
         None
     }
 
-    fn plan(&self, target: &TargetKey, question: &Question) -> Result<Plan, PlanError> {
+    fn plan(&self, target: &TargetKey, request: &PlanRequest) -> Result<Plan, PlanError> {
         self.planned.lock().unwrap().push(target.name.to_string());
         if target.name.as_str() == "down" {
             return Err(PlanError::Unavailable("no route".to_owned()));
@@ -93,7 +93,7 @@ impl Planner for FakePlanner {
                 namespace: Some(Namespace::new("shop").unwrap()),
                 name: ObjectName::new(name).unwrap(),
             };
-            if !matches!(question, Question::Live(wanted) if *wanted != id) {
+            if !matches!(request, PlanRequest::Live(wanted) if *wanted != id) {
                 let mut planned = Planned::new(id, Arc::clone(&served), Action::Create);
                 planned.diff = "+content".to_owned();
                 plan.objects.push(planned);

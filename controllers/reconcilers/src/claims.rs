@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
 const INBOX_CAPACITY: usize = 32;
@@ -141,7 +141,7 @@ mod tests {
         };
         assert_eq!(registry.ask(offer(&old)).await.unwrap(), behind);
         assert_eq!(
-            inboxes.git_branch.recv().await.unwrap().place,
+            inboxes.git_branch.recv().await.unwrap().object_key,
             NamespacedName::from(&young.key)
         );
         registry
@@ -149,7 +149,7 @@ mod tests {
             .await
             .unwrap();
         assert_eq!(
-            inboxes.git_branch.recv().await.unwrap().place,
+            inboxes.git_branch.recv().await.unwrap().object_key,
             NamespacedName::from(&old.key)
         );
         assert_eq!(registry.ask(offer(&old)).await.unwrap(), ClaimState::Holds);

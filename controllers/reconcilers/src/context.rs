@@ -26,7 +26,7 @@ use crate::git_branch::hosts::Hosts;
 use crate::git_branch::push_notice::PushNotices;
 use crate::git_receiver::{Rejections, WebhookPaths};
 use crate::kube_provider::KubeClients;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::Wakes;
 use crate::settings::Settings;
 use crate::watch_rule::Rule;
@@ -79,27 +79,30 @@ impl Context {
     }
 
     /// Returns the API of a kind in one namespace.
-    pub(crate) fn api<K>(&self, place: &NamespacedName) -> Api<K>
+    pub(crate) fn api<K>(&self, object_key: &NamespacedName) -> Api<K>
     where
         K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
     {
-        Api::namespaced(self.client.clone(), place.namespace.as_str())
+        Api::namespaced(self.client.clone(), object_key.namespace.as_str())
     }
 
     /// Reads a Secret. Secrets are not watched, so their values are never cached.
-    pub(crate) async fn secret(&self, place: &NamespacedName) -> Result<Option<Secret>, Failure> {
-        let api: Api<Secret> = self.api(place);
-        api.get_opt(place.name.as_str())
+    pub(crate) async fn secret(
+        &self,
+        object_key: &NamespacedName,
+    ) -> Result<Option<Secret>, Failure> {
+        let api: Api<Secret> = self.api(object_key);
+        api.get_opt(object_key.name.as_str())
             .await
             .map_err(Failure::api("a request for a Secret"))
     }
 
     pub(crate) async fn config_map(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
     ) -> Result<Option<ConfigMap>, Failure> {
-        let api: Api<ConfigMap> = self.api(place);
-        api.get_opt(place.name.as_str())
+        let api: Api<ConfigMap> = self.api(object_key);
+        api.get_opt(object_key.name.as_str())
             .await
             .map_err(Failure::api("a request for a ConfigMap"))
     }
@@ -107,17 +110,17 @@ impl Context {
 
 impl Stores {
     /// Returns the Namespace of an object.
-    pub(crate) fn namespace_of(&self, place: &NamespacedName) -> Option<Arc<Namespace>> {
+    pub(crate) fn namespace_of(&self, object_key: &NamespacedName) -> Option<Arc<Namespace>> {
         self.namespaces
             .get(&kube::runtime::reflector::ObjectRef::new(
-                place.namespace.as_str(),
+                object_key.namespace.as_str(),
             ))
     }
 
     /// Returns the GitBranches that go through a GitProvider.
     pub(crate) fn branches_through(&self, provider: &NamespacedName) -> Vec<NamespacedName> {
         let through = |branch: &GitBranch| git_provider_of(branch).as_ref() == Some(provider);
-        places(self.git_branches.state_filter(through))
+        object_keys(self.git_branches.state_filter(through))
     }
 
     /// Returns the GitTargets that write a GitBranch.
@@ -155,13 +158,13 @@ impl Stores {
     /// Returns the repository and the branch that a GitBranch writes; `None` unless its GitProvider grants them.
     pub(crate) fn remote_branch(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
     ) -> Option<(RepositoryId, BranchName)> {
-        let branch = place.find(&self.git_branches)?;
-        let provider_place = git_provider_of(&branch)?;
-        let provider = provider_place.find(&self.git_providers)?;
-        let consumer = grants::consumer(place, self.namespace_of(place).as_deref());
-        granted_branch(&consumer, &branch, &provider_place, &provider)
+        let branch = object_key.find(&self.git_branches)?;
+        let provider_key = git_provider_of(&branch)?;
+        let provider = provider_key.find(&self.git_providers)?;
+        let consumer = grants::consumer(object_key, self.namespace_of(object_key).as_deref());
+        granted_branch(&consumer, &branch, &provider_key, &provider)
     }
 
     /// Returns the WatchRules and ClusterWatchRules that feed a GitTarget, in a stable order.
@@ -190,17 +193,17 @@ impl Stores {
 pub(crate) fn granted_branch(
     consumer: &Consumer,
     branch: &GitBranch,
-    provider_place: &NamespacedName,
+    provider_key: &NamespacedName,
     provider: &GitProvider,
 ) -> Option<(RepositoryId, BranchName)> {
     let name = BranchName::new(branch.spec.branch.as_str()).ok()?;
-    let (holder, list) = grants::of_git_provider(provider_place, provider);
+    let (holder, list) = grants::of_git_provider(provider_key, provider);
     admit_branch(consumer, &name, &holder, &list).admitted()?;
     Some((RepositoryUrl::new(&provider.spec.url).ok()?.id(), name))
 }
 
 /// Returns the namespaced names of the objects.
-pub(crate) fn places<K: ResourceExt>(objects: Vec<Arc<K>>) -> Vec<NamespacedName> {
+pub(crate) fn object_keys<K: ResourceExt>(objects: Vec<Arc<K>>) -> Vec<NamespacedName> {
     objects
         .iter()
         .filter_map(|object| NamespacedName::of(object.as_ref()))

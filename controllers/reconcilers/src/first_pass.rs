@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::status::AFTER_OUTDATED;
 
 /// A kind, with the objects that still wait for their first reconcile.

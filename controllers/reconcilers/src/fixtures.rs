@@ -7,7 +7,7 @@ use repository::{Limits, ProxyPolicy};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::settings::{KubeConfigPolicy, Settings};
 
 /// The wall time of every reconcile.
@@ -37,18 +37,18 @@ pub(crate) fn settings() -> Settings {
 }
 
 /// Reads `namespace/name`.
-pub(crate) fn place(text: &str) -> NamespacedName {
+pub(crate) fn object_key(text: &str) -> NamespacedName {
     let (namespace, name) = text.split_once('/').unwrap();
     NamespacedName::named(namespace, name).unwrap()
 }
 
 /// Builds an object whose UID is its `namespace/name`, and merges `more` over it.
 pub(crate) fn object<K: DeserializeOwned>(kind: &str, at: &str, spec: Value, more: Value) -> K {
-    let place = place(at);
+    let object_key = object_key(at);
     let mut object = json!({
         "apiVersion": "configbutler.ai/v1alpha3", "kind": kind,
         "metadata": {
-            "namespace": place.namespace, "name": place.name, "uid": at, "generation": 1,
+            "namespace": object_key.namespace, "name": object_key.name, "uid": at, "generation": 1,
             "creationTimestamp": "2026-01-01T00:00:00Z",
         },
         "spec": spec,

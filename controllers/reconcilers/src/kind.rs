@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::schedule::Schedule;
 
 /// Capacity of the wake-up queue. The loop drains it immediately, so senders rarely block.
@@ -41,7 +41,7 @@ pub(crate) trait Kind<N = NamespacedName>: Send + Sync + 'static {
     /// Reconciles one object and returns when to requeue it.
     fn reconcile(
         &self,
-        place: &N,
+        object_key: &N,
         memory: &mut Self::Memory,
     ) -> impl Future<Output = Result<Next, Failure>> + Send;
 }
@@ -58,7 +58,7 @@ pub(crate) enum Next {
 /// A wake-up for one object, with the time for which it may be debounced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WakeUp<N = NamespacedName> {
-    pub(crate) place: N,
+    pub(crate) object_key: N,
     pub(crate) within: Duration,
 }
 
@@ -125,7 +125,7 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
 
     fn wake(&mut self, wake_up: WakeUp<N>) {
         let at = self.now().saturating_add(millis(wake_up.within));
-        self.schedule.wake(wake_up.place, at);
+        self.schedule.wake(wake_up.object_key, at);
     }
 
     /// Returns when the next reconcile can start; `None` if none is due or the concurrency limit is reached.
@@ -139,18 +139,18 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
 
     fn start_due(&mut self) {
         while self.running.len() < MAX_CONCURRENT_RECONCILES {
-            let Some(place) = self.schedule.take(self.now()) else {
+            let Some(object_key) = self.schedule.take(self.now()) else {
                 return;
             };
-            let mut memory = self.memories.remove(&place).unwrap_or_default();
+            let mut memory = self.memories.remove(&object_key).unwrap_or_default();
             let kind = Arc::clone(&self.kind);
-            let name_to_reconcile = place.clone();
+            let name_to_reconcile = object_key.clone();
             let reconciliation = async move {
                 let outcome = kind.reconcile(&name_to_reconcile, &mut memory).await;
                 (memory, outcome)
             };
             let id = self.running.spawn(reconciliation).id();
-            self.who.insert(id, place);
+            self.who.insert(id, object_key);
         }
     }
 
@@ -159,28 +159,28 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
             Ok((id, _)) => *id,
             Err(error) => error.id(),
         };
-        let Some(place) = self.who.remove(&id) else {
+        let Some(object_key) = self.who.remove(&id) else {
             return;
         };
-        let failures = self.failures.remove(&place).unwrap_or(0);
+        let failures = self.failures.remove(&object_key).unwrap_or(0);
         let again = match ended {
             Ok((_, (memory, Ok(Next::After(wait))))) => {
-                self.memories.insert(place.clone(), memory);
+                self.memories.insert(object_key.clone(), memory);
                 Some(wait)
             }
             Ok((_, (_, Ok(Next::Forget)))) => None,
             Ok((_, (memory, Err(failure)))) => {
-                self.memories.insert(place.clone(), memory);
-                tracing::warn!(kind = K::NAME, %place, "cannot reconcile: {}", chain(&failure));
-                Some(self.back_off(&place, failures))
+                self.memories.insert(object_key.clone(), memory);
+                tracing::warn!(kind = K::NAME, object = %object_key, "cannot reconcile: {}", chain(&failure));
+                Some(self.back_off(&object_key, failures))
             }
             Err(_) => {
-                tracing::error!(kind = K::NAME, %place, "a reconcile panicked");
-                Some(self.back_off(&place, failures))
+                tracing::error!(kind = K::NAME, object = %object_key, "a reconcile panicked");
+                Some(self.back_off(&object_key, failures))
             }
         };
         let at = again.map(|wait| self.now().saturating_add(millis(wait)));
-        self.schedule.done(place, at);
+        self.schedule.done(object_key, at);
     }
 
     /// Counts a failure after `earlier` ones in a row and returns how long to wait.
@@ -228,12 +228,12 @@ mod tests {
 
         async fn reconcile(
             &self,
-            place: &NamespacedName,
+            object_key: &NamespacedName,
             memory: &mut u32,
         ) -> Result<Next, Failure> {
             *memory += 1;
-            let _closed = self.0.send((place.to_string(), *memory));
-            match place.name.as_str() {
+            let _closed = self.0.send((object_key.to_string(), *memory));
+            match object_key.name.as_str() {
                 "failing" => Err(Failure::Stopped("the test")),
                 "breaking" => panic!("on purpose"),
                 "gone" => Ok(Next::Forget),
@@ -254,7 +254,7 @@ mod tests {
             shutdown.clone(),
         ));
         let wake_up = WakeUp {
-            place: NamespacedName::named("ns", name).unwrap(),
+            object_key: NamespacedName::named("ns", name).unwrap(),
             within: Duration::ZERO,
         };
         sender.send(wake_up.clone()).await.unwrap();

@@ -14,7 +14,7 @@ use repository::{HostKeyTrust, KnownHosts, KnownHostsError};
 
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::remote_access::{AccessError, incarnation};
 use crate::settings::Settings;
 
@@ -50,7 +50,7 @@ struct Source {
 /// Finds the host keys of a GitProvider with an SSH URL; others need none.
 pub(crate) async fn read(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
     secret: Option<(&NamespacedName, &Secret)>,
 ) -> Result<Result<HostKeys, AccessError>, Failure> {
@@ -59,17 +59,17 @@ pub(crate) async fn read(
     if !is_ssh {
         return Ok(Ok(HostKeys::default()));
     }
-    if let Some((place, secret)) = secret
-        && let Some(source) = of_secret(place, secret, &KEYS[..1])
+    if let Some((object_key, secret)) = secret
+        && let Some(source) = of_secret(object_key, secret, &KEYS[..1])
     {
         return Ok(source
             .believe()
             .map_err(|error| AccessError::SecretMalformed {
-                secret: place.clone(),
+                secret: object_key.clone(),
                 problem: error.to_string(),
             }));
     }
-    let referenced = match referenced(context, place, provider).await? {
+    let referenced = match referenced(context, object_key, provider).await? {
         Ok(referenced) => referenced,
         Err(error) => return Ok(Err(error)),
     };
@@ -88,7 +88,7 @@ pub(crate) async fn read(
 /// Reads what `spec.knownHostsRef` names; `None` when it names nothing or what it names has no host keys.
 async fn referenced(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
 ) -> Result<Result<Option<Source>, AccessError>, Failure> {
     let Some(reference) = &provider.spec.known_hosts_ref else {
@@ -102,7 +102,7 @@ async fn referenced(
             reference.name
         ))
     };
-    let Some(named) = NamespacedName::named(place.namespace.as_str(), &reference.name) else {
+    let Some(named) = NamespacedName::named(object_key.namespace.as_str(), &reference.name) else {
         return Ok(Err(missing()));
     };
     Ok(match kind {
@@ -122,28 +122,29 @@ async fn default_source(context: &Context) -> Result<Option<Source>, Failure> {
     let Some(name) = &context.settings.default_known_hosts else {
         return Ok(None);
     };
-    let Some(place) = NamespacedName::named(context.settings.namespace.as_str(), name.as_str())
+    let Some(object_key) =
+        NamespacedName::named(context.settings.namespace.as_str(), name.as_str())
     else {
         return Ok(None);
     };
-    let map = context.config_map(&place).await?;
-    Ok(map.and_then(|map| of_config_map(&place, &map)))
+    let map = context.config_map(&object_key).await?;
+    Ok(map.and_then(|map| of_config_map(&object_key, &map)))
 }
 
-fn of_secret(place: &NamespacedName, secret: &Secret, keys: &[&str]) -> Option<Source> {
+fn of_secret(object_key: &NamespacedName, secret: &Secret, keys: &[&str]) -> Option<Source> {
     let data = secret.data.as_ref()?;
     let texts = data
         .iter()
         .map(|(key, value)| (key.as_str(), value.0.as_slice()));
     Some(Source {
-        origin: format!("Secret {place}"),
+        origin: format!("Secret {object_key}"),
         stamp: incarnation(secret),
         text: first_text(&texts.collect(), keys)?,
     })
 }
 
 fn of_config_map(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     map: &k8s_openapi::api::core::v1::ConfigMap,
 ) -> Option<Source> {
     let data = map.data.as_ref()?;
@@ -151,7 +152,7 @@ fn of_config_map(
         .iter()
         .map(|(key, value)| (key.as_str(), value.as_bytes()));
     Some(Source {
-        origin: format!("ConfigMap {place}"),
+        origin: format!("ConfigMap {object_key}"),
         stamp: incarnation(map),
         text: first_text(&texts.collect(), &KEYS)?,
     })
@@ -211,7 +212,7 @@ mod tests {
 
     #[test]
     fn the_first_key_that_is_not_blank_is_read() {
-        let place = NamespacedName::named("ns", "s").unwrap();
+        let object_key = NamespacedName::named("ns", "s").unwrap();
         type Case<'a> = (&'a [(&'a str, &'a str)], Option<&'a str>);
         let cases: [Case<'_>; 5] = [
             (&[("known_hosts", "a"), ("ssh_known_hosts", "b")], Some("a")),
@@ -224,7 +225,7 @@ mod tests {
             (&[("other", "x")], None),
         ];
         for (entries, expected) in cases {
-            let source = of_secret(&place, &secret(entries), &KEYS);
+            let source = of_secret(&object_key, &secret(entries), &KEYS);
             let text = source.map(|source| String::from_utf8(source.text).unwrap());
             assert_eq!(text.as_deref(), expected, "{entries:?}");
         }
@@ -240,12 +241,12 @@ mod tests {
             settings.default_known_hosts =
                 default.map(|name| model::ObjectName::new(name).unwrap());
             let refused = nothing_known(&settings).unwrap_err().to_string();
-            for place in [
+            for object_key in [
                 "known_hosts of the credential Secret",
                 "spec.knownHostsRef",
                 named,
             ] {
-                assert!(refused.contains(place), "{refused}");
+                assert!(refused.contains(object_key), "{refused}");
             }
         }
         settings.allow_missing_known_hosts = true;

@@ -5,12 +5,12 @@
 //! supervisor; `watches` defines which other changes trigger a reconcile. Only the supervisor writes to Git or mirrors
 //! a source cluster.
 //!
-//! Reading order: `place` and `convert` (conversions from the CRD types), `kind` and `schedule` (the reconcile loop),
+//! Reading order: `object_key` and `convert` (conversions from the CRD types), `kind` and `schedule` (the reconcile loop),
 //! `follow` and `routes` (its triggers), then `git_provider`, `git_branch`, `kube_provider`, `git_target`,
 //! `watch_rule` and `applier_claim`.
 
 mod convert;
-mod place;
+mod object_key;
 
 mod first_pass;
 mod follow;

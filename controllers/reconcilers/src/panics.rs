@@ -25,7 +25,7 @@ use crate::context::Context;
 use crate::convert::conditions;
 use crate::failure::Failure;
 use crate::kind::{Kind, Name, Next};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::Wake;
 use crate::status;
 

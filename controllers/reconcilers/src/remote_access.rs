@@ -14,7 +14,7 @@ use crate::context::Context;
 use crate::convert::times;
 use crate::failure::Failure;
 use crate::known_hosts::{self, HostKeys};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::proof::{self, Proof, ProofError};
 use crate::settings::Settings;
 
@@ -57,20 +57,22 @@ pub(crate) enum Ask {
 /// Reads the Secret of a GitProvider and builds its endpoint.
 pub(crate) async fn read(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
 ) -> Result<Result<Access, AccessError>, Failure> {
-    let secret_place = secret_of(place, provider);
-    let secret = match &secret_place {
+    let secret_key = secret_of(object_key, provider);
+    let secret = match &secret_key {
         Some(secret) => match context.secret(secret).await? {
             Some(found) => Some((secret, found)),
             None => return Ok(Err(AccessError::SecretNotFound(secret.clone()))),
         },
         None => None,
     };
-    let secret = secret.as_ref().map(|(place, secret)| (*place, secret));
+    let secret = secret
+        .as_ref()
+        .map(|(object_key, secret)| (*object_key, secret));
     let credential = match secret {
-        Some((place, secret)) => read_credential(place, secret).await?,
+        Some((object_key, secret)) => read_credential(object_key, secret).await?,
         None => Ok((Credential::Anonymous, TlsTrust::System)),
     };
     let mut access = match credential
@@ -79,7 +81,7 @@ pub(crate) async fn read(
         Ok(access) => access,
         Err(error) => return Ok(Err(error)),
     };
-    match known_hosts::read(context, place, provider, secret).await? {
+    match known_hosts::read(context, object_key, provider, secret).await? {
         Ok(host_keys) => access.believe(host_keys),
         Err(error) => return Ok(Err(error)),
     }
@@ -89,49 +91,44 @@ pub(crate) async fn read(
 /// Builds the endpoint for the host's API from the named Secret, or else from the GitProvider's own.
 pub(crate) async fn read_for_api(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
     secret_name: Option<&str>,
 ) -> Result<Result<Access, AccessError>, Failure> {
-    let git_place = secret_of(place, provider);
-    let api_place = match secret_name {
-        Some(name) => NamespacedName::named(place.namespace.as_str(), name),
-        None => git_place.clone(),
+    let git_key = secret_of(object_key, provider);
+    let api_key = match secret_name {
+        Some(name) => NamespacedName::named(object_key.namespace.as_str(), name),
+        None => git_key.clone(),
     };
-    let Some(api_place) = api_place else {
+    let Some(api_key) = api_key else {
         return Ok(Err(AccessError::Url(NEEDS_API_CREDENTIAL.to_owned())));
     };
-    let Some(secret) = context.secret(&api_place).await? else {
-        return Ok(Err(AccessError::SecretNotFound(api_place)));
+    let Some(secret) = context.secret(&api_key).await? else {
+        return Ok(Err(AccessError::SecretNotFound(api_key)));
     };
-    let access = read_credential(&api_place, &secret)
+    let access = read_credential(&api_key, &secret)
         .await?
         .and_then(|credential| {
-            prepare_for_api(
-                provider,
-                (&api_place, &secret),
-                credential,
-                &context.settings,
-            )
+            prepare_for_api(provider, (&api_key, &secret), credential, &context.settings)
         });
-    let Some(git_place) = git_place.filter(|git_place| *git_place != api_place) else {
+    let Some(git_key) = git_key.filter(|git_key| *git_key != api_key) else {
         return Ok(access);
     };
-    let Some(git_secret) = context.secret(&git_place).await? else {
-        return Ok(Err(AccessError::SecretNotFound(git_place)));
+    let Some(git_secret) = context.secret(&git_key).await? else {
+        return Ok(Err(AccessError::SecretNotFound(git_key)));
     };
-    Ok(access.and_then(|access| access.with_tls_fallback(&git_place, &git_secret)))
+    Ok(access.and_then(|access| access.with_tls_fallback(&git_key, &git_secret)))
 }
 
 impl Access {
     /// Takes a missing CA or client certificate from another Secret.
     fn with_tls_fallback(
         mut self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
         secret: &Secret,
     ) -> Result<Self, AccessError> {
         let trust = TlsTrust::from_secret_data(&data(secret));
-        let trust = trust.map_err(|error| malformed(place, error))?;
+        let trust = trust.map_err(|error| malformed(object_key, error))?;
         self.endpoint.trust = self.endpoint.trust.or(&trust);
         self.stamp = format!("{} {}", self.stamp, incarnation(secret));
         Ok(self)
@@ -269,18 +266,18 @@ pub(crate) fn committer(provider: &GitProvider) -> Signature {
     )
 }
 
-fn secret_of(place: &NamespacedName, provider: &GitProvider) -> Option<NamespacedName> {
+fn secret_of(object_key: &NamespacedName, provider: &GitProvider) -> Option<NamespacedName> {
     let reference = provider.spec.secret_ref.as_ref()?;
-    NamespacedName::named(place.namespace.as_str(), &reference.name)
+    NamespacedName::named(object_key.namespace.as_str(), &reference.name)
 }
 
 /// Parses a Secret on a blocking thread, because decrypting a key is slow by design.
 async fn read_credential(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     secret: &Secret,
 ) -> Result<Result<(Credential, TlsTrust), AccessError>, Failure> {
-    let (place, data) = (place.clone(), data(secret));
-    let read = tokio::task::spawn_blocking(move || credential(&place, &data)).await;
+    let (object_key, data) = (object_key.clone(), data(secret));
+    let read = tokio::task::spawn_blocking(move || credential(&object_key, &data)).await;
     read.map_err(|_| Failure::Stopped("the task that reads the credential"))
 }
 
@@ -317,18 +314,18 @@ fn prepare(
 
 fn prepare_for_api(
     provider: &GitProvider,
-    (place, secret): (&NamespacedName, &Secret),
+    (object_key, secret): (&NamespacedName, &Secret),
     credential: (Credential, TlsTrust),
     settings: &Settings,
 ) -> Result<Access, AccessError> {
-    let access = unchecked(provider, Some((place, secret)), credential, settings)?;
+    let access = unchecked(provider, Some((object_key, secret)), credential, settings)?;
     match &access.endpoint.credential {
         Credential::Anonymous | Credential::SshKey(_) => {
-            return Err(malformed(place, NEEDS_API_CREDENTIAL));
+            return Err(malformed(object_key, NEEDS_API_CREDENTIAL));
         }
         Credential::GitHubApp(app) => app
             .check(&access.endpoint.url, settings.allow_git_http)
-            .map_err(|error| malformed(place, error))?,
+            .map_err(|error| malformed(object_key, error))?,
         Credential::Basic { .. } | Credential::Bearer(_) => {}
     }
     Ok(access)
@@ -428,11 +425,11 @@ mod tests {
     }
 
     fn access(url: &str, secret: &Secret, allow_git_http: bool) -> Result<Access, AccessError> {
-        let place = NamespacedName::named("ns", "git-creds").unwrap();
+        let object_key = NamespacedName::named("ns", "git-creds").unwrap();
         prepare(
             &provider(url),
-            Some((&place, secret)),
-            credential(&place, &data(secret))?,
+            Some((&object_key, secret)),
+            credential(&object_key, &data(secret))?,
             &settings(allow_git_http),
         )
     }
@@ -451,11 +448,16 @@ mod tests {
 
     #[test]
     fn the_api_needs_a_token_and_takes_missing_certificates_from_the_git_secret() {
-        let place = NamespacedName::named("ns", "api").unwrap();
+        let object_key = NamespacedName::named("ns", "api").unwrap();
         let provider = provider("git@git.example.com:o/r");
         let for_api = |secret: &Secret| {
-            let credential = credential(&place, &data(secret)).unwrap();
-            prepare_for_api(&provider, (&place, secret), credential, &settings(false))
+            let credential = credential(&object_key, &data(secret)).unwrap();
+            prepare_for_api(
+                &provider,
+                (&object_key, secret),
+                credential,
+                &settings(false),
+            )
         };
         let authority = testkit::pki::Authority::new("ca").unwrap();
         let (pem, keys) = (
@@ -470,7 +472,7 @@ mod tests {
         assert!(error.contains("spec.pullRequests.secretRef"), "{error}");
 
         let alone = for_api(&secret("2", &[("password", "p"), ca])).unwrap();
-        let both = alone.clone().with_tls_fallback(&place, &git).unwrap();
+        let both = alone.clone().with_tls_fallback(&object_key, &git).unwrap();
         assert!(matches!(both.endpoint.trust, TlsTrust::Mutual(Some(_), _)));
         assert_ne!(both.stamp, alone.stamp);
     }

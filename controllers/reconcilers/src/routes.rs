@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use crate::context::Stores;
 use crate::follow::Change;
 use crate::kind::{self, WakeUp};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::{applier_claim, git_branch, git_provider, git_target, kube_provider, watch_rule};
 
 /// An object to reconcile.
@@ -100,24 +100,27 @@ impl Wakes {
 
     /// Queues a reconcile, debounced for at most the given time.
     pub(crate) async fn send(&self, wake: Wake, within: Duration) {
-        let (inbox, place) = match wake {
-            Wake::GitProvider(place) => (&self.git_provider, place),
-            Wake::GitReceiver(place) => (&self.git_receiver, place),
-            Wake::GitBranch(place) => (&self.git_branch, place),
-            Wake::KubeProvider(place) => (&self.kube_provider, place),
-            Wake::ClusterWatchRule(place) => {
-                let _ended = self.cluster_watch_rule.send(WakeUp { place, within }).await;
+        let (inbox, object_key) = match wake {
+            Wake::GitProvider(object_key) => (&self.git_provider, object_key),
+            Wake::GitReceiver(object_key) => (&self.git_receiver, object_key),
+            Wake::GitBranch(object_key) => (&self.git_branch, object_key),
+            Wake::KubeProvider(object_key) => (&self.kube_provider, object_key),
+            Wake::ClusterWatchRule(object_key) => {
+                let _ended = self
+                    .cluster_watch_rule
+                    .send(WakeUp { object_key, within })
+                    .await;
                 return;
             }
-            Wake::ApplierClaim(place) => {
-                let _ended = self.applier_claim.send(WakeUp { place, within }).await;
+            Wake::ApplierClaim(object_key) => {
+                let _ended = self.applier_claim.send(WakeUp { object_key, within }).await;
                 return;
             }
-            Wake::GitTarget(place) => (&self.git_target, place),
-            Wake::WatchRule(place) => (&self.watch_rule, place),
+            Wake::GitTarget(object_key) => (&self.git_target, object_key),
+            Wake::WatchRule(object_key) => (&self.watch_rule, object_key),
         };
         // Sending fails only if the loop has stopped.
-        let _ended = inbox.send(WakeUp { place, within }).await;
+        let _ended = inbox.send(WakeUp { object_key, within }).await;
     }
 }
 
@@ -201,7 +204,7 @@ pub(crate) fn namespace(change: &Change<Namespace>, stores: &Stores) -> Vec<Wake
     if !change.differs(|namespace| {
         (
             namespace.labels().clone(),
-            crate::place::is_leaving(namespace),
+            crate::object_key::is_leaving(namespace),
         )
     }) {
         return Vec::new();
@@ -230,7 +233,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::fixtures::{object, place, ready};
+    use crate::fixtures::{object, object_key, ready};
 
     fn git_branch_live(more: Value) -> GitBranch {
         let spec =
@@ -305,9 +308,9 @@ mod tests {
         let stores = stores();
         assert!(namespace(&change(labelled("true"), labelled("true")), &stores).is_empty());
         let expected = [
-            Wake::GitBranch(place("team-a/live")),
-            Wake::GitTarget(place("team-a/apps")),
-            Wake::WatchRule(place("team-a/all")),
+            Wake::GitBranch(object_key("team-a/live")),
+            Wake::GitTarget(object_key("team-a/apps")),
+            Wake::WatchRule(object_key("team-a/all")),
         ];
         assert_eq!(
             namespace(&change(labelled("true"), labelled("false")), &stores),
@@ -322,7 +325,7 @@ mod tests {
         let moved = change(branch("False", "Progressing"), branch("True", "Succeeded"));
         assert_eq!(
             git_branch(&moved, &stores),
-            [Wake::GitTarget(place("team-a/apps"))]
+            [Wake::GitTarget(object_key("team-a/apps"))]
         );
         let heartbeat = change(branch("True", "Succeeded"), branch("True", "Succeeded"));
         assert!(git_branch(&heartbeat, &stores).is_empty());
@@ -332,7 +335,7 @@ mod tests {
         );
         assert_eq!(
             git_target(&target, &stores),
-            [Wake::WatchRule(place("team-a/all"))]
+            [Wake::WatchRule(object_key("team-a/all"))]
         );
     }
 
@@ -344,9 +347,9 @@ mod tests {
             after: None,
         };
         let expected = [
-            Wake::GitTarget(place("team-a/apps")),
-            Wake::GitBranch(place("team-a/live")),
-            Wake::WatchRule(place("team-a/all")),
+            Wake::GitTarget(object_key("team-a/apps")),
+            Wake::GitBranch(object_key("team-a/live")),
+            Wake::WatchRule(object_key("team-a/all")),
         ];
         assert_eq!(git_target(&gone, &stores), expected);
     }
@@ -359,11 +362,11 @@ mod tests {
         let moved = change(local("shared", "other/p"), elsewhere);
         let woken = kube_provider(&moved, &stores);
         assert!(
-            woken.contains(&Wake::KubeProvider(place("platform/local"))),
+            woken.contains(&Wake::KubeProvider(object_key("platform/local"))),
             "{woken:?}"
         );
         assert!(
-            woken.contains(&Wake::KubeProvider(place("other/p"))),
+            woken.contains(&Wake::KubeProvider(object_key("other/p"))),
             "{woken:?}"
         );
     }

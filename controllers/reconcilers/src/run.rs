@@ -27,7 +27,7 @@ use crate::applier_claim::{self, Claim};
 use crate::checkpoints;
 use crate::claims::{self, ClaimRequests};
 use crate::commit_request;
-use crate::context::{Context, Stores, places};
+use crate::context::{Context, Stores, object_keys};
 use crate::events::{EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
 use crate::first_pass::FirstPass;
@@ -42,7 +42,8 @@ use crate::panics::PanicReporter;
 use crate::routes::{self, Inboxes, Wake, Wakes};
 use crate::settings::Settings;
 use crate::{
-    git_branch, git_provider, git_target, kube_provider, metrics, place, status_watch, watch_rule,
+    git_branch, git_provider, git_target, kube_provider, metrics, object_key, status_watch,
+    watch_rule,
 };
 
 /// Maximum concurrent connection checks per Git host.
@@ -184,7 +185,7 @@ impl Reconcilers {
     ) -> impl Fn() -> Option<KubeProviderKey> + Send + Sync + use<> {
         let context = Arc::clone(&self.context);
         move || {
-            let all = places(
+            let all = object_keys(
                 context
                     .stores
                     .kube_providers
@@ -383,15 +384,15 @@ async fn reconcile_everything(
         Arc::new(reporter.guard(git_provider::GitProviders(shared()), Wake::GitProvider));
     let git_receivers = Arc::new(FirstPass::new(
         reporter.guard(git_receiver::GitReceivers(shared()), Wake::GitReceiver),
-        places(stores.git_receivers.state()),
+        object_keys(stores.git_receivers.state()),
     ));
     let git_branches = Arc::new(FirstPass::new(
         reporter.guard(git_branch::GitBranches(shared()), Wake::GitBranch),
-        places(stores.git_branches.state()),
+        object_keys(stores.git_branches.state()),
     ));
     let kube_providers = Arc::new(FirstPass::new(
         reporter.guard(kube_provider::KubeProviders(shared()), Wake::KubeProvider),
-        places(stores.kube_providers.state()),
+        object_keys(stores.kube_providers.state()),
     ));
     let cluster_rules = Arc::new(reporter.guard(
         watch_rule::ClusterWatchRules(shared()),
@@ -399,7 +400,7 @@ async fn reconcile_everything(
     ));
     let git_targets = Arc::new(FirstPass::new(
         reporter.guard(git_target::GitTargets(shared()), Wake::GitTarget),
-        places(stores.git_targets.state()),
+        object_keys(stores.git_targets.state()),
     ));
     let claims =
         Arc::new(reporter.guard(applier_claim::ApplierClaims(shared()), Wake::ApplierClaim));
@@ -453,7 +454,7 @@ async fn drop_stray_stores(context: &Context) -> bool {
     let branches = context.stores.git_branches.state();
     let live = branches
         .iter()
-        .filter_map(|branch| place::uid(branch.as_ref()));
+        .filter_map(|branch| object_key::uid(branch.as_ref()));
     context
         .supervisor
         .drop_stray_stores(live.collect())

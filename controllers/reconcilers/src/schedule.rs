@@ -22,28 +22,28 @@ impl<K> Default for Schedule<K> {
 
 impl<K: Ord + Clone> Schedule<K> {
     /// Schedules a reconcile at `at`. The earliest request wins and also serves later ones.
-    pub(crate) fn wake(&mut self, place: K, at: Millis) {
-        let due = self.due.entry(place).or_insert(at);
+    pub(crate) fn wake(&mut self, object_key: K, at: Millis) {
+        let due = self.due.entry(object_key).or_insert(at);
         *due = (*due).min(at);
     }
 
     /// Takes an object that is due and marks it as being worked on.
     pub(crate) fn take(&mut self, now: Millis) -> Option<K> {
-        let (place, _) = self
+        let (object_key, _) = self
             .waiting()
             .filter(|(_, at)| **at <= now)
             .min_by_key(|(_, at)| **at)?;
-        let place = place.clone();
-        self.due.remove(&place);
-        self.running.insert(place.clone());
-        Some(place)
+        let object_key = object_key.clone();
+        self.due.remove(&object_key);
+        self.running.insert(object_key.clone());
+        Some(object_key)
     }
 
     /// Records that a reconcile finished, and its requeue time.
-    pub(crate) fn done(&mut self, place: K, again_at: Option<Millis>) {
-        self.running.remove(&place);
+    pub(crate) fn done(&mut self, object_key: K, again_at: Option<Millis>) {
+        self.running.remove(&object_key);
         if let Some(at) = again_at {
-            self.wake(place, at);
+            self.wake(object_key, at);
         }
     }
 
@@ -55,54 +55,54 @@ impl<K: Ord + Clone> Schedule<K> {
     fn waiting(&self) -> impl Iterator<Item = (&K, &Millis)> {
         self.due
             .iter()
-            .filter(|(place, _)| !self.running.contains(*place))
+            .filter(|(object_key, _)| !self.running.contains(*object_key))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::place::NamespacedName;
+    use crate::object_key::NamespacedName;
 
-    fn place(name: &str) -> NamespacedName {
+    fn object_key(name: &str) -> NamespacedName {
         NamespacedName::named("team-a", name).unwrap()
     }
 
     #[test]
     fn wakeups_coalesce_into_one_at_the_earliest_time() {
         let mut schedule = Schedule::default();
-        schedule.wake(place("a"), 50);
-        schedule.wake(place("a"), 10);
-        schedule.wake(place("a"), 90);
+        schedule.wake(object_key("a"), 50);
+        schedule.wake(object_key("a"), 10);
+        schedule.wake(object_key("a"), 90);
         assert_eq!(schedule.next_due(), Some(10));
         assert_eq!(schedule.take(9), None);
-        assert_eq!(schedule.take(10), Some(place("a")));
+        assert_eq!(schedule.take(10), Some(object_key("a")));
         assert_eq!(schedule.take(99), None);
     }
 
     #[test]
     fn a_wakeup_during_a_reconcile_is_deferred_and_not_lost() {
         let mut schedule = Schedule::default();
-        schedule.wake(place("a"), 0);
+        schedule.wake(object_key("a"), 0);
         schedule.take(0);
-        schedule.wake(place("a"), 5);
+        schedule.wake(object_key("a"), 5);
         assert_eq!((schedule.take(9), schedule.next_due()), (None, None));
-        schedule.done(place("a"), Some(300));
+        schedule.done(object_key("a"), Some(300));
         assert_eq!(
             schedule.take(9),
-            Some(place("a")),
+            Some(object_key("a")),
             "the request made meanwhile comes first"
         );
-        schedule.done(place("a"), None);
+        schedule.done(object_key("a"), None);
         assert_eq!(schedule.next_due(), None);
     }
 
     #[test]
     fn the_longest_waiting_object_is_reconciled_first() {
         let mut schedule = Schedule::default();
-        schedule.wake(place("a"), 7);
-        schedule.wake(place("b"), 3);
-        assert_eq!(schedule.take(9), Some(place("b")));
-        assert_eq!(schedule.take(9), Some(place("a")));
+        schedule.wake(object_key("a"), 7);
+        schedule.wake(object_key("b"), 3);
+        assert_eq!(schedule.take(9), Some(object_key("b")));
+        assert_eq!(schedule.take(9), Some(object_key("a")));
     }
 }

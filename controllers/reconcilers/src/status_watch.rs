@@ -16,7 +16,7 @@ use status_store::{
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, Wakes};
 
 /// Debounce for changes in the status store, so that a busy branch costs one status update a second.
@@ -352,7 +352,7 @@ mod tests {
 
     use super::*;
 
-    fn place(name: &str) -> NamespacedName {
+    fn object_key(name: &str) -> NamespacedName {
         NamespacedName::named("ns", name).unwrap()
     }
 
@@ -362,11 +362,11 @@ mod tests {
                 pending_objects: *pending,
                 ..TargetView::default()
             };
-            (TargetKey::from(&place(name)), view)
+            (TargetKey::from(&object_key(name)), view)
         };
         BranchView {
             appliers: std::collections::BTreeMap::new(),
-            key: GitBranchKey::from(&place("live")),
+            key: GitBranchKey::from(&object_key("live")),
             repository: RepositoryUrl::new("https://git.example.com/r")
                 .unwrap()
                 .id(),
@@ -398,7 +398,7 @@ mod tests {
         let within = |before: usize, now: usize| {
             let (before, now) = (view(&[("a", before)]), view(&[("a", now)]));
             let wakes = branch_wakes(&now.key, Some(&before), &now);
-            wakes.get(&Wake::GitTarget(place("a"))).copied()
+            wakes.get(&Wake::GitTarget(object_key("a"))).copied()
         };
         assert_eq!(within(0, 1), Some(DEBOUNCE));
         assert_eq!(within(1, 2), Some(COUNTS_DEBOUNCE));
@@ -411,11 +411,14 @@ mod tests {
     fn a_commit_wakes_its_target_at_once() {
         let before = view(&[("a", 1), ("b", 0)]);
         let mut now = view(&[("a", 0), ("b", 0)]);
-        let pushed = now.targets.get_mut(&TargetKey::from(&place("a"))).unwrap();
+        let pushed = now
+            .targets
+            .get_mut(&TargetKey::from(&object_key("a")))
+            .unwrap();
         pushed.last_commit = Some(model::CommitId::new("1".repeat(40)).unwrap());
         assert_eq!(
             branch_wakes(&now.key, Some(&before), &now),
-            WakesWithin::from([(Wake::GitTarget(place("a")), Duration::ZERO)])
+            WakesWithin::from([(Wake::GitTarget(object_key("a")), Duration::ZERO)])
         );
     }
 
@@ -492,7 +495,7 @@ mod tests {
         assert!(wakes(&before, &busy).is_empty(), "queues are in no status");
         assert_eq!(
             wakes(&before, &view(&[("a", 1), ("b", 0)])),
-            [Wake::GitTarget(place("a"))]
+            [Wake::GitTarget(object_key("a"))]
         );
         let failing = Publication::Failing {
             since: 1,
@@ -506,16 +509,16 @@ mod tests {
             ..before.clone()
         };
         let all_dependants = [
-            Wake::GitBranch(place("live")),
-            Wake::GitTarget(place("a")),
-            Wake::GitTarget(place("b")),
+            Wake::GitBranch(object_key("live")),
+            Wake::GitTarget(object_key("a")),
+            Wake::GitTarget(object_key("b")),
         ];
         assert_eq!(wakes(&before, &outage), all_dependants);
     }
 
     #[test]
     fn streams_wake_their_target_and_its_rules() {
-        let rule = model::RuleKey::from(&place("rule"));
+        let rule = model::RuleKey::from(&object_key("rule"));
         let resolved = status_store::RuleResolution::Resolved {
             collections: Vec::new(),
             unresolved: Vec::new(),
@@ -529,15 +532,18 @@ mod tests {
             api: ApiHealth::Reachable {
                 followable_types: 1,
             },
-            targets: BTreeMap::from([(TargetKey::from(&place("a")), Arc::default())]),
+            targets: BTreeMap::from([(TargetKey::from(&object_key("a")), Arc::default())]),
         };
         let mut now = before.clone();
         now.targets
-            .insert(TargetKey::from(&place("a")), Arc::new(streams));
+            .insert(TargetKey::from(&object_key("a")), Arc::new(streams));
         let woken: Vec<_> = source_wakes(Some(&before), &now).into_keys().collect();
         assert_eq!(
             woken,
-            [Wake::GitTarget(place("a")), Wake::WatchRule(place("rule"))]
+            [
+                Wake::GitTarget(object_key("a")),
+                Wake::WatchRule(object_key("rule"))
+            ]
         );
         assert!(source_wakes(Some(&now), &now).is_empty());
     }

@@ -61,7 +61,7 @@ where
     K: Clone + Debug + DeserializeOwned + 'static,
 {
     let claim = &observed.subject.claim;
-    let api: Api<K> = context.api(&claim.place());
+    let api: Api<K> = context.api(&claim.object_key());
     // The finalizer changes the version that a status patch is guarded by, so it goes alone.
     if let Action::AddFinalizer | Action::RemoveFinalizer = decision.action {
         let is_wanted = decision.action == Action::AddFinalizer;

@@ -13,7 +13,7 @@ use kube::{Resource, ResourceExt};
 use model::{Applier, ApplierKind, ClaimKey, Millis};
 
 use crate::context::{Stores, fresh_request};
-use crate::place::{NamespacedName, created_at};
+use crate::object_key::{NamespacedName, created_at};
 
 /// A stored claim of either kind.
 #[derive(Debug, Clone)]
@@ -45,8 +45,8 @@ pub(crate) fn claim_of(target: &GitTarget) -> Option<ClaimKey> {
         ApplierClaimKind::FluxClaim => ApplierKind::Flux,
         ApplierClaimKind::ArgoCdClaim => ApplierKind::ArgoCd,
     };
-    let place = NamespacedName::named(&target.namespace()?, &reference.name)?;
-    Some(key(kind, place))
+    let object_key = NamespacedName::named(&target.namespace()?, &reference.name)?;
+    Some(key(kind, object_key))
 }
 
 fn key(kind: ApplierKind, NamespacedName { namespace, name }: NamespacedName) -> ClaimKey {
@@ -57,7 +57,7 @@ fn key(kind: ApplierKind, NamespacedName { namespace, name }: NamespacedName) ->
     }
 }
 
-fn place(key: &ClaimKey) -> NamespacedName {
+fn object_key(key: &ClaimKey) -> NamespacedName {
     NamespacedName {
         namespace: key.namespace.clone(),
         name: key.name.clone(),
@@ -81,8 +81,8 @@ impl Claim {
 
     pub(crate) fn find(stores: &Stores, key: &ClaimKey) -> Option<Self> {
         match key.kind {
-            ApplierKind::Flux => Self::flux(place(key).find(&stores.flux_claims)?),
-            ApplierKind::ArgoCd => Self::argocd(place(key).find(&stores.argocd_claims)?),
+            ApplierKind::Flux => Self::flux(object_key(key).find(&stores.flux_claims)?),
+            ApplierKind::ArgoCd => Self::argocd(object_key(key).find(&stores.argocd_claims)?),
         }
     }
 
@@ -93,8 +93,8 @@ impl Claim {
             .chain(argocd.filter_map(Self::argocd))
     }
 
-    pub(super) fn place(&self) -> NamespacedName {
-        place(&self.key)
+    pub(super) fn object_key(&self) -> NamespacedName {
+        object_key(&self.key)
     }
 
     pub(crate) fn metadata(&self) -> &ObjectMeta {

@@ -17,7 +17,7 @@ use writer::BranchHandle;
 use super::{Claim, watches};
 use crate::context::Stores;
 use crate::events::{EventRecorder, PendingEvent};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, Wakes};
 use crate::run::Stop;
 
@@ -145,15 +145,15 @@ impl Host for Operator {
     }
 
     fn wake_target<'a>(&'a self, target: &'a TargetKey) -> BoxFuture<'a, ()> {
-        let place = NamespacedName::from(target);
-        let claim = place
+        let object_key = NamespacedName::from(target);
+        let claim = object_key
             .find(&self.stores.git_targets)
             .and_then(|target| super::claim_of(&target));
         Box::pin(async move {
             for wake in claim
                 .map(Wake::ApplierClaim)
                 .into_iter()
-                .chain([Wake::GitTarget(place)])
+                .chain([Wake::GitTarget(object_key)])
             {
                 self.wakes.send(wake, Duration::ZERO).await;
             }

@@ -15,7 +15,7 @@ use crate::context::{Context, Stores};
 use crate::convert::{conditions, grants};
 use crate::git_target;
 use crate::kube_provider::route;
-use crate::place::{NamespacedName, is_leaving};
+use crate::object_key::{NamespacedName, is_leaving};
 
 /// How often the other appliers of a GitRepository are listed.
 const LIST_INTERVAL: Millis = 300_000;
@@ -147,12 +147,12 @@ fn candidate(context: &Context, claim: Claim) -> Candidate {
 /// Checks the claim's KubeProvider and its grants.
 pub(crate) fn admit(stores: &Stores, claim: &Claim) -> Result<(), Problem> {
     let missing = |message: String| Problem::new(Reason::KubeProviderNotFound, message);
-    let place = claim
+    let object_key = claim
         .provider()
         .ok_or_else(|| missing("spec.kubeProviderRef is not a valid reference".to_owned()))?;
-    let provider = place.find(&stores.kube_providers).ok_or_else(|| {
+    let provider = object_key.find(&stores.kube_providers).ok_or_else(|| {
         missing(format!(
-            "KubeProvider {place} does not exist; create it, and this claim recovers automatically"
+            "KubeProvider {object_key} does not exist; create it, and this claim recovers automatically"
         ))
     })?;
     let applier = claim.applier();
@@ -161,39 +161,39 @@ pub(crate) fn admit(stores: &Stores, claim: &Claim) -> Result<(), Problem> {
         Problem::new(Reason::ApplierNamespaceNotAllowed, message)
     })?;
     let consumer = grants::consumer(
-        &claim.place(),
-        stores.namespace_of(&claim.place()).as_deref(),
+        &claim.object_key(),
+        stores.namespace_of(&claim.object_key()).as_deref(),
     );
-    let (holder, list) = grants::of_kube_provider_for_claims(&place, &provider);
+    let (holder, list) = grants::of_kube_provider_for_claims(&object_key, &provider);
     if let Some(refusal) = admit_applier(&consumer, &namespace, &holder, &list).refusal() {
         let message = format!("{}; {}", refusal.message, refusal.remedy);
         return Err(Problem::new(reason(refusal.code.as_str()), message));
     }
     let providers = stores.kube_providers.state();
     let others = providers.iter().map(AsRef::as_ref);
-    let route = route::of(&place, &provider).ok();
-    match route.and_then(|route| route::held_elsewhere(&place, &route, others)) {
+    let route = route::of(&object_key, &provider).ok();
+    match route.and_then(|route| route::held_elsewhere(&object_key, &route, others)) {
         None => Ok(()),
         Some(holder) => Err(Problem::new(
             Reason::AuditRouteConflict,
             format!(
-                "the audit route of KubeProvider {place} is held by namespace \"{holder}\"; give the provider a route \
+                "the audit route of KubeProvider {object_key} is held by namespace \"{holder}\"; give the provider a route \
                  of its own in spec.attribution.auditRoute"
             ),
         )),
     }
 }
 
-fn not_ready(stores: &Stores, place: &NamespacedName) -> Problem {
-    let provider = place.find(&stores.kube_providers);
+fn not_ready(stores: &Stores, object_key: &NamespacedName) -> Problem {
+    let provider = object_key.find(&stores.kube_providers);
     let status = provider.as_ref().and_then(|one| one.status.as_ref());
     let published = status.map_or(&[][..], |status| status.conditions.as_slice());
     if conditions::is_ready(published) {
-        let message = format!("this process has not reconciled KubeProvider {place} yet");
+        let message = format!("this process has not reconciled KubeProvider {object_key} yet");
         return Problem::new(Reason::Checking, message);
     }
     let message = format!(
-        "KubeProvider {place} is not Ready; {}",
+        "KubeProvider {object_key} is not Ready; {}",
         conditions::ready_summary(published)
     );
     Problem::new(Reason::KubeProviderNotReady, message)
@@ -204,18 +204,22 @@ fn bind(
     stores: &Stores,
     target: std::sync::Arc<GitTarget>,
 ) -> Option<(TargetKey, Result<Binding, Problem>)> {
-    let place = NamespacedName::of(target.as_ref()).filter(|_| !is_leaving(target.as_ref()))?;
-    let (key, is_suspended) = (TargetKey::from(&place), target.spec.suspend == Some(true));
-    let binding = git_target::admitted(stores, &place, target)
+    let object_key =
+        NamespacedName::of(target.as_ref()).filter(|_| !is_leaving(target.as_ref()))?;
+    let (key, is_suspended) = (
+        TargetKey::from(&object_key),
+        target.spec.suspend == Some(true),
+    );
+    let binding = git_target::admitted(stores, &object_key, target)
         .map_err(|problem| Problem::new(reason(problem.reason()), problem.message()))
-        .and_then(|(branch_place, provider)| {
-            let (repository, branch) = stores.remote_branch(&branch_place).ok_or_else(|| {
-                let message = format!("GitBranch {branch_place} has no usable GitProvider");
+        .and_then(|(branch_key, provider)| {
+            let (repository, branch) = stores.remote_branch(&branch_key).ok_or_else(|| {
+                let message = format!("GitBranch {branch_key} has no usable GitProvider");
                 Problem::new(Reason::GitProviderNotFound, message)
             })?;
             let target = Target {
                 key: key.clone(),
-                branch: GitBranchKey::from(&branch_place),
+                branch: GitBranchKey::from(&branch_key),
                 source: KubeProviderKey::from(&provider),
                 is_suspended,
             };

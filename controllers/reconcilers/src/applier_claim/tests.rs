@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::Claim;
 use super::decide::{Action, decide};
 use super::observe::{Binding, Candidate, Observed};
-use crate::fixtures::{NOW, object, place};
+use crate::fixtures::{NOW, object, object_key};
 
 const URL: &str = "https://git.example.com/r";
 const HOLD: Goal = Goal::Hold { replaces: None };
@@ -17,12 +17,12 @@ const HAND_BACK: Goal = Goal::HandBack {
 };
 
 fn binding(name: &str, branch: &str) -> (TargetKey, Result<Binding, Problem>) {
-    let key = TargetKey::from(&place(&format!("team-a/{name}")));
+    let key = TargetKey::from(&object_key(&format!("team-a/{name}")));
     let binding = Binding {
         target: Target {
             key: key.clone(),
-            branch: GitBranchKey::from(&place("team-a/live")),
-            source: KubeProviderKey::from(&place("team-a/local")),
+            branch: GitBranchKey::from(&object_key("team-a/live")),
+            source: KubeProviderKey::from(&object_key("team-a/local")),
             is_suspended: false,
         },
         repository: RepositoryUrl::new(URL).unwrap().id(),

@@ -10,10 +10,10 @@ use kube::ResourceExt;
 use model::Applier;
 
 use super::{Claim, claim_of};
-use crate::context::{Stores, places};
+use crate::context::{Stores, object_keys};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, owner_changed};
 
 /// Routes a change of a claim of either kind.
@@ -47,7 +47,7 @@ pub(crate) fn on_claim<K: ResourceExt>(
     };
     let mut wakes = Vec::new();
     if wakes_targets {
-        let targets = places(stores.targets_naming(&claim.key));
+        let targets = object_keys(stores.targets_naming(&claim.key));
         wakes.extend(targets.into_iter().map(Wake::GitTarget));
     }
     if wakes_claims {
@@ -75,7 +75,7 @@ pub(crate) fn on_git_provider(change: &Change<GitProvider>, stores: &Stores) -> 
     let targets = branches.iter().flat_map(|branch| stores.targets_on(branch));
     let targets: Vec<_> = targets.collect();
     let mut wakes = named_by(targets.clone(), stores);
-    wakes.extend(places(targets).into_iter().map(Wake::GitTarget));
+    wakes.extend(object_keys(targets).into_iter().map(Wake::GitTarget));
     wakes
 }
 
@@ -84,14 +84,14 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
         let status = provider.status.as_ref();
         status.map(|status| conditions::ready_summary(&status.conditions))
     });
-    let place = change
+    let object_key = change
         .object()
         .and_then(|it| NamespacedName::of(it.as_ref()));
-    let Some(place) = place.filter(|_| is_ready_changed || owner_changed(change)) else {
+    let Some(object_key) = object_key.filter(|_| is_ready_changed || owner_changed(change)) else {
         return Vec::new();
     };
-    let mut wakes = through(&place, stores);
-    wakes.extend(named_by(stores.targets_through(&place), stores));
+    let mut wakes = through(&object_key, stores);
+    wakes.extend(named_by(stores.targets_through(&object_key), stores));
     wakes
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
 pub(crate) fn through(provider: &NamespacedName, stores: &Stores) -> Vec<Wake> {
     let claims = Claim::all(stores).filter(|claim| claim.provider().as_ref() == Some(provider));
     let wakes = claims.flat_map(|claim| {
-        let targets = places(stores.targets_naming(&claim.key)).into_iter();
+        let targets = object_keys(stores.targets_naming(&claim.key)).into_iter();
         targets
             .map(Wake::GitTarget)
             .chain([Wake::ApplierClaim(claim.key)])

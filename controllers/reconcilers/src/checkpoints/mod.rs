@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use self::format::{SHARDS, lease_name, shard_of};
 use crate::context::Context;
 use crate::failure::has_code;
-use crate::place::{self, NamespacedName};
+use crate::object_key::{self, NamespacedName};
 use crate::routes::Wake;
 
 /// How often the checkpoints advance. A busy type's history lasts about 75 seconds.
@@ -102,7 +102,7 @@ pub(crate) async fn await_restored(context: &Context) {
     for target in context.stores.git_targets.state() {
         let streams = target.status.as_ref().and_then(|it| it.streams.as_ref());
         if streams.is_some_and(|it| it.total > 0)
-            && let Some(uid) = place::uid(target.as_ref())
+            && let Some(uid) = object_key::uid(target.as_ref())
             && let Some(created) = &target.metadata.creation_timestamp
         {
             let since = crate::convert::times::millis(created);
@@ -151,7 +151,7 @@ impl Store {
                 let targets = self.context.stores.git_targets.state();
                 let live: BTreeSet<_> = targets
                     .iter()
-                    .filter_map(|it| place::uid(it.as_ref()))
+                    .filter_map(|it| object_key::uid(it.as_ref()))
                     .collect();
                 changed.extend(checkpoints.retain(|uid| live.contains(uid)));
                 cleanup_at = Instant::now() + CLEANUP_INTERVAL;
@@ -269,7 +269,7 @@ impl Store {
             tracing::warn!("{error}");
         }
         for target in self.context.stores.git_targets.state() {
-            if place::uid(target.as_ref()).is_some_and(|uid| shard_of(&uid) == index)
+            if object_key::uid(target.as_ref()).is_some_and(|uid| shard_of(&uid) == index)
                 && let Some(name) = NamespacedName::of(target.as_ref())
             {
                 self.context

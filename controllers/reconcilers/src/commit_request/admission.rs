@@ -11,7 +11,7 @@ use policy::{ConsumerNamespaces, NamespaceUnion};
 use super::Origin;
 use crate::context::{Stores, kube_provider_of};
 use crate::convert::grants;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// The result of admitting a request.
 pub(super) enum Admission {

@@ -16,7 +16,7 @@ use super::server::{RETRY_INTERVAL, Server, warn_retrying};
 use super::status::{self, Applied};
 use crate::context::git_branch_of;
 use crate::failure::has_code;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// How long a request follows its apply.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -178,11 +178,11 @@ mod tests {
     use model::ApplierKind;
 
     use super::*;
-    use crate::fixtures::place;
+    use crate::fixtures::object_key;
 
     #[test]
     fn only_an_apply_or_a_rewrite_of_the_branch_settles_a_save() {
-        let at = place("team-a/apps");
+        let at = object_key("team-a/apps");
         let claim = ClaimKey {
             kind: ApplierKind::Flux,
             namespace: at.namespace,

@@ -4,7 +4,7 @@ use crds::conditions::Reason;
 use prometheus::IntCounter;
 use status_store::metrics::{Family, FamilySpec, RegisterError, Registrar};
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 const REQUESTS: FamilySpec<3> = FamilySpec {
     name: "commit_requests_total",

@@ -23,7 +23,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::task::TaskTracker;
 
 use crate::context::Context;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::run::Stop;
 pub(crate) use admission::{lent_namespaces, serves_requests};
 pub(crate) use metrics::Metrics;

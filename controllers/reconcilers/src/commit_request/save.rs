@@ -21,7 +21,7 @@ use super::status::{self, Ending};
 use crate::context::git_branch_of;
 use crate::failure::has_code;
 use crate::kube_provider::route;
-use crate::place::{self, NamespacedName};
+use crate::object_key::{self, NamespacedName};
 
 /// How long a request waits for a branch writer, on top of its own timers.
 const SAFETY_MARGIN: Millis = 120_000;
@@ -49,7 +49,7 @@ impl Server {
     ) -> kube::Result<Step> {
         let mut request = request.clone();
         let window = window_of(&request);
-        let deadline = place::created_at(&request).saturating_add(safety_window(window));
+        let deadline = object_key::created_at(&request).saturating_add(safety_window(window));
         let is_overdue = self.context.wall() >= deadline;
         let is_claimed = status::phase(&request).is_some();
         let attach_timeout = Duration::from_millis(window.attach_timeout);
@@ -65,7 +65,7 @@ impl Server {
                 "the request expired before it was processed; create a new request",
             ),
             Admission::Admitted { target, provider } => {
-                let Some(uid) = place::uid(&request) else {
+                let Some(uid) = object_key::uid(&request) else {
                     return Ok(Step::Done);
                 };
                 match self.author(&request, &uid, &provider.0, &provider.1).await {

@@ -20,8 +20,8 @@ use super::{Metrics, status};
 use crate::context::Context;
 use crate::failure::has_code;
 use crate::follow::relisting_watcher;
+use crate::object_key::NamespacedName;
 use crate::panics;
-use crate::place::NamespacedName;
 use crate::routes::Wake;
 
 /// When a failed API call is tried again.

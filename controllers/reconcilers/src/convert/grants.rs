@@ -6,16 +6,16 @@ pub(crate) use target_config::grants::{
     consumers, of_git_branch, of_git_provider, of_kube_provider, of_kube_provider_for_claims,
 };
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Builds the consumer for an object in the control cluster, with the labels of its namespace.
 pub(crate) fn consumer(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     namespace: Option<&k8s_openapi::api::core::v1::Namespace>,
 ) -> Consumer {
     Consumer {
-        namespace: place.namespace.clone(),
-        name: place.name.clone(),
+        namespace: object_key.namespace.clone(),
+        name: object_key.name.clone(),
         namespace_labels: namespace
             .map(|namespace| namespace.labels().clone())
             .unwrap_or_default(),
@@ -30,7 +30,7 @@ mod tests {
 
     use super::*;
 
-    fn place(text: &str) -> NamespacedName {
+    fn object_key(text: &str) -> NamespacedName {
         let (namespace, name) = text.split_once('/').unwrap();
         NamespacedName::named(namespace, name).unwrap()
     }
@@ -48,8 +48,8 @@ mod tests {
     }
 
     fn admits(provider: &KubeProvider, namespace: &str) -> bool {
-        let (holder, grants) = of_kube_provider(&place("platform/local"), provider);
-        let asks = consumer(&place(&format!("{namespace}/apps")), None);
+        let (holder, grants) = of_kube_provider(&object_key("platform/local"), provider);
+        let asks = consumer(&object_key(&format!("{namespace}/apps")), None);
         admit_source(&asks, &holder, &grants).admitted().is_some()
     }
 
@@ -79,19 +79,19 @@ mod tests {
                 "branchPatterns": ["teams/{consumer.namespace}/*"]}]},
         }))
         .unwrap();
-        let (holder, grants) = of_git_provider(&place("platform/shared-repo"), &provider);
+        let (holder, grants) = of_git_provider(&object_key("platform/shared-repo"), &provider);
         let namespace: k8s_openapi::api::core::v1::Namespace = serde_json::from_value(
             json!({"metadata": {"name": "team-a", "labels": {"tenant": "true"}}}),
         )
         .unwrap();
         let branch = model::BranchName::new("teams/team-a/live").unwrap();
-        let labelled = consumer(&place("team-a/live"), Some(&namespace));
+        let labelled = consumer(&object_key("team-a/live"), Some(&namespace));
         assert!(
             admit_branch(&labelled, &branch, &holder, &grants)
                 .admitted()
                 .is_some()
         );
-        let unlabelled = consumer(&place("team-a/live"), None);
+        let unlabelled = consumer(&object_key("team-a/live"), None);
         assert!(
             admit_branch(&unlabelled, &branch, &holder, &grants)
                 .refusal()
@@ -107,14 +107,14 @@ mod tests {
             "spec": {"gitProviderRef": {"name": "p"}, "branch": "main"},
         }))
         .unwrap();
-        let (holder, grants) = of_git_branch(&place("team-a/live"), &branch);
+        let (holder, grants) = of_git_branch(&object_key("team-a/live"), &branch);
         assert!(
-            admit_writer(&consumer(&place("team-a/x"), None), &holder, &grants)
+            admit_writer(&consumer(&object_key("team-a/x"), None), &holder, &grants)
                 .admitted()
                 .is_some()
         );
         assert!(
-            admit_writer(&consumer(&place("team-b/x"), None), &holder, &grants)
+            admit_writer(&consumer(&object_key("team-b/x"), None), &holder, &grants)
                 .refusal()
                 .is_some()
         );

@@ -279,7 +279,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::place::NamespacedName;
+    use crate::object_key::NamespacedName;
 
     fn target() -> TargetKey {
         TargetKey::from(&NamespacedName::named("team-a", "apps").unwrap())

@@ -18,7 +18,7 @@ use writer::Occurrence;
 use super::PendingEvent;
 use super::messages::{branch_reference, occurrence_event};
 use crate::metrics::{Dropped, DroppedEvents};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Timeout for writing one Event, so that one stuck request does not block the others.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -19,7 +19,7 @@ use crate::claims::ClaimRequest;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::Next;
-use crate::place;
+use crate::object_key;
 use crate::remote_access;
 use crate::signing;
 use crate::status::{self, Outcome};
@@ -34,13 +34,13 @@ pub(super) async fn apply(
     decision: Decision,
     memory: &mut Memory,
 ) -> Result<Next, Failure> {
-    let api: Api<GitBranch> = context.api(&observed.place);
+    let api: Api<GitBranch> = context.api(&observed.object_key);
     // The finalizer changes the version that a status patch is guarded by, so it goes first and alone.
     match decision.step {
         Step::HoldOn => return finalizer(context, &api, &observed.object, true).await,
         Step::LetGo => {
             // No writer is running, so nothing will publish what an earlier process left.
-            if let Some(uid) = place::uid(observed.object.as_ref()) {
+            if let Some(uid) = object_key::uid(observed.object.as_ref()) {
                 context
                     .supervisor
                     .forget_branch(&observed.key, &uid)
@@ -133,10 +133,10 @@ pub(super) async fn keep(
 /// A writer keeps running while its GitProvider is not ready. Its signing settings must still follow the GitProvider,
 /// so that no commit is wrongly left unsigned.
 async fn keep_signing(context: &Context, observed: &Observed) -> Result<(), Failure> {
-    let (Some(place), Some(provider)) = (&observed.provider_place, &observed.provider) else {
+    let (Some(object_key), Some(provider)) = (&observed.provider_key, &observed.provider) else {
         return Ok(());
     };
-    let signing = signing::order(&context.client, place, provider);
+    let signing = signing::order(&context.client, object_key, provider);
     context.supervisor.sign(&observed.key, signing).await?;
     Ok(())
 }
@@ -168,7 +168,7 @@ fn order(
     let parent = observed.object.spec.parent_branch.as_deref();
     let origin = Origin {
         context: Arc::downgrade(context),
-        place: observed.provider_place.clone()?,
+        object_key: observed.provider_key.clone()?,
         provider: Arc::clone(provider),
     };
     Some(BranchOrder {
@@ -180,10 +180,10 @@ fn order(
         },
         uid: candidate.uid.clone(),
         created_at: candidate.created_at,
-        provider: GitProviderKey::from(observed.provider_place.as_ref()?),
-        provider_uid: place::uid(provider.as_ref())?,
+        provider: GitProviderKey::from(observed.provider_key.as_ref()?),
+        provider_uid: object_key::uid(provider.as_ref())?,
         committer: remote_access::committer(provider),
-        signing: signing::order(&context.client, observed.provider_place.as_ref()?, provider),
+        signing: signing::order(&context.client, observed.provider_key.as_ref()?, provider),
         journal_key: observed.journal_key.clone().and_then(Result::ok),
         pull_request: pull_request::order(observed, &candidate.repository),
         remote_stamp: access.stamp.clone(),

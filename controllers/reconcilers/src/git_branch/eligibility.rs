@@ -9,7 +9,7 @@ use super::observe::Observed;
 use crate::claims::ClaimRequest;
 use crate::context::granted_branch;
 use crate::convert::{conditions, grants};
-use crate::place::{created_at, is_leaving, uid};
+use crate::object_key::{created_at, is_leaving, uid};
 
 /// Whether a GitBranch may claim its branch.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
     if is_leaving(observed.object.as_ref()) {
         return Eligibility::Leaving;
     }
-    let (Some(place), Some(provider)) = (&observed.provider_place, &observed.provider) else {
+    let (Some(object_key), Some(provider)) = (&observed.provider_key, &observed.provider) else {
         return refused(Reason::GitProviderNotFound, provider_missing(observed));
     };
     let Ok(branch) = BranchName::new(observed.object.spec.branch.as_str()) else {
@@ -42,7 +42,7 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
         );
         return refused(Reason::BranchNotAllowed, message);
     };
-    let (holder, list) = grants::of_git_provider(place, provider);
+    let (holder, list) = grants::of_git_provider(object_key, provider);
     if let Some(refusal) = admit_branch(&observed.consumer, &branch, &holder, &list).refusal() {
         return Eligibility::Refused {
             reason: refusal.code.as_str(),
@@ -58,7 +58,7 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
         Some(candidate) if conditions::is_ready(published) => Eligibility::Admitted(candidate),
         _ => Eligibility::Unready {
             message: format!(
-                "GitProvider {place} is not Ready; {}",
+                "GitProvider {object_key} is not Ready; {}",
                 conditions::ready_summary(published)
             ),
         },
@@ -84,8 +84,8 @@ fn refused(reason: Reason, message: String) -> Eligibility {
 }
 
 fn provider_missing(observed: &Observed) -> String {
-    let named = match &observed.provider_place {
-        Some(place) => place.to_string(),
+    let named = match &observed.provider_key {
+        Some(object_key) => object_key.to_string(),
         None => observed.object.spec.git_provider_ref.name.clone(),
     };
     format!(
@@ -119,10 +119,7 @@ pub(super) fn question(
 
 /// Returns the repository that the GitProvider names, if it grants the branch.
 pub(super) fn repository(observed: &Observed) -> Option<RepositoryId> {
-    let (place, provider) = (
-        observed.provider_place.as_ref()?,
-        observed.provider.as_ref()?,
-    );
-    granted_branch(&observed.consumer, &observed.object, place, provider)
+    let (object_key, provider) = (observed.provider_key.as_ref()?, observed.provider.as_ref()?);
+    granted_branch(&observed.consumer, &observed.object, object_key, provider)
         .map(|(repository, _)| repository)
 }

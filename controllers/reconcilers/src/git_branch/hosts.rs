@@ -9,7 +9,7 @@ use pull_requests::{Host, HostKind, HostSettings};
 
 use super::observe::Observed;
 use crate::context::Context;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::remote_access;
 
 /// The client of each GitProvider, for as long as a branch writer uses it.
@@ -36,32 +36,29 @@ pub(super) async fn of(
     observed: &Observed,
 ) -> Option<Result<Arc<dyn Host>, Unavailable>> {
     observed.object.spec.pull_request.as_ref()?;
-    let (place, provider) = (
-        observed.provider_place.as_ref()?,
-        observed.provider.as_ref()?,
-    );
+    let (object_key, provider) = (observed.provider_key.as_ref()?, observed.provider.as_ref()?);
     let Some(spec) = &provider.spec.pull_requests else {
         return Some(Err(Unavailable::NotEnabled));
     };
-    let host = connect(context, place, provider, spec).await;
+    let host = connect(context, object_key, provider, spec).await;
     Some(host.map_err(Unavailable::Misconfigured))
 }
 
 async fn connect(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
     spec: &PullRequests,
 ) -> Result<Arc<dyn Host>, String> {
     let secret = spec.secret_ref.as_ref().map(|it| it.name.as_str());
-    let access = remote_access::read_for_api(context, place, provider, secret).await;
+    let access = remote_access::read_for_api(context, object_key, provider, secret).await;
     let mut all = context
         .hosts
         .0
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
     let cached = all
-        .get(place)
+        .get(object_key)
         .filter(|it| it.url == provider.spec.url && it.spec == *spec);
     let access = match access {
         Ok(access) => access.map_err(|error| error.to_string())?,
@@ -86,7 +83,7 @@ async fn connect(
         host: Arc::downgrade(&host),
     };
     all.retain(|_, it| it.host.strong_count() > 0);
-    all.insert(place.clone(), cached);
+    all.insert(object_key.clone(), cached);
     Ok(host)
 }
 

@@ -24,7 +24,7 @@ use crate::claims::ClaimRequest;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::{self, NamespacedName};
+use crate::object_key::{self, NamespacedName};
 use crate::proof::Proof;
 
 /// Reconciles GitBranches.
@@ -52,15 +52,15 @@ impl Kind for GitBranches {
 
     async fn reconcile(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
-        let key = GitBranchKey::from(place);
-        let Some(object) = place.find(&self.0.stores.git_branches) else {
+        let key = GitBranchKey::from(object_key);
+        let Some(object) = object_key.find(&self.0.stores.git_branches) else {
             return self.vanished(&key, memory).await;
         };
-        memory.uid = place::uid(object.as_ref());
-        let mut observed = observe::objects(&self.0, place, object);
+        memory.uid = object_key::uid(object.as_ref());
+        let mut observed = observe::objects(&self.0, object_key, object);
         let eligibility = eligibility::eligibility(&observed);
         if !memory.is_resumed {
             let has_started = resume::resume(&self.0, &mut observed, &eligibility, memory).await?;

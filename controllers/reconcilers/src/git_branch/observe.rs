@@ -16,16 +16,16 @@ use crate::context::{Context, fresh_request, git_provider_of};
 use crate::convert::grants;
 use crate::failure::Failure;
 use crate::fingerprint_key::KeyError;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::proof::ProofError;
 use crate::remote_access::{self, Access, AccessError, Ask};
 
 /// The input of the decide step.
 pub(super) struct Observed {
-    pub(super) place: NamespacedName,
+    pub(super) object_key: NamespacedName,
     pub(super) key: GitBranchKey,
     pub(super) object: Arc<GitBranch>,
-    pub(super) provider_place: Option<NamespacedName>,
+    pub(super) provider_key: Option<NamespacedName>,
     pub(super) provider: Option<Arc<GitProvider>>,
     pub(super) consumer: Consumer,
     pub(super) target_count: usize,
@@ -56,26 +56,26 @@ pub(super) struct Proven {
 
 pub(super) fn objects(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     object: Arc<GitBranch>,
 ) -> Observed {
-    let provider_place = git_provider_of(&object);
-    let provider = provider_place
+    let provider_key = git_provider_of(&object);
+    let provider = provider_key
         .as_ref()
-        .and_then(|place| place.find(&context.stores.git_providers));
-    let namespace = context.stores.namespace_of(place);
+        .and_then(|object_key| object_key.find(&context.stores.git_providers));
+    let namespace = context.stores.namespace_of(object_key);
     let handled = object
         .status
         .as_ref()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
     Observed {
         request: fresh_request(object.as_ref(), handled),
-        consumer: grants::consumer(place, namespace.as_deref()),
-        target_count: context.stores.targets_on(place).len(),
-        key: GitBranchKey::from(place),
-        place: place.clone(),
+        consumer: grants::consumer(object_key, namespace.as_deref()),
+        target_count: context.stores.targets_on(object_key).len(),
+        key: GitBranchKey::from(object_key),
+        object_key: object_key.clone(),
         object,
-        provider_place,
+        provider_key,
         provider,
         now: context.wall(),
         proof: None,
@@ -100,10 +100,10 @@ pub(super) async fn proof(
         memory.proof = None;
         return Ok(None);
     };
-    let (Some(place), Some(provider)) = (&observed.provider_place, &observed.provider) else {
+    let (Some(object_key), Some(provider)) = (&observed.provider_key, &observed.provider) else {
         return Ok(None);
     };
-    let access = match remote_access::read(context, place, provider).await? {
+    let access = match remote_access::read(context, object_key, provider).await? {
         Ok(access) => access,
         Err(error) => {
             return Ok(Some(Proven {

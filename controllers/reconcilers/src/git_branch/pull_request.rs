@@ -110,7 +110,7 @@ pub(super) fn gate(observed: &Observed, before: &GitBranchStatus, set: &mut Cond
 }
 
 fn evaluate(observed: &Observed) -> (Verdict, Reason, String) {
-    if let (Some(Err(unavailable)), Some(provider)) = (&observed.host, &observed.provider_place) {
+    if let (Some(Err(unavailable)), Some(provider)) = (&observed.host, &observed.provider_key) {
         let (reason, cause) = match unavailable {
             Unavailable::NotEnabled => (
                 Reason::PullRequestsNotEnabled,

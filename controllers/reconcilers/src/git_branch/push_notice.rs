@@ -9,7 +9,7 @@ use model::{GitBranchKey, Millis, RepositoryId};
 use super::decide::Decision;
 use crate::context::Context;
 use crate::convert::times;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::Wake;
 use crate::throttled::Throttled;
 

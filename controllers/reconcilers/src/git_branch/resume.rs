@@ -13,7 +13,7 @@ use super::eligibility::{self, Eligibility};
 use super::observe::{self, Observed, Proven};
 use super::{Memory, apply, hosts};
 use crate::claims::ClaimRequest;
-use crate::context::{Context, places};
+use crate::context::{Context, object_keys};
 use crate::convert::conditions;
 use crate::failure::Failure;
 use crate::remote_access;
@@ -30,12 +30,12 @@ pub(super) async fn resume(
         Eligibility::Admitted(_) | Eligibility::Unready { .. }
     );
     let candidate = eligibility::candidate(observed).filter(|_| is_allowed && was_held(observed));
-    let (Some(candidate), Some(place), Some(provider)) =
-        (candidate, &observed.provider_place, &observed.provider)
+    let (Some(candidate), Some(object_key), Some(provider)) =
+        (candidate, &observed.provider_key, &observed.provider)
     else {
         return Ok(false);
     };
-    let Ok(access) = remote_access::read(context, place, provider).await? else {
+    let Ok(access) = remote_access::read(context, object_key, provider).await? else {
         return Ok(false);
     };
     let claim = context
@@ -62,7 +62,7 @@ async fn evict_recovered(context: &Context, observed: &Observed) -> Result<(), F
     let status = observed.object.status.as_ref();
     let ready = status.and_then(|status| conditions::ready(&status.conditions));
     if ready.is_some_and(|ready| ready.reason == Reason::PushRefused.as_str()) {
-        let existing = places(context.stores.targets_on(&observed.place));
+        let existing = object_keys(context.stores.targets_on(&observed.object_key));
         let except = existing.iter().map(TargetKey::from).collect();
         context
             .supervisor

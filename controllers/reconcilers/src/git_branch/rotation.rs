@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::remote_access::{self, Access};
 
 /// How long a Git job waits for the Secret before it reports the host's error.
@@ -25,7 +25,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Origin {
     /// Weak, because the context has a handle to the supervisor that owns the remote.
     pub(super) context: Weak<Context>,
-    pub(super) place: NamespacedName,
+    pub(super) object_key: NamespacedName,
     pub(super) provider: Arc<GitProvider>,
 }
 
@@ -85,7 +85,7 @@ impl RotatingRemote {
     /// Errors are left to the GitProvider's reconciler, which reports them.
     fn read(&self) -> Option<Access> {
         let context = self.origin.context.upgrade()?;
-        let reading = remote_access::read(&context, &self.origin.place, &self.origin.provider);
+        let reading = remote_access::read(&context, &self.origin.object_key, &self.origin.provider);
         self.runtime.block_on(async {
             let reading = tokio::time::timeout(READ_TIMEOUT, reading);
             self.cancel

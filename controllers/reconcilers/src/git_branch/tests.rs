@@ -16,7 +16,7 @@ use super::eligibility::{Eligibility, eligibility, question};
 use super::observe::{Observed, Proven};
 use crate::claims::ClaimRequest;
 use crate::convert::{conditions, grants};
-use crate::fixtures::{self, NOW, object, place, ready};
+use crate::fixtures::{self, NOW, object, object_key, ready};
 use crate::proof::ProofError;
 
 const REPOSITORY: &str = "https://git.example.com/platform/config.git";
@@ -74,19 +74,19 @@ fn failing(fault: PublicationErrorKind) -> BranchView {
 }
 
 fn key() -> GitBranchKey {
-    GitBranchKey::from(&place("team-a/live"))
+    GitBranchKey::from(&object_key("team-a/live"))
 }
 
 /// An admitted GitBranch that has push access, holds its branch and has a healthy writer.
 fn holds() -> Observed {
     let finalizers = json!({"metadata": {"finalizers": [crds::GIT_BRANCH_FINALIZER]}});
     Observed {
-        place: place("team-a/live"),
+        object_key: object_key("team-a/live"),
         key: key(),
         object: Arc::new(git_branch(finalizers)),
-        provider_place: Some(place("platform/shared-repo")),
+        provider_key: Some(object_key("platform/shared-repo")),
         provider: Some(Arc::new(provider(&["*"], ready("True", "Succeeded")))),
-        consumer: grants::consumer(&place("team-a/live"), None),
+        consumer: grants::consumer(&object_key("team-a/live"), None),
         target_count: 2,
         request: None,
         now: NOW,
@@ -220,7 +220,7 @@ fn each_cause_of_not_ready_has_its_own_reason() {
             "another holds it",
             Observed {
                 claim: ClaimState::Waits {
-                    behind: Some(GitBranchKey::from(&place("x/old"))),
+                    behind: Some(GitBranchKey::from(&object_key("x/old"))),
                 },
                 ..holds()
             },
@@ -398,7 +398,7 @@ fn the_remote_is_published_at_once_and_then_once_a_minute() {
 fn a_restored_parent_is_reported_until_the_held_objects_are_published() {
     let mut recovering = view(Publication::Healthy);
     recovering.pending.push(status_store::PendingView {
-        target: model::TargetKey::from(&place("team-a/apps")),
+        target: model::TargetKey::from(&object_key("team-a/apps")),
         objects: 3,
         since: NOW,
     });

@@ -3,10 +3,10 @@
 
 use crds::{GitBranch, GitProvider, GitTarget};
 
-use crate::context::{Stores, git_branch_of, places};
+use crate::context::{Stores, git_branch_of, object_keys};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::owner_changed;
 
 pub(crate) fn on_self(change: &Change<GitBranch>) -> Option<NamespacedName> {
@@ -23,17 +23,17 @@ pub(crate) fn on_git_provider(
         let status = provider.status.as_ref();
         status.map(|status| conditions::ready_summary(&status.conditions))
     });
-    let place = change
+    let object_key = change
         .object()
         .and_then(|provider| NamespacedName::of(provider.as_ref()));
-    match place {
-        Some(place) if ready || owner_changed(change) => stores.branches_through(&place),
+    match object_key {
+        Some(object_key) if ready || owner_changed(change) => stores.branches_through(&object_key),
         _ => Vec::new(),
     }
 }
 
 pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
-    places(
+    object_keys(
         stores
             .git_branches
             .state_filter(|branch| branch.metadata.namespace.as_deref() == Some(name)),

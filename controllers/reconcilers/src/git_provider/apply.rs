@@ -5,18 +5,19 @@ use super::observe::Observed;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::Next;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::status::{self, Outcome};
 
 pub(super) async fn apply(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     observed: &Observed,
     decision: Decision,
 ) -> Result<Next, Failure> {
     let object = observed.object.as_ref();
     let before = object.status.clone().unwrap_or_default();
-    let outcome = status::write(&context.api(place), object, &before, &decision.status).await?;
+    let outcome =
+        status::write(&context.api(object_key), object, &before, &decision.status).await?;
     match outcome {
         Outcome::Written => {
             context.event_recorder.conditions_changed(

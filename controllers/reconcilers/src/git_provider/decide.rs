@@ -124,7 +124,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::place::NamespacedName;
+    use crate::object_key::NamespacedName;
     use crate::proof::{Proof, ProofError};
 
     const STEADY: Duration = Duration::from_secs(300);

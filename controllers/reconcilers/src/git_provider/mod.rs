@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::proof::Proof;
 use crate::signing::KnownKey;
 
@@ -30,18 +30,18 @@ impl Kind for GitProviders {
 
     async fn reconcile(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
-        let Some(object) = place.find(&self.0.stores.git_providers) else {
+        let Some(object) = object_key.find(&self.0.stores.git_providers) else {
             return Ok(Next::Forget);
         };
-        let observed = observe::observe(&self.0, place, object, memory).await?;
+        let observed = observe::observe(&self.0, object_key, object, memory).await?;
         let decision = decide::decide(
             &observed,
             self.0.settings.steady,
             self.0.settings.converging,
         );
-        apply::apply(&self.0, place, &observed, decision).await
+        apply::apply(&self.0, object_key, &observed, decision).await
     }
 }

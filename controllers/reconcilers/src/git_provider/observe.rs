@@ -8,7 +8,7 @@ use model::Millis;
 use super::Memory;
 use crate::context::{Context, fresh_request};
 use crate::failure::Failure;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::proof::Proof;
 use crate::remote_access::{self, AccessError, Ask};
 use crate::signing::{self, SigningError};
@@ -28,7 +28,7 @@ pub(super) struct Observed {
 
 pub(super) async fn observe(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     object: Arc<GitProvider>,
     memory: &mut Memory,
 ) -> Result<Observed, Failure> {
@@ -37,7 +37,7 @@ pub(super) async fn observe(
         .as_ref()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
     let request = fresh_request(object.as_ref(), handled);
-    let access = remote_access::read(context, place, &object).await?;
+    let access = remote_access::read(context, object_key, &object).await?;
     let proof = match access {
         Err(error) => {
             memory.proof = None;
@@ -51,7 +51,7 @@ pub(super) async fn observe(
             )
         }
     };
-    let signing = signing::prepare(context, place, &object, &mut memory.signing).await?;
+    let signing = signing::prepare(context, object_key, &object, &mut memory.signing).await?;
     Ok(Observed {
         signing: signing.map(|found| found.map(|found| found.key.public_key())),
         object,

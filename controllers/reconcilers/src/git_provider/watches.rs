@@ -3,7 +3,7 @@
 use crds::GitProvider;
 
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::owner_changed;
 
 pub(crate) fn on_self(change: &Change<GitProvider>) -> Option<NamespacedName> {

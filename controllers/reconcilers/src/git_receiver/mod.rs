@@ -18,7 +18,7 @@ use crate::convert::conditions;
 use crate::failure::Failure;
 use crate::follow::Change;
 use crate::kind::{Kind, Next};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, owner_changed};
 use crate::status::{self, Outcome};
 pub use backend::ReceiverBackend;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Each GitReceiver's current path and the one before it. The earlier path is kept only so that a webhook that was not
 /// updated after a token rotation can be named in the log and the status.

@@ -10,7 +10,7 @@ use model::Millis;
 use receiver::Rejection;
 
 use crate::convert::times;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::throttled::Throttled;
 
 /// The latest rejection of each GitReceiver, with its time.

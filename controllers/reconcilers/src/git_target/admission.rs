@@ -19,7 +19,7 @@ use super::observe::{Candidate, Observed, candidate};
 use crate::context::Stores;
 use crate::convert::grants;
 use crate::kube_provider::route;
-use crate::place::{NamespacedName, created_at, is_leaving, uid};
+use crate::object_key::{NamespacedName, created_at, is_leaving, uid};
 use crate::watch_rule::selection::{self, SourceAccess};
 
 /// The objects that a target refers to, once both grants admit it.
@@ -33,14 +33,14 @@ struct Admitted<'a> {
 pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     let Admitted {
         branch,
-        provider: (place, provider),
+        provider: (object_key, provider),
         access,
     } = admit(&observed.subject)?;
-    let source = KubeProviderKey::from(place);
+    let source = KubeProviderKey::from(object_key);
     let all = observed.providers.iter().map(AsRef::as_ref);
-    let holder = route::of(place, provider)
+    let holder = route::of(object_key, provider)
         .ok()
-        .and_then(|own| route::held_elsewhere(place, &own, all));
+        .and_then(|own| route::held_elsewhere(object_key, &own, all));
     if let Some(holder) = holder {
         return Err(TargetProblem::AuditRouteConflict {
             provider: source,
@@ -113,10 +113,10 @@ fn namespaces(rules: &[RuleDeclaration]) -> BTreeSet<Option<Namespace>> {
 /// Returns the GitBranch and the KubeProvider of a target that both admit.
 pub(crate) fn admitted(
     stores: &Stores,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     target: Arc<GitTarget>,
 ) -> Result<(NamespacedName, NamespacedName), TargetProblem> {
-    let target = candidate(stores, place, target);
+    let target = candidate(stores, object_key, target);
     admit(&target).map(|admitted| (admitted.branch.clone(), admitted.provider.0.clone()))
 }
 
@@ -127,7 +127,7 @@ pub(super) fn is_admitted(target: &Candidate) -> bool {
 /// Returns the name of the branch, if the GitBranch admits the target.
 pub(super) fn branch_name(target: &Candidate) -> Option<String> {
     let branch = target.branch.as_ref()?;
-    let (holder, writers) = grants::of_git_branch(target.branch_place.as_ref()?, branch);
+    let (holder, writers) = grants::of_git_branch(target.branch_key.as_ref()?, branch);
     admit_writer(&target.consumer, &holder, &writers).admitted()?;
     Some(branch.spec.branch.clone())
 }
@@ -142,32 +142,34 @@ pub(super) fn remote_branch(
 
 /// Checks both references and both grants of a target, the subject's or a sibling's.
 fn admit(target: &Candidate) -> Result<Admitted<'_>, TargetProblem> {
-    let (branch_place, branch) = match (&target.branch_place, &target.branch) {
-        (Some(place), Some(branch)) => (place, branch),
-        (Some(place), None) => {
-            return Err(TargetProblem::GitBranchNotFound(GitBranchKey::from(place)));
+    let (branch_key, branch) = match (&target.branch_key, &target.branch) {
+        (Some(object_key), Some(branch)) => (object_key, branch),
+        (Some(object_key), None) => {
+            return Err(TargetProblem::GitBranchNotFound(GitBranchKey::from(
+                object_key,
+            )));
         }
         (None, _) => return Err(bad_reference("spec.gitBranchRef")),
     };
-    let (provider_place, provider) = match (&target.provider_place, &target.provider) {
-        (Some(place), Some(provider)) => (place, provider),
-        (Some(place), None) => {
+    let (provider_key, provider) = match (&target.provider_key, &target.provider) {
+        (Some(object_key), Some(provider)) => (object_key, provider),
+        (Some(object_key), None) => {
             return Err(TargetProblem::KubeProviderNotFound(KubeProviderKey::from(
-                place,
+                object_key,
             )));
         }
         (None, _) => return Err(bad_reference("spec.kubeProviderRef")),
     };
-    let (holder, writers) = grants::of_git_branch(branch_place, branch);
+    let (holder, writers) = grants::of_git_branch(branch_key, branch);
     if let Admission::Refused(refusal) = admit_writer(&target.consumer, &holder, &writers) {
         return Err(TargetProblem::NotAuthorized(refusal));
     }
-    let (holder, sources) = grants::of_kube_provider(provider_place, provider);
+    let (holder, sources) = grants::of_kube_provider(provider_key, provider);
     match admit_source(&target.consumer, &holder, &sources) {
         Admission::Refused(refusal) => Err(TargetProblem::NotAuthorized(refusal)),
         Admission::Admitted(scope) => Ok(Admitted {
-            branch: branch_place,
-            provider: (provider_place, provider),
+            branch: branch_key,
+            provider: (provider_key, provider),
             access: SourceAccess {
                 consumer: target.consumer.clone(),
                 holder,
@@ -187,7 +189,7 @@ fn claim(target: &Candidate) -> Option<PathClaim> {
         .ok()
         .filter(|_| !is_leaving(target.object.as_ref()))?;
     Some(PathClaim {
-        target: TargetKey::from(&target.place),
+        target: TargetKey::from(&target.object_key),
         uid: uid(target.object.as_ref())?,
         created_at: created_at(target.object.as_ref()),
         branch: GitBranchKey::from(admitted.branch),

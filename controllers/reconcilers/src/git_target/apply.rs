@@ -35,7 +35,7 @@ pub(super) async fn apply(
         before.conditions.clear();
         decision.status.conditions.clear();
     }
-    let api: Api<crds::GitTarget> = context.api(&observed.subject.place);
+    let api: Api<crds::GitTarget> = context.api(&observed.subject.object_key);
     let outcome = status::write(&api, object, &before, &decision.status).await?;
     if outcome == Outcome::Written {
         if config.is_some() {

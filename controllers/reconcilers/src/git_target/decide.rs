@@ -14,7 +14,7 @@ use super::{
     admission, coordination, deletions, gates, in_sync, layout, owned, sharing, unwritten,
 };
 use crate::convert::{conditions, times};
-use crate::place::is_leaving;
+use crate::object_key::is_leaving;
 use crate::settings::Settings;
 
 /// Time to wait for a snapshot of a collection before requesting it again.

@@ -26,7 +26,7 @@ pub(super) fn branch(observed: &Observed) -> ReadyGate {
         .unwrap_or_default();
     ready_gate(
         "GitBranch",
-        subject.branch_place.as_ref().map(ToString::to_string),
+        subject.branch_key.as_ref().map(ToString::to_string),
         published,
     )
 }
@@ -42,7 +42,7 @@ pub(super) fn kube_provider(observed: &Observed) -> ReadyGate {
         .unwrap_or_default();
     ready_gate(
         "KubeProvider",
-        subject.provider_place.as_ref().map(ToString::to_string),
+        subject.provider_key.as_ref().map(ToString::to_string),
         published,
     )
 }

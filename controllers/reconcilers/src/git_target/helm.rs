@@ -10,7 +10,7 @@ use supervisor::{ChartLogin, ChartPrefix, MirrorOrder};
 use super::admission;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// The target's login, if it has one, or why it cannot use Helm.
 pub(super) type HelmAccess = Result<Option<ChartLogin>, TargetProblem>;
@@ -18,7 +18,7 @@ pub(super) type HelmAccess = Result<Option<ChartLogin>, TargetProblem>;
 /// No Secret is read for a target that is not admitted. A running one keeps its login while the API server fails.
 pub(super) async fn access(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     target: &Arc<GitTarget>,
     running: Option<&MirrorOrder>,
 ) -> Result<HelmAccess, Failure> {
@@ -31,10 +31,10 @@ pub(super) async fn access(
     let Some(reference) = &helm.secret_ref else {
         return Ok(Ok(None));
     };
-    if let Err(problem) = admission::admitted(&context.stores, place, Arc::clone(target)) {
+    if let Err(problem) = admission::admitted(&context.stores, object_key, Arc::clone(target)) {
         return Ok(Err(problem));
     }
-    let secret = match NamespacedName::named(place.namespace.as_str(), &reference.name) {
+    let secret = match NamespacedName::named(object_key.namespace.as_str(), &reference.name) {
         Some(at) => context.secret(&at).await,
         None => Ok(None),
     };

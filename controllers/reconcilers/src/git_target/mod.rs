@@ -33,7 +33,7 @@ use self::encryption::Prepared;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::{self, NamespacedName};
+use crate::object_key::{self, NamespacedName};
 
 /// Reconciles GitTargets.
 pub(crate) struct GitTargets(pub(crate) Arc<Context>);
@@ -59,33 +59,33 @@ impl Kind for GitTargets {
 
     async fn reconcile(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
-        let Some(object) = place.find(&self.0.stores.git_targets) else {
-            self.0.supervisor.forget_target(&place.into()).await?;
-            self.0.observers.stop(&TargetKey::from(place));
+        let Some(object) = object_key.find(&self.0.stores.git_targets) else {
+            self.0.supervisor.forget_target(&object_key.into()).await?;
+            self.0.observers.stop(&TargetKey::from(object_key));
             return Ok(Next::Forget);
         };
-        let uid = place::uid(object.as_ref());
+        let uid = object_key::uid(object.as_ref());
         if memory.uid != uid {
-            self.begin_anew(place, uid, memory).await?;
+            self.begin_anew(object_key, uid, memory).await?;
         }
         let encryption = match (
-            encryption::prepare(&self.0, place, &object).await,
+            encryption::prepare(&self.0, object_key, &object).await,
             &memory.order,
         ) {
             (Ok(prepared), _) => prepared,
             // A running mirror can be stopped even if its keys cannot be read.
             (Err(failure), Some(order)) => {
-                tracing::warn!(target = %place, "cannot read the keys of spec.encryption: {failure}");
+                tracing::warn!(target = %object_key, "cannot read the keys of spec.encryption: {failure}");
                 Prepared::as_before(order.encryption.as_ref())
             }
             (Err(failure), None) => return Err(failure),
         };
-        self.remind(place, &encryption, memory);
-        let helm = helm::access(&self.0, place, &object, memory.order.as_ref()).await?;
-        let observed = observe::observe(&self.0, place, object, encryption, helm, memory);
+        self.remind(object_key, &encryption, memory);
+        let helm = helm::access(&self.0, object_key, &object, memory.order.as_ref()).await?;
+        let observed = observe::observe(&self.0, object_key, object, encryption, helm, memory);
         let decision = decide::decide(&observed, &self.0.settings);
         if let (None, decide::Mirror::Start(_)) = (&memory.order, &decision.mirror)
             && let Some(restore) = unwritten::restore_first(&observed)
@@ -101,14 +101,14 @@ impl Kind for GitTargets {
 
 impl GitTargets {
     /// Periodically logs the reminder about the keys.
-    fn remind(&self, place: &NamespacedName, encryption: &Prepared, memory: &mut Memory) {
+    fn remind(&self, object_key: &NamespacedName, encryption: &Prepared, memory: &mut Memory) {
         let Some(reminder) = &encryption.reminder else {
             return;
         };
         let now = self.0.wall();
         let steady = u64::try_from(self.0.settings.steady.as_millis()).unwrap_or(u64::MAX);
         if memory.reminded.is_none_or(|last| now >= last + steady) {
-            tracing::warn!(target = %place, "{reminder}");
+            tracing::warn!(target = %object_key, "{reminder}");
             memory.reminded = Some(now);
         }
     }
@@ -116,15 +116,15 @@ impl GitTargets {
     /// A recreated object inherits neither the watches nor the folder state of its predecessor.
     async fn begin_anew(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
         uid: Option<Uid>,
         memory: &mut Memory,
     ) -> Result<(), Failure> {
         if memory.uid.is_some() {
-            self.0.supervisor.forget_target(&place.into()).await?;
+            self.0.supervisor.forget_target(&object_key.into()).await?;
         }
-        self.0.supervisor.note_target(&place.into()).await?;
-        self.0.observers.stop(&TargetKey::from(place));
+        self.0.supervisor.note_target(&object_key.into()).await?;
+        self.0.observers.stop(&TargetKey::from(object_key));
         let generation = memory.generation;
         *memory = Memory {
             uid,

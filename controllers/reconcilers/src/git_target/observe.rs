@@ -19,7 +19,7 @@ use super::{Memory, admission, sharing};
 use crate::applier_claim::{Claim, claim_of};
 use crate::context::{Context, Stores, fresh_request, git_branch_of, kube_provider_of};
 use crate::convert::grants;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::watch_rule::Rule;
 
 /// The input of the decide step.
@@ -64,18 +64,18 @@ pub(super) struct Observed {
 /// A GitTarget with what decides whether it is admitted.
 #[derive(Clone)]
 pub(super) struct Candidate {
-    pub(super) place: NamespacedName,
+    pub(super) object_key: NamespacedName,
     pub(super) object: Arc<GitTarget>,
-    pub(super) branch_place: Option<NamespacedName>,
+    pub(super) branch_key: Option<NamespacedName>,
     pub(super) branch: Option<Arc<GitBranch>>,
-    pub(super) provider_place: Option<NamespacedName>,
+    pub(super) provider_key: Option<NamespacedName>,
     pub(super) provider: Option<Arc<KubeProvider>>,
     pub(super) consumer: Consumer,
 }
 
 pub(super) fn observe(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     object: Arc<GitTarget>,
     encryption: Prepared,
     helm: HelmAccess,
@@ -87,32 +87,33 @@ pub(super) fn observe(
         .as_ref()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
     let request = fresh_request(object.as_ref(), handled);
-    let subject = candidate(stores, place, object);
+    let subject = candidate(stores, object_key, object);
     let siblings = subject
-        .branch_place
+        .branch_key
         .iter()
         .flat_map(|branch| stores.targets_on(branch));
     let siblings = siblings.filter_map(|sibling| {
-        let place = NamespacedName::of(sibling.as_ref())?;
-        Some(candidate(stores, &place, sibling))
+        let object_key = NamespacedName::of(sibling.as_ref())?;
+        Some(candidate(stores, &object_key, sibling))
     });
     let directory = context.supervisor.directory().now();
     let branch = subject
-        .branch_place
+        .branch_key
         .as_ref()
-        .and_then(|place| directory.branches.get(&GitBranchKey::from(place)));
-    let source = subject.provider_place.as_ref();
-    let source = source.and_then(|place| directory.sources.get(&KubeProviderKey::from(place)));
+        .and_then(|object_key| directory.branches.get(&GitBranchKey::from(object_key)));
+    let source = subject.provider_key.as_ref();
+    let source =
+        source.and_then(|object_key| directory.sources.get(&KubeProviderKey::from(object_key)));
     let mut observed = Observed {
         lookup: None,
         findings: Findings::default(),
-        key: TargetKey::from(place),
+        key: TargetKey::from(object_key),
         namespace_terminating: stores
-            .namespace_of(place)
-            .is_some_and(|namespace| crate::place::is_leaving(namespace.as_ref())),
+            .namespace_of(object_key)
+            .is_some_and(|namespace| crate::object_key::is_leaving(namespace.as_ref())),
         siblings: siblings.collect(),
         providers: stores.kube_providers.state(),
-        rules: stores.rules_of(place),
+        rules: stores.rules_of(object_key),
         claim: stores
             .usable_claim(&subject.object)
             .and_then(|key| Claim::find(stores, &key)),
@@ -167,7 +168,7 @@ fn observer_subject(observed: &Observed) -> Option<Subject> {
     let parent = spec.parent_branch.as_deref().unwrap_or("HEAD");
     Some(Subject {
         target: observed.key.clone(),
-        git_branch: GitBranchKey::from(target.branch_place.as_ref()?),
+        git_branch: GitBranchKey::from(target.branch_key.as_ref()?),
         repository,
         branch,
         base: spec.pull_request.as_ref().map(|_| parent.to_owned()),
@@ -188,7 +189,7 @@ fn clients(context: &Context, observed: &Observed) -> Clients {
     let client = |provider: Option<NamespacedName>| context.kube_clients.get(&provider?);
     let claim = observed.claim.as_ref();
     Clients {
-        source: client(observed.subject.provider_place.clone()),
+        source: client(observed.subject.provider_key.clone()),
         claimed: client(claim.and_then(Claim::provider)),
         is_claim_denied: claim
             .is_some_and(|claim| crate::applier_claim::admit(&context.stores, claim).is_err()),
@@ -197,22 +198,22 @@ fn clients(context: &Context, observed: &Observed) -> Clients {
 
 pub(super) fn candidate(
     stores: &Stores,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     object: Arc<GitTarget>,
 ) -> Candidate {
-    let branch_place = git_branch_of(&object);
-    let provider_place = kube_provider_of(&object);
+    let branch_key = git_branch_of(&object);
+    let provider_key = kube_provider_of(&object);
     Candidate {
-        branch: branch_place
+        branch: branch_key
             .as_ref()
-            .and_then(|place| place.find(&stores.git_branches)),
-        provider: provider_place
+            .and_then(|object_key| object_key.find(&stores.git_branches)),
+        provider: provider_key
             .as_ref()
-            .and_then(|place| place.find(&stores.kube_providers)),
-        consumer: grants::consumer(place, stores.namespace_of(place).as_deref()),
-        place: place.clone(),
+            .and_then(|object_key| object_key.find(&stores.kube_providers)),
+        consumer: grants::consumer(object_key, stores.namespace_of(object_key).as_deref()),
+        object_key: object_key.clone(),
         object,
-        branch_place,
-        provider_place,
+        branch_key,
+        provider_key,
     }
 }

@@ -4,7 +4,7 @@ use model::{ResourceId, TypeId};
 use source::RuleDeclaration;
 
 use super::observe::Observed;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Returns the Secrets that the target uses and that only `*` selects.
 pub(super) fn excluded(observed: &Observed, rules: &[RuleDeclaration]) -> Vec<ResourceId> {
@@ -65,10 +65,10 @@ fn used(observed: &Observed) -> Vec<ResourceId> {
 }
 
 fn secret(namespace: &str, name: &str) -> Option<ResourceId> {
-    let place = NamespacedName::named(namespace, name)?;
+    let object_key = NamespacedName::named(namespace, name)?;
     Some(ResourceId {
         type_id: TypeId::new("", "secrets"),
-        namespace: Some(place.namespace),
-        name: place.name,
+        namespace: Some(object_key.namespace),
+        name: object_key.name,
     })
 }

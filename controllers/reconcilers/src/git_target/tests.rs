@@ -25,7 +25,7 @@ use super::decide::{Decision, Mirror, decide};
 use super::encryption::Prepared;
 use super::observe::{Candidate, Observed};
 use crate::convert::grants;
-use crate::fixtures::{self, NOW, object, place, ready};
+use crate::fixtures::{self, NOW, object, object_key, ready};
 
 fn target(at: &str, path: &str, more: Value) -> Arc<GitTarget> {
     let spec = json!({
@@ -63,14 +63,14 @@ fn rule() -> Arc<WatchRule> {
 }
 
 fn candidate(object: Arc<GitTarget>) -> Candidate {
-    let at = crate::place::NamespacedName::of(object.as_ref()).unwrap();
+    let at = crate::object_key::NamespacedName::of(object.as_ref()).unwrap();
     Candidate {
-        branch_place: Some(place("team-a/live")),
+        branch_key: Some(object_key("team-a/live")),
         branch: Some(branch(json!([{"consumerNamespaces": {"from": "All"}}]))),
-        provider_place: Some(place("platform/production")),
+        provider_key: Some(object_key("platform/production")),
         provider: Some(provider("All")),
         consumer: grants::consumer(&at, None),
-        place: at,
+        object_key: at,
         object,
     }
 }
@@ -78,7 +78,7 @@ fn candidate(object: Arc<GitTarget>) -> Candidate {
 fn collection() -> Collection {
     Collection {
         type_id: TypeId::new("", "configmaps"),
-        scope: Scope::Namespace(place("team-a/x").namespace),
+        scope: Scope::Namespace(object_key("team-a/x").namespace),
         selector: Selector::everything(),
     }
 }
@@ -99,7 +99,7 @@ fn source_view(state: StreamState, generation: u64) -> Arc<SourceView> {
                 left_out: BTreeMap::new(),
             },
         )]),
-        rules: BTreeMap::from([(RuleKey::from(&place("team-a/all")), resolved)]),
+        rules: BTreeMap::from([(RuleKey::from(&object_key("team-a/all")), resolved)]),
     };
     Arc::new(SourceView {
         unserved_sensitive: [].into(),
@@ -113,7 +113,7 @@ fn source_view(state: StreamState, generation: u64) -> Arc<SourceView> {
 fn branch_view(target: TargetView, publication: Publication) -> Arc<BranchView> {
     Arc::new(BranchView {
         appliers: std::collections::BTreeMap::new(),
-        key: GitBranchKey::from(&place("team-a/live")),
+        key: GitBranchKey::from(&object_key("team-a/live")),
         repository: RepositoryUrl::new("https://git.example.com/r")
             .unwrap()
             .id(),
@@ -144,7 +144,7 @@ fn mirrored(progress: CollectionProgress) -> TargetView {
 }
 
 fn key() -> TargetKey {
-    TargetKey::from(&place("team-a/apps"))
+    TargetKey::from(&object_key("team-a/apps"))
 }
 
 /// A valid target that has not been sent to the supervisor yet.
@@ -865,7 +865,7 @@ fn a_target_without_a_watch_does_not_say_that_it_mirrors() {
         let mut view = SourceView::clone(&source_view(StreamState::Streaming, 1));
         let streams = Arc::make_mut(view.targets.get_mut(&key()).unwrap());
         streams.streams.clear();
-        streams.rules = [(RuleKey::from(&place("team-a/all")), resolution)].into();
+        streams.rules = [(RuleKey::from(&object_key("team-a/all")), resolution)].into();
         Observed {
             source_view: Some(Arc::new(view)),
             ..running()

@@ -160,11 +160,11 @@ fn from_status(stored: &UnwrittenChange) -> Option<Unwritten> {
 
 /// Parses the display form of an object.
 fn parse_object(text: &str) -> Option<ResourceId> {
-    let (type_name, place) = text.split_once(' ')?;
+    let (type_name, object_key) = text.split_once(' ')?;
     let (resource, group) = type_name.split_once('.').unwrap_or((type_name, ""));
-    let (namespace, name) = match place.split_once('/') {
+    let (namespace, name) = match object_key.split_once('/') {
         Some((namespace, name)) => (Some(Namespace::new(namespace).ok()?), name),
-        None => (None, place),
+        None => (None, object_key),
     };
     Some(ResourceId {
         type_id: TypeId::new(group, resource),

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use crds::{GitBranch, GitProvider, GitTarget, KubeProvider};
 
-use crate::context::{Stores, git_branch_of, places};
+use crate::context::{Stores, git_branch_of, object_keys};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::owner_changed;
 
 /// A target that comes or goes may free or take a folder of the others on its branch.
@@ -20,7 +20,7 @@ pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<
         return Vec::new();
     };
     let siblings = git_branch_of(object)
-        .map(|branch| places(stores.targets_on(&branch)))
+        .map(|branch| object_keys(stores.targets_on(&branch)))
         .unwrap_or_default();
     with_own(siblings, NamespacedName::of(object.as_ref()))
 }
@@ -32,11 +32,13 @@ pub(crate) fn on_git_branch(change: &Change<GitBranch>, stores: &Stores) -> Vec<
             .and_then(|status| conditions::ready(&status.conditions))
             .map(own_ready)
     });
-    let place = change
+    let object_key = change
         .object()
         .and_then(|branch| NamespacedName::of(branch.as_ref()));
-    match place {
-        Some(place) if ready || owner_changed(change) => places(stores.targets_on(&place)),
+    match object_key {
+        Some(object_key) if ready || owner_changed(change) => {
+            object_keys(stores.targets_on(&object_key))
+        }
         _ => Vec::new(),
     }
 }
@@ -47,10 +49,10 @@ pub(crate) fn on_git_provider(
     stores: &Stores,
 ) -> Vec<NamespacedName> {
     let provider = change.object().filter(|_| owner_changed(change));
-    let place = provider.and_then(|it| NamespacedName::of(it.as_ref()));
-    let branches = place.iter().flat_map(|it| stores.branches_through(it));
+    let object_key = provider.and_then(|it| NamespacedName::of(it.as_ref()));
+    let branches = object_key.iter().flat_map(|it| stores.branches_through(it));
     branches
-        .flat_map(|it| places(stores.targets_on(&it)))
+        .flat_map(|it| object_keys(stores.targets_on(&it)))
         .collect()
 }
 
@@ -64,11 +66,13 @@ pub(crate) fn on_kube_provider(
             .and_then(|status| conditions::ready(&status.conditions))
             .map(own_ready)
     });
-    let place = change
+    let object_key = change
         .object()
         .and_then(|provider| NamespacedName::of(provider.as_ref()));
-    match place {
-        Some(place) if ready || owner_changed(change) => places(stores.targets_through(&place)),
+    match object_key {
+        Some(object_key) if ready || owner_changed(change) => {
+            object_keys(stores.targets_through(&object_key))
+        }
         _ => Vec::new(),
     }
 }
@@ -82,7 +86,7 @@ pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
     for target in inside {
         all.extend(NamespacedName::of(target.as_ref()));
         if let Some(branch) = git_branch_of(&target) {
-            all.extend(places(stores.targets_on(&branch)));
+            all.extend(object_keys(stores.targets_on(&branch)));
         }
     }
     all.into_iter().collect()
@@ -99,9 +103,12 @@ fn own_ready(
     )
 }
 
-fn with_own(mut places: Vec<NamespacedName>, own: Option<NamespacedName>) -> Vec<NamespacedName> {
-    places.extend(own);
-    places.sort();
-    places.dedup();
-    places
+fn with_own(
+    mut object_keys: Vec<NamespacedName>,
+    own: Option<NamespacedName>,
+) -> Vec<NamespacedName> {
+    object_keys.extend(own);
+    object_keys.sort();
+    object_keys.dedup();
+    object_keys
 }

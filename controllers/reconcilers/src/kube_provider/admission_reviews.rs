@@ -9,7 +9,7 @@ use crds::conditions::{ConditionType, Reason};
 use policy::{ConditionSet, ConditionStatus};
 use tokio::sync::watch;
 
-use crate::context::{Context, places};
+use crate::context::{Context, object_keys};
 use crate::routes::Wake;
 
 /// How many uncovered types a message names.
@@ -61,7 +61,7 @@ fn received(coverage: &Coverage, route: &str) -> String {
 pub(crate) async fn follow(context: Arc<Context>, mut coverage: watch::Receiver<Coverage>) {
     while coverage.changed().await.is_ok() {
         let providers = &context.stores.kube_providers;
-        for name in places(providers.state_filter(|it| it.spec.secret_ref.is_none())) {
+        for name in object_keys(providers.state_filter(|it| it.spec.secret_ref.is_none())) {
             context
                 .wakes
                 .send(Wake::KubeProvider(name), Duration::ZERO)

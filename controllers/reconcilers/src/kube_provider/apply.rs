@@ -10,7 +10,7 @@ use super::decide::Decision;
 use super::kubeconfig::KubeConfigError;
 use super::observe::{Connection, Observed};
 use crate::applier_claim;
-use crate::context::{Context, places};
+use crate::context::{Context, object_keys};
 use crate::failure::Failure;
 use crate::kind::Next;
 use crate::routes::Wake;
@@ -50,14 +50,14 @@ pub(super) async fn apply(
 ) -> Result<Next, Failure> {
     let object = observed.object.as_ref();
     let before = object.status.clone().unwrap_or_default();
-    let api: Api<crds::KubeProvider> = context.api(&observed.place);
+    let api: Api<crds::KubeProvider> = context.api(&observed.object_key);
     let outcome = status::write(&api, object, &before, &decision.status).await?;
     // A source that must not run is stopped even if the status write failed.
     if decision.usable {
         keep(context, observed, memory).await?;
     } else {
         context.supervisor.drop_source(&observed.key).await?;
-        context.kube_clients.remove(&observed.place);
+        context.kube_clients.remove(&observed.object_key);
         memory.stamp = None;
     }
     match outcome {
@@ -93,7 +93,7 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
     let Some(stamp) = observed.connection.stamp() else {
         return Ok(());
     };
-    let Ok(route) = super::route::of(&observed.place, &observed.object) else {
+    let Ok(route) = super::route::of(&observed.object_key, &observed.object) else {
         return Ok(());
     };
     let resolver = context.settings.attribution.clone();
@@ -104,9 +104,11 @@ async fn keep(context: &Context, observed: &Observed, memory: &mut Memory) -> Re
     };
     context.supervisor.keep_source(order).await?;
     if memory.stamp.as_deref() != Some(stamp) {
-        context.kube_clients.set(&observed.place, client.clone());
-        let targets = places(context.stores.targets_through(&observed.place));
-        let mut wakes = applier_claim::watches::through(&observed.place, &context.stores);
+        context
+            .kube_clients
+            .set(&observed.object_key, client.clone());
+        let targets = object_keys(context.stores.targets_through(&observed.object_key));
+        let mut wakes = applier_claim::watches::through(&observed.object_key, &context.stores);
         wakes.extend(targets.into_iter().map(Wake::GitTarget));
         for wake in wakes {
             context.wakes.send(wake, Duration::ZERO).await;

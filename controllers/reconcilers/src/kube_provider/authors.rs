@@ -7,7 +7,7 @@ use attribution::Unresolved;
 use crds::conditions::{ConditionType, Reason};
 use policy::{ConditionSet, ConditionStatus};
 
-use crate::context::{Context, places};
+use crate::context::{Context, object_keys};
 use crate::routes::Wake;
 
 /// Adds the condition while it is false. `tiers` are those of the recent changes without an author.
@@ -35,7 +35,7 @@ pub(super) fn note(tiers: &[&str], set: &mut ConditionSet) {
 pub(crate) async fn follow(context: Arc<Context>, unresolved: Unresolved) {
     let mut causes = unresolved.subscribe();
     while causes.changed().await.is_ok() {
-        for name in places(context.stores.kube_providers.state()) {
+        for name in object_keys(context.stores.kube_providers.state()) {
             context
                 .wakes
                 .send(Wake::KubeProvider(name), Duration::ZERO)

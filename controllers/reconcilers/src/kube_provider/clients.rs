@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kube::Client;
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Only the KubeProvider reconciler writes it.
 #[derive(Default)]

@@ -18,7 +18,7 @@ use crate::commit_request::{Cluster, Origin, Scope, lent_namespaces, serves_requ
 use crate::context::{Context, Stores, kube_provider_of};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, owner_changed};
 use client::RateLimit;
 
@@ -38,7 +38,7 @@ enum Unserved {
 pub(super) async fn reconcile(context: &Context, observed: &Observed, decision: &mut Decision) {
     if !serves_requests(&observed.object) {
         decision.status.commit_requests = None;
-        return stop(context, &observed.place);
+        return stop(context, &observed.object_key);
     }
     let scopes = scopes(&context.stores, observed);
     let (reason, message) = serve(context, observed, decision.usable, &scopes).await;
@@ -102,8 +102,8 @@ fn serving_providers<'a>(
 /// Returns the namespaces that the provider grants to its GitTargets.
 fn scopes(stores: &Stores, observed: &Observed) -> BTreeSet<Scope> {
     let mut scopes = BTreeSet::new();
-    for target in crate::context::places(stores.targets_through(&observed.place)) {
-        let lent = lent_namespaces(stores, &observed.place, &observed.object, &target);
+    for target in crate::context::object_keys(stores.targets_through(&observed.object_key)) {
+        let lent = lent_namespaces(stores, &observed.object_key, &observed.object, &target);
         if lent.allows_every() {
             return [None].into();
         }
@@ -118,7 +118,7 @@ async fn serve(
     is_usable: bool,
     wanted: &BTreeSet<Scope>,
 ) -> (Reason, String) {
-    let provider = &observed.place;
+    let provider = &observed.object_key;
     let stopped = |reason, message: &str| {
         stop(context, provider);
         (reason, message.to_owned())

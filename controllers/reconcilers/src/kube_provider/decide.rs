@@ -125,7 +125,7 @@ fn sensitive_types(observed: &Observed, set: &mut ConditionSet) {
 
 /// A route conflict does not change `Validated`, which reflects only the credential.
 fn audit_route(observed: &Observed, set: &mut ConditionSet) -> Option<String> {
-    let route = match route::of(&observed.place, &observed.object) {
+    let route = match route::of(&observed.object_key, &observed.object) {
         Ok(route) => route,
         Err(too_long) => {
             let reason = Reason::AuditRouteTooLong.as_str();
@@ -134,7 +134,7 @@ fn audit_route(observed: &Observed, set: &mut ConditionSet) -> Option<String> {
         }
     };
     let providers = observed.providers.iter().map(AsRef::as_ref);
-    if let Some(holder) = route::held_elsewhere(&observed.place, &route, providers) {
+    if let Some(holder) = route::held_elsewhere(&observed.object_key, &route, providers) {
         let message = format!(
             "namespace \"{holder}\" holds audit route {route}; give this provider another one in \
              spec.attribution.auditRoute"

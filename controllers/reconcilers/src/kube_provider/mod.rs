@@ -22,7 +22,7 @@ pub(crate) use self::clients::KubeClients;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Reconciles KubeProviders.
 pub(crate) struct KubeProviders(pub(crate) Arc<Context>);
@@ -40,19 +40,19 @@ impl Kind for KubeProviders {
 
     async fn reconcile(
         &self,
-        place: &NamespacedName,
+        object_key: &NamespacedName,
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
-        let Some(object) = place.find(&self.0.stores.kube_providers) else {
+        let Some(object) = object_key.find(&self.0.stores.kube_providers) else {
             self.0
                 .supervisor
-                .drop_source(&KubeProviderKey::from(place))
+                .drop_source(&KubeProviderKey::from(object_key))
                 .await?;
-            self.0.kube_clients.remove(place);
-            commit_requests::stop(&self.0, place);
+            self.0.kube_clients.remove(object_key);
+            commit_requests::stop(&self.0, object_key);
             return Ok(Next::Forget);
         };
-        let mut observed = observe::observe(&self.0, place, object).await?;
+        let mut observed = observe::observe(&self.0, object_key, object).await?;
         apply::prepare_client(&self.0, &mut observed, memory).await;
         let mut decision = decide::decide(&observed, &self.0.settings);
         commit_requests::reconcile(&self.0, &observed, &mut decision).await;

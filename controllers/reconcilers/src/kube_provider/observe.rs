@@ -12,12 +12,12 @@ use status_store::SourceView;
 use super::kubeconfig::{self, KubeConfigError};
 use crate::context::{Context, fresh_request};
 use crate::failure::Failure;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use client::RateLimit;
 
 /// The input of the decide step.
 pub(super) struct Observed {
-    pub(super) place: NamespacedName,
+    pub(super) object_key: NamespacedName,
     pub(super) key: KubeProviderKey,
     pub(super) object: Arc<KubeProvider>,
     /// Every provider of the control cluster: any of them may carry the same route.
@@ -55,7 +55,7 @@ impl Connection {
 
 pub(super) async fn observe(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     object: Arc<KubeProvider>,
 ) -> Result<Observed, Failure> {
     let handled = object
@@ -63,14 +63,14 @@ pub(super) async fn observe(
         .as_ref()
         .and_then(|status| status.last_handled_reconcile_at.as_deref());
     let directory = context.supervisor.directory().now();
-    let source = directory.sources.get(&KubeProviderKey::from(place));
+    let source = directory.sources.get(&KubeProviderKey::from(object_key));
     Ok(Observed {
         source: source.map(|entry| entry.view.now()).unwrap_or_default(),
         request: fresh_request(object.as_ref(), handled),
-        connection: connection(context, place, &object).await?,
+        connection: connection(context, object_key, &object).await?,
         providers: context.stores.kube_providers.state(),
-        key: KubeProviderKey::from(place),
-        place: place.clone(),
+        key: KubeProviderKey::from(object_key),
+        object_key: object_key.clone(),
         object,
         now: context.wall(),
     })
@@ -78,7 +78,7 @@ pub(super) async fn observe(
 
 async fn connection(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     object: &KubeProvider,
 ) -> Result<Connection, Failure> {
     // A recreated provider is a new connection, so its UID is included.
@@ -86,7 +86,7 @@ async fn connection(
     // Watches read the facts of one route, so another route needs new ones.
     if let (Some(_), Ok(route)) = (
         &context.settings.attribution,
-        super::route::of(place, object),
+        super::route::of(object_key, object),
     ) {
         own = format!("{own} {route}");
     }
@@ -94,7 +94,7 @@ async fn connection(
         return Ok(Connection::InCluster { stamp: own });
     };
     let missing = || Connection::Unusable(KubeConfigError::SecretNotFound(reference.name.clone()));
-    let Some(at) = NamespacedName::named(place.namespace.as_str(), &reference.name) else {
+    let Some(at) = NamespacedName::named(object_key.namespace.as_str(), &reference.name) else {
         return Ok(missing());
     };
     let Some(secret) = context.secret(&at).await? else {

@@ -4,11 +4,11 @@ use crds::KubeProvider;
 use model::{KubeProviderKey, Namespace};
 use policy::{AuditRoute, RouteCarrier, RouteTooLong};
 
-use crate::place::{NamespacedName, created_at, is_leaving, uid};
+use crate::object_key::{NamespacedName, created_at, is_leaving, uid};
 
 /// Returns the route that a provider joins.
 pub(crate) fn of(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &KubeProvider,
 ) -> Result<AuditRoute, RouteTooLong> {
     let named = provider
@@ -16,12 +16,12 @@ pub(crate) fn of(
         .attribution
         .as_ref()
         .and_then(|attribution| attribution.audit_route.as_deref());
-    AuditRoute::of(&KubeProviderKey::from(place), named)
+    AuditRoute::of(&KubeProviderKey::from(object_key), named)
 }
 
 /// Returns the namespace that holds the provider's route when it is another one than its own.
 pub(crate) fn held_elsewhere<'a>(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     route: &AuditRoute,
     providers: impl IntoIterator<Item = &'a KubeProvider>,
 ) -> Option<Namespace> {
@@ -40,6 +40,6 @@ pub(crate) fn held_elsewhere<'a>(
         .collect();
     route
         .holder(&carriers)
-        .filter(|holder| **holder != place.namespace)
+        .filter(|holder| **holder != object_key.namespace)
         .cloned()
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::decide::decide;
 use super::kubeconfig::KubeConfigError;
 use super::observe::{Connection, Observed};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::settings::{KubeConfigPolicy, Settings};
 
 fn settings(consent: &str) -> Settings {
@@ -54,10 +54,10 @@ fn observed(
     others: &[&Arc<KubeProvider>],
     connection: Connection,
 ) -> Observed {
-    let place = NamespacedName::of(object.as_ref()).unwrap();
+    let object_key = NamespacedName::of(object.as_ref()).unwrap();
     Observed {
-        key: (&place).into(),
-        place,
+        key: (&object_key).into(),
+        object_key,
         object: Arc::clone(object),
         providers: others.iter().copied().chain([object]).cloned().collect(),
         connection,

@@ -7,7 +7,7 @@ use crds::KubeProvider;
 use super::route;
 use crate::context::Stores;
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::owner_changed;
 
 pub(crate) fn on_kube_provider(
@@ -18,8 +18,8 @@ pub(crate) fn on_kube_provider(
         return Vec::new();
     }
     let of = |provider: &KubeProvider| {
-        let place = NamespacedName::of(provider)?;
-        route::of(&place, provider).ok()
+        let object_key = NamespacedName::of(provider)?;
+        route::of(&object_key, provider).ok()
     };
     let versions = change.before.iter().chain(&change.after);
     let routes: Vec<_> = versions.filter_map(|provider| of(provider)).collect();

@@ -9,7 +9,7 @@ use kube::api::ObjectMeta;
 use model::Secret as Hidden;
 use repository::{NewSigningKey, SigningKey, SigningKeyError};
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// The entry with the private key.
 pub(super) const KEY: &str = "signing.key";
@@ -49,11 +49,11 @@ pub(super) fn read(secret: &Secret) -> Result<Option<SigningKey>, (&'static str,
 }
 
 /// Returns a Secret without entries.
-pub(super) fn empty(place: &NamespacedName) -> Secret {
+pub(super) fn empty(object_key: &NamespacedName) -> Secret {
     Secret {
         metadata: ObjectMeta {
-            name: Some(place.name.to_string()),
-            namespace: Some(place.namespace.to_string()),
+            name: Some(object_key.name.to_string()),
+            namespace: Some(object_key.namespace.to_string()),
             ..ObjectMeta::default()
         },
         type_: Some("Opaque".to_owned()),

@@ -20,7 +20,7 @@ use writer::SigningKey;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::generated_keys::check_writable;
-use crate::place::{NamespacedName, is_leaving};
+use crate::object_key::{NamespacedName, is_leaving};
 
 /// How long a branch writer waits for its Secret before it goes on with the key that it knows.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,7 +70,7 @@ pub(crate) enum SigningError {
 /// from the previous reconcile.
 pub(crate) async fn prepare(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
     known: &mut Option<KnownKey>,
 ) -> Result<Option<Result<KnownKey, SigningError>>, Failure> {
@@ -83,21 +83,21 @@ pub(crate) async fn prepare(
         *known = None;
         return Ok(None);
     };
-    let Some(secret_place) = secret_of(place, provider) else {
+    let Some(secret_key) = secret_of(object_key, provider) else {
         return Ok(Some(Err(SigningError::BadReference)));
     };
-    let secret = context.secret(&secret_place).await?;
+    let secret = context.secret(&secret_key).await?;
     // A Secret that is being deleted together with its provider is not recreated.
     let may_make = signing.generate_when_missing == Some(true) && !is_leaving(provider);
     let secret = match secret {
         Some(secret) if !(may_make && key_secret::lacks_key(&secret)) => Some(secret),
-        secret if may_make => match make(context, &secret_place, secret).await? {
+        secret if may_make => match make(context, &secret_key, secret).await? {
             Ok(secret) => Some(secret),
             Err(error) => return Ok(Some(Err(error))),
         },
         secret => secret,
     };
-    let found = read(&secret_place, secret, known.as_ref()).await;
+    let found = read(&secret_key, secret, known.as_ref()).await;
     known.clone_from(&found.as_ref().ok().cloned());
     Ok(Some(found))
 }
@@ -105,11 +105,11 @@ pub(crate) async fn prepare(
 /// Describes what the commits of a provider's branches are signed with; `None` leaves them unsigned.
 pub(crate) fn order(
     client: &Client,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     provider: &GitProvider,
 ) -> Option<BranchSigning> {
     provider.spec.commit.as_ref()?.signing.as_ref()?;
-    let secret = secret_of(place, provider);
+    let secret = secret_of(object_key, provider);
     let stamp = secret.as_ref().map(ToString::to_string).unwrap_or_default();
     let source = source(client.clone(), secret);
     Some(BranchSigning { stamp, source })
@@ -121,14 +121,14 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
     let runtime = tokio::runtime::Handle::current();
     let known: Arc<ArcSwapOption<KnownKey>> = Arc::default();
     Arc::new(move || {
-        let place = secret.as_ref().ok_or(SigningError::BadReference);
-        let place = place.map_err(|error| error.to_string())?;
+        let object_key = secret.as_ref().ok_or(SigningError::BadReference);
+        let object_key = object_key.map_err(|error| error.to_string())?;
         let before = known.load_full();
         let answer = runtime.block_on(async {
-            let api: Api<Secret> = Api::namespaced(client.clone(), place.namespace.as_str());
-            let reading = api.get_opt(place.name.as_str());
+            let api: Api<Secret> = Api::namespaced(client.clone(), object_key.namespace.as_str());
+            let reading = api.get_opt(object_key.name.as_str());
             match tokio::time::timeout(READ_TIMEOUT, reading).await {
-                Ok(Ok(secret)) => Ok(read(place, secret, before.as_deref()).await),
+                Ok(Ok(secret)) => Ok(read(object_key, secret, before.as_deref()).await),
                 Ok(Err(error)) => Err(Failure::api("a request for a Secret")(error).to_string()),
                 Err(_) => Err("the API server does not answer".to_owned()),
             }
@@ -141,11 +141,11 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
                     .map_err(|error| error.to_string())
             }
             (Err(problem), Some(before)) => {
-                tracing::warn!(secret = %place, "cannot read the signing key again; using the previous one: {problem}");
+                tracing::warn!(secret = %object_key, "cannot read the signing key again; using the previous one: {problem}");
                 Ok(Arc::clone(&before.key))
             }
             (Err(problem), None) => Err(format!(
-                "commit signing is enabled but Secret {place} cannot be read: {problem}"
+                "commit signing is enabled but Secret {object_key} cannot be read: {problem}"
             )),
         }
     })
@@ -153,11 +153,11 @@ fn source(client: Client, secret: Option<NamespacedName>) -> SigningSource {
 
 /// Reads the key of a Secret, unless it is known from the same version of it.
 async fn read(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     secret: Option<Secret>,
     known: Option<&KnownKey>,
 ) -> Result<KnownKey, SigningError> {
-    let secret = secret.ok_or_else(|| SigningError::SecretNotFound(place.clone()))?;
+    let secret = secret.ok_or_else(|| SigningError::SecretNotFound(object_key.clone()))?;
     let version = key_secret::version(&secret);
     if let Some(known) = known.filter(|known| known.version == version) {
         return Ok(known.clone());
@@ -165,7 +165,7 @@ async fn read(
     // On a blocking thread: decrypting with a passphrase is slow by design.
     let found = tokio::task::spawn_blocking(move || key_secret::read(&secret)).await;
     let unusable = |entry, problem: String| SigningError::Unusable {
-        secret: place.clone(),
+        secret: object_key.clone(),
         entry,
         problem,
     };
@@ -174,7 +174,7 @@ async fn read(
             version,
             key: Arc::new(key),
         }),
-        Ok(Ok(None)) => Err(SigningError::KeyNotFound(place.clone())),
+        Ok(Ok(None)) => Err(SigningError::KeyNotFound(object_key.clone())),
         Ok(Err((entry, error))) => Err(unusable(entry, error.to_string())),
         Err(_) => Err(unusable(
             key_secret::KEY,
@@ -186,13 +186,13 @@ async fn read(
 /// Creates the Secret, or adds the key to the one that is there, and returns it.
 async fn make(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     secret: Option<Secret>,
 ) -> Result<Result<Secret, SigningError>, Failure> {
     let is_new = secret.is_none();
-    let secret = secret.unwrap_or_else(|| key_secret::empty(place));
+    let secret = secret.unwrap_or_else(|| key_secret::empty(object_key));
     let cannot = |problem: String| SigningError::CannotMake {
-        secret: place.clone(),
+        secret: object_key.clone(),
         problem,
     };
     if let Err(problem) = check_writable(&secret, key_secret::belongs_to_key) {
@@ -204,17 +204,18 @@ async fn make(
         Ok(Err(error)) => return Ok(Err(cannot(error.to_string()))),
         Err(_) => return Ok(Err(cannot(SigningKeyError::Unreadable.to_string()))),
     };
-    let api: Api<Secret> = context.api(place);
+    let api: Api<Secret> = context.api(object_key);
     let parameters = PostParams::default();
     let written = if is_new {
         api.create(&parameters, &secret).await
     } else {
         // Carries the version that was read, so a key that somebody added meanwhile is not replaced.
-        api.replace(place.name.as_str(), &parameters, &secret).await
+        api.replace(object_key.name.as_str(), &parameters, &secret)
+            .await
     };
     match written {
         Ok(secret) => {
-            tracing::info!(secret = %place, %public_key, "generated a signing key");
+            tracing::info!(secret = %object_key, %public_key, "generated a signing key");
             Ok(Ok(secret))
         }
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.code == INVALID => {
@@ -224,7 +225,7 @@ async fn make(
     }
 }
 
-fn secret_of(place: &NamespacedName, provider: &GitProvider) -> Option<NamespacedName> {
+fn secret_of(object_key: &NamespacedName, provider: &GitProvider) -> Option<NamespacedName> {
     let signing = provider.spec.commit.as_ref()?.signing.as_ref()?;
-    NamespacedName::named(place.namespace.as_str(), &signing.secret_ref.name)
+    NamespacedName::named(object_key.namespace.as_str(), &signing.secret_ref.name)
 }

@@ -3,12 +3,12 @@ use serde_json::json;
 use super::key_secret::{empty, lacks_key, read, with_new_key};
 use super::*;
 
-fn place() -> NamespacedName {
+fn object_key() -> NamespacedName {
     NamespacedName::named("ns", "signing").unwrap()
 }
 
 fn secret(entries: &[(&str, &str)]) -> Secret {
-    let mut secret = empty(&place());
+    let mut secret = empty(&object_key());
     let entries = entries.iter().map(|(name, text)| {
         let bytes = k8s_openapi::ByteString(text.as_bytes().to_vec());
         ((*name).to_owned(), bytes)
@@ -62,7 +62,7 @@ fn an_invalid_key_error_does_not_quote_the_key() {
     let text = "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n-----END OPENSSH PRIVATE KEY-----\n";
     let (entry, error) = read(&secret(&[("signing.key", text)])).unwrap_err();
     let error = SigningError::Unusable {
-        secret: place(),
+        secret: object_key(),
         entry,
         problem: error.to_string(),
     };
@@ -79,20 +79,22 @@ async fn a_key_is_parsed_once_per_secret_version() {
     let (mut made, _) = with_new_key(secret(&[])).unwrap();
     made.metadata.uid = Some("u".to_owned());
     made.metadata.resource_version = Some("1".to_owned());
-    let first = super::read(&place(), Some(made.clone()), None)
+    let first = super::read(&object_key(), Some(made.clone()), None)
         .await
         .unwrap();
-    let again = super::read(&place(), Some(made.clone()), Some(&first))
+    let again = super::read(&object_key(), Some(made.clone()), Some(&first))
         .await
         .unwrap();
     assert!(Arc::ptr_eq(&first.key, &again.key));
     made.metadata.resource_version = Some("2".to_owned());
-    let newer = super::read(&place(), Some(made), Some(&first))
+    let newer = super::read(&object_key(), Some(made), Some(&first))
         .await
         .unwrap();
     assert!(!Arc::ptr_eq(&first.key, &newer.key));
-    let gone = super::read(&place(), None, Some(&first)).await.unwrap_err();
-    assert_eq!(gone, SigningError::SecretNotFound(place()));
+    let gone = super::read(&object_key(), None, Some(&first))
+        .await
+        .unwrap_err();
+    assert_eq!(gone, SigningError::SecretNotFound(object_key()));
 }
 
 #[test]
@@ -103,5 +105,5 @@ fn a_secret_of_another_namespace_cannot_be_named() {
         "spec": {"url": "https://git.example.com/o/r", "commit": {"signing": {"secretRef": {"name": "signing"}}}},
     }))
     .unwrap();
-    assert_eq!(secret_of(&place(), &provider), Some(place()));
+    assert_eq!(secret_of(&object_key(), &provider), Some(object_key()));
 }

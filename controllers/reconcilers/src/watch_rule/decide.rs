@@ -141,8 +141,8 @@ fn authorized(observed: &Observed, valid: bool, set: &mut ConditionSet) {
 
 /// Returns what the rule's GitTarget may mirror, or why that is unknown.
 fn access(observed: &Observed) -> Result<SourceAccess, (Verdict, &'static str, String)> {
-    let (Some(place), Some(provider), Some(consumer)) = (
-        &observed.provider_place,
+    let (Some(object_key), Some(provider), Some(consumer)) = (
+        &observed.provider_key,
         &observed.provider,
         &observed.consumer,
     ) else {
@@ -153,7 +153,7 @@ fn access(observed: &Observed) -> Result<SourceAccess, (Verdict, &'static str, S
             "the KubeProvider of the GitTarget does not exist".to_owned(),
         ));
     };
-    let (holder, list) = grants::of_kube_provider(place, provider);
+    let (holder, list) = grants::of_kube_provider(object_key, provider);
     match admit_source(consumer, &holder, &list) {
         Admission::Admitted(scope) => Ok(SourceAccess {
             consumer: consumer.clone(),

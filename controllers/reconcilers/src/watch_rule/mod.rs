@@ -21,7 +21,7 @@ pub(crate) use self::rule::Rule;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Reconciles WatchRules.
 pub(crate) struct WatchRules(pub(crate) Arc<Context>);
@@ -30,11 +30,11 @@ impl Kind for WatchRules {
     const NAME: &'static str = "WatchRule";
     type Memory = ();
 
-    async fn reconcile(&self, place: &NamespacedName, (): &mut ()) -> Result<Next, Failure> {
-        let Some(object) = place.find(&self.0.stores.watch_rules) else {
+    async fn reconcile(&self, object_key: &NamespacedName, (): &mut ()) -> Result<Next, Failure> {
+        let Some(object) = object_key.find(&self.0.stores.watch_rules) else {
             return Ok(Next::Forget);
         };
-        reconcile_rule(&self.0, RuleKey::from(place), Rule::from(object)).await
+        reconcile_rule(&self.0, RuleKey::from(object_key), Rule::from(object)).await
     }
 }
 

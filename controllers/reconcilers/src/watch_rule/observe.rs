@@ -10,14 +10,14 @@ use status_store::TargetStreams;
 use super::Rule;
 use crate::context::{Context, fresh_request, kube_provider_of};
 use crate::convert::grants;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// The input of the decide step.
 pub(super) struct Observed {
     pub(super) key: RuleKey,
     pub(super) object: Rule,
     pub(super) target: Option<Arc<GitTarget>>,
-    pub(super) provider_place: Option<NamespacedName>,
+    pub(super) provider_key: Option<NamespacedName>,
     pub(super) provider: Option<Arc<KubeProvider>>,
     /// The GitTarget as the consumer of the KubeProvider's grants.
     pub(super) consumer: Option<Consumer>,
@@ -29,23 +29,23 @@ pub(super) struct Observed {
 
 pub(super) fn observe(context: &Context, key: RuleKey, object: Rule) -> Observed {
     let stores = &context.stores;
-    let target_place = object.target();
-    let target = target_place
+    let target_key = object.target();
+    let target = target_key
         .as_ref()
-        .and_then(|place| place.find(&stores.git_targets));
-    let provider_place = target.as_deref().and_then(kube_provider_of);
-    let provider = provider_place
+        .and_then(|object_key| object_key.find(&stores.git_targets));
+    let provider_key = target.as_deref().and_then(kube_provider_of);
+    let provider = provider_key
         .as_ref()
-        .and_then(|place| place.find(&stores.kube_providers));
-    let consumer = target_place
+        .and_then(|object_key| object_key.find(&stores.kube_providers));
+    let consumer = target_key
         .as_ref()
-        .map(|place| grants::consumer(place, stores.namespace_of(place).as_deref()));
+        .map(|object_key| grants::consumer(object_key, stores.namespace_of(object_key).as_deref()));
     let directory = context.supervisor.directory().now();
-    let source = provider_place
+    let source = provider_key
         .as_ref()
-        .and_then(|place| directory.sources.get(&KubeProviderKey::from(place)));
+        .and_then(|object_key| directory.sources.get(&KubeProviderKey::from(object_key)));
     let streams = source
-        .zip(target_place.as_ref())
+        .zip(target_key.as_ref())
         .and_then(|(source, target)| {
             source
                 .view
@@ -65,7 +65,7 @@ pub(super) fn observe(context: &Context, key: RuleKey, object: Rule) -> Observed
         key,
         object,
         target,
-        provider_place,
+        provider_key,
         provider,
         consumer,
         streams,

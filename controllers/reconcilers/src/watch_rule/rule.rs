@@ -7,7 +7,7 @@ use crds::{ClusterWatchRule, WatchRule};
 use kube::api::ObjectMeta;
 use model::{ObjectName, RuleKey};
 
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// A WatchRule or a ClusterWatchRule.
 #[derive(Debug, Clone)]

@@ -11,7 +11,7 @@ use source::{ClusterGrant, ItemDeclaration, RuleDeclaration};
 use super::Rule;
 use target_config::selectors;
 
-use crate::place::created_at;
+use crate::object_key::created_at;
 
 /// Why a rule is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use status_store::{RuleResolution, StreamState, StreamView, TargetStreams};
 use super::decide::decide;
 use super::observe::Observed;
 use crate::convert::grants;
-use crate::fixtures::{self, NOW, object, place, ready};
+use crate::fixtures::{self, NOW, object, object_key, ready};
 
 fn rule(rules: Value) -> WatchRule {
     object(
@@ -41,7 +41,7 @@ fn provider(namespaces: &[&str]) -> KubeProvider {
 fn collection(resource: &str) -> Collection {
     Collection {
         type_id: TypeId::new("", resource),
-        scope: Scope::Namespace(place("team-a/x").namespace),
+        scope: Scope::Namespace(object_key("team-a/x").namespace),
         selector: Selector::everything(),
     }
 }
@@ -61,7 +61,7 @@ fn streams(resolution: RuleResolution, states: &[(&str, StreamState)]) -> Target
         wildcard_only: Default::default(),
         generation: 1,
         streams: states.iter().map(of).collect(),
-        rules: BTreeMap::from([(RuleKey::from(&place("team-a/all")), resolution)]),
+        rules: BTreeMap::from([(RuleKey::from(&object_key("team-a/all")), resolution)]),
     }
 }
 
@@ -78,12 +78,12 @@ fn resolved(resources: &[&str], unresolved: &[&str]) -> RuleResolution {
 /// A rule over ConfigMaps of its own namespace whose watch runs.
 fn running() -> Observed {
     Observed {
-        key: RuleKey::from(&place("team-a/all")),
+        key: RuleKey::from(&object_key("team-a/all")),
         object: Arc::new(rule(json!([{"resources": ["configmaps"]}]))).into(),
         target: Some(Arc::new(target(ready("True", "Succeeded")))),
-        provider_place: Some(place("platform/production")),
+        provider_key: Some(object_key("platform/production")),
         provider: Some(Arc::new(provider(&["{consumer.namespace}"]))),
-        consumer: Some(grants::consumer(&place("team-a/apps"), None)),
+        consumer: Some(grants::consumer(&object_key("team-a/apps"), None)),
         streams: Some(streams(
             resolved(&["configmaps"], &[]),
             &[("configmaps", StreamState::Streaming)],

@@ -7,10 +7,10 @@ use crds::{GitTarget, KubeProvider};
 use kube::Resource;
 
 use super::Rule;
-use crate::context::{Stores, places};
+use crate::context::{Stores, object_keys};
 use crate::convert::conditions;
 use crate::follow::Change;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 use crate::routes::{Wake, owner_changed};
 
 /// Wakes the rule and its GitTarget. The reference may change, so the target that lost the rule is woken too.
@@ -55,17 +55,17 @@ pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<
             )
         })
     });
-    let place = change
+    let object_key = change
         .object()
         .and_then(|target| NamespacedName::of(target.as_ref()));
-    match place {
-        Some(place) if ready || owner_changed(change) => wakes(&stores.rules_of(&place)),
+    match object_key {
+        Some(object_key) if ready || owner_changed(change) => wakes(&stores.rules_of(&object_key)),
         _ => Vec::new(),
     }
 }
 
 pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -> Vec<Wake> {
-    let Some(place) = change
+    let Some(object_key) = change
         .object()
         .and_then(|provider| NamespacedName::of(provider.as_ref()))
     else {
@@ -74,7 +74,7 @@ pub(crate) fn on_kube_provider(change: &Change<KubeProvider>, stores: &Stores) -
     if !owner_changed(change) {
         return Vec::new();
     }
-    let targets = places(stores.targets_through(&place));
+    let targets = object_keys(stores.targets_through(&object_key));
     wakes(&stores.rules_where(|target| targets.contains(target)))
 }
 

@@ -170,13 +170,13 @@ impl KubeCollection {
                 .items
                 .into_iter()
                 .flatten()
-                .map(|item| self.name(item))
+                .map(|item| self.with_type_meta(item))
                 .collect(),
         })
     }
 
     /// Objects in a list come without the type, which the list as a whole carries.
-    fn name(&self, mut object: Map<String, Value>) -> Map<String, Value> {
+    fn with_type_meta(&self, mut object: Map<String, Value>) -> Map<String, Value> {
         let named = [
             ("apiVersion", self.served.api_version()),
             ("kind", self.served.kind.clone()),

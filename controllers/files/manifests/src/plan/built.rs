@@ -386,7 +386,7 @@ impl Planner<'_, '_> {
         let roots: Vec<FolderPath> = folder.builds().keys().cloned().collect();
         if roots.len() > 1 {
             for root in &roots {
-                if let Some(refusal) = self.moves(root, ids, tried)? {
+                if let Some(refusal) = self.check_side_effects(root, ids, tried)? {
                     return Ok(Some(refusal));
                 }
             }
@@ -403,7 +403,7 @@ impl Planner<'_, '_> {
     }
 
     /// Refuses changes that alter a rendered object in an unintended way.
-    fn moves(
+    fn check_side_effects(
         &mut self,
         root: &FolderPath,
         ids: &BTreeSet<ResourceId>,

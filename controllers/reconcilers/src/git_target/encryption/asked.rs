@@ -6,7 +6,7 @@ use crds::GitTarget;
 use sops::Recipient;
 
 use super::EncryptionError;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// The encryption settings of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) struct Asked {
 
 /// Parses the settings; `None` if encryption is disabled.
 pub(super) fn read(
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     target: &GitTarget,
 ) -> Result<Option<Asked>, EncryptionError> {
     let Some(encryption) = &target.spec.encryption else {
@@ -40,10 +40,9 @@ pub(super) fn read(
     let is_set = |flag: Option<bool>| flag.unwrap_or(false);
     let extract = is_set(wanted.and_then(|wanted| wanted.extract_from_secret));
     let make = is_set(wanted.and_then(|wanted| wanted.generate_when_missing));
-    let secret = encryption
-        .secret_ref
-        .as_ref()
-        .and_then(|reference| NamespacedName::named(place.namespace.as_str(), &reference.name));
+    let secret = encryption.secret_ref.as_ref().and_then(|reference| {
+        NamespacedName::named(object_key.namespace.as_str(), &reference.name)
+    });
     if make && !extract {
         return Err(EncryptionError::invalid(
             "spec.encryption.age.recipients.generateWhenMissing needs extractFromSecret: set it to true, or remove generateWhenMissing"

@@ -14,7 +14,7 @@ use crate::context::Context;
 use crate::convert::times;
 use crate::failure::Failure;
 use crate::generated_keys::check_writable;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Annotation with the generated public key, for users. Never read: whoever can write it could otherwise choose the
 /// recipients.
@@ -26,12 +26,12 @@ const INVALID: u16 = 422;
 /// Creates the Secret, or adds an entry to the one that is there, and returns it.
 pub(super) async fn make(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     secret: Option<Secret>,
 ) -> Result<Result<Secret, EncryptionError>, Failure> {
     let cannot = |problem: &str| {
         EncryptionError::invalid(format!(
-            "cannot generate an age key in Secret {place}: {problem}; allow it, or create the Secret yourself"
+            "cannot generate an age key in Secret {object_key}: {problem}; allow it, or create the Secret yourself"
         ))
     };
     if let Some(secret) = &secret
@@ -41,22 +41,23 @@ pub(super) async fn make(
     }
     let identity = NewIdentity::generate();
     let entry = format!("{}.agekey", times::compact_date(context.wall()));
-    let api: Api<Secret> = context.api(place);
+    let api: Api<Secret> = context.api(object_key);
     let parameters = PostParams::default();
     let written = match secret {
         None => {
-            let secret = with_key(new_secret(place), &entry, &identity);
+            let secret = with_key(new_secret(object_key), &entry, &identity);
             api.create(&parameters, &secret).await
         }
         Some(secret) => {
             let secret = with_key(secret, &entry, &identity);
-            api.replace(place.name.as_str(), &parameters, &secret).await
+            api.replace(object_key.name.as_str(), &parameters, &secret)
+                .await
         }
     };
     match written {
         Ok(secret) => {
             let recipient = identity.recipient();
-            tracing::info!(secret = %place, %recipient, "generated an age key");
+            tracing::info!(secret = %object_key, %recipient, "generated an age key");
             Ok(Ok(secret))
         }
         Err(kube::Error::Api(status)) if status.is_forbidden() || status.code == INVALID => {
@@ -66,11 +67,11 @@ pub(super) async fn make(
     }
 }
 
-fn new_secret(place: &NamespacedName) -> Secret {
+fn new_secret(object_key: &NamespacedName) -> Secret {
     Secret {
         metadata: ObjectMeta {
-            name: Some(place.name.to_string()),
-            namespace: Some(place.namespace.to_string()),
+            name: Some(object_key.name.to_string()),
+            namespace: Some(object_key.namespace.to_string()),
             ..ObjectMeta::default()
         },
         type_: Some("Opaque".to_owned()),

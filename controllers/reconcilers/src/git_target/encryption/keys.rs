@@ -9,7 +9,7 @@ use sops::{Identities, Recipient};
 
 use super::EncryptionError;
 use super::asked::Asked;
-use crate::place::NamespacedName;
+use crate::object_key::NamespacedName;
 
 /// Suffix of the entries with private keys.
 pub(super) const SUFFIX: &str = ".agekey";
@@ -49,27 +49,27 @@ pub(super) fn without_secret(asked: &Asked) -> Result<Keys, EncryptionError> {
 }
 
 /// Reads the keys of a target's Secret.
-pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret>) -> Found {
+pub(super) fn read(asked: &Asked, object_key: &NamespacedName, secret: Option<&Secret>) -> Found {
     let Some(secret) = secret else {
         return match asked {
             Asked { make: true, .. } => Found::NoKey,
             Asked { extract: true, .. } => Found::Faulty(EncryptionError {
                 kind: EncryptionProblem::SecretCreateDisabled,
                 message: format!(
-                    "Secret {place} does not exist, and generateWhenMissing is not set; create it with an entry \
+                    "Secret {object_key} does not exist, and generateWhenMissing is not set; create it with an entry \
                      that ends in {SUFFIX}, or set spec.encryption.age.recipients.generateWhenMissing"
                 ),
             }),
             _ => Found::Faulty(EncryptionError {
                 kind: EncryptionProblem::MissingSecret,
                 message: format!(
-                    "Secret {place} does not exist; create it with an entry that ends in {SUFFIX}, or remove \
+                    "Secret {object_key} does not exist; create it with an entry that ends in {SUFFIX}, or remove \
                      spec.encryption.secretRef"
                 ),
             }),
         };
     };
-    let identities = match identities(place, secret) {
+    let identities = match identities(object_key, secret) {
         Ok(identities) => identities,
         Err(error) => return Found::Faulty(error),
     };
@@ -78,7 +78,7 @@ pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret
     }
     if identities.is_empty() && asked.extract {
         return Found::Faulty(EncryptionError::invalid(format!(
-            "Secret {place} has no entry that ends in {SUFFIX}; add one with an age private key, or set \
+            "Secret {object_key} has no entry that ends in {SUFFIX}; add one with an age private key, or set \
              spec.encryption.age.recipients.generateWhenMissing"
         )));
     }
@@ -89,7 +89,7 @@ pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret
     let keys = Keys {
         recipients,
         identities,
-        reminder: reminder(place, secret),
+        reminder: reminder(object_key, secret),
     };
     match keys.require_recipient() {
         Ok(keys) => Found::Keys(Box::new(keys)),
@@ -97,13 +97,13 @@ pub(super) fn read(asked: &Asked, place: &NamespacedName, secret: Option<&Secret
     }
 }
 
-fn identities(place: &NamespacedName, secret: &Secret) -> Result<Identities, EncryptionError> {
+fn identities(object_key: &NamespacedName, secret: &Secret) -> Result<Identities, EncryptionError> {
     let mut all = Identities::default();
     let entries = secret.data.iter().flatten();
     for (name, content) in entries.filter(|(name, _)| name.ends_with(SUFFIX)) {
         let wrong = |problem: String| {
             EncryptionError::invalid(format!(
-                "Secret {place}, entry {name}: {problem}; correct the entry"
+                "Secret {object_key}, entry {name}: {problem}; correct the entry"
             ))
         };
         let text =
@@ -113,10 +113,10 @@ fn identities(place: &NamespacedName, secret: &Secret) -> Result<Identities, Enc
     Ok(all)
 }
 
-fn reminder(place: &NamespacedName, secret: &Secret) -> Option<String> {
+fn reminder(object_key: &NamespacedName, secret: &Secret) -> Option<String> {
     secret.annotations().get(BACKUP_WARNING)?;
     Some(format!(
-        "Secret {place} holds the only copy of an age private key; without it nothing in Git can be decrypted. \
+        "Secret {object_key} holds the only copy of an age private key; without it nothing in Git can be decrypted. \
          Keep a copy elsewhere, then remove the annotation {BACKUP_WARNING}"
     ))
 }

@@ -22,7 +22,7 @@ use super::observe::candidate;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::fingerprint_key::KeyError;
-use crate::place::{NamespacedName, is_leaving};
+use crate::object_key::{NamespacedName, is_leaving};
 
 /// The resolved encryption state of a target.
 #[derive(Debug, Clone)]
@@ -90,10 +90,10 @@ impl Prepared {
 /// Reads the keys, generating a missing one if allowed. No Secret is read or written for a target that is not admitted.
 pub(super) async fn prepare(
     context: &Context,
-    place: &NamespacedName,
+    object_key: &NamespacedName,
     target: &Arc<GitTarget>,
 ) -> Result<Prepared, Failure> {
-    let asked = match asked::read(place, target) {
+    let asked = match asked::read(object_key, target) {
         // A Secret that is being deleted together with its target is not recreated.
         Ok(Some(asked)) => Asked {
             make: asked.make && !is_leaving(target.as_ref()),
@@ -102,7 +102,7 @@ pub(super) async fn prepare(
         Ok(None) => return Ok(Prepared::off()),
         Err(error) => return Ok(Prepared::faulty(error)),
     };
-    let subject = candidate(&context.stores, place, Arc::clone(target));
+    let subject = candidate(&context.stores, object_key, Arc::clone(target));
     if admission::remote_branch(&context.stores, &subject).is_none() {
         return Ok(Prepared::not_checked());
     }
@@ -141,27 +141,27 @@ async fn find_keys(
     context: &Context,
     asked: &Asked,
 ) -> Result<Result<Keys, EncryptionError>, Failure> {
-    let Some(secret_place) = &asked.secret else {
+    let Some(secret_key) = &asked.secret else {
         return Ok(keys::without_secret(asked));
     };
-    let secret = match context.secret(secret_place).await {
+    let secret = match context.secret(secret_key).await {
         Ok(secret) => secret,
         Err(failure) if failure.is_forbidden() => {
             return Ok(Err(EncryptionError::invalid(format!(
-                "Secret {secret_place} cannot be read: forbidden; give the operator get on Secrets in the namespace"
+                "Secret {secret_key} cannot be read: forbidden; give the operator get on Secrets in the namespace"
             ))));
         }
         Err(failure) => return Err(failure),
     };
-    match keys::read(asked, secret_place, secret.as_ref()) {
+    match keys::read(asked, secret_key, secret.as_ref()) {
         Found::Keys(keys) => Ok(Ok(*keys)),
         Found::Faulty(error) => Ok(Err(error)),
-        Found::NoKey => match key_secret::make(context, secret_place, secret).await? {
-            Ok(made) => match keys::read(asked, secret_place, Some(&made)) {
+        Found::NoKey => match key_secret::make(context, secret_key, secret).await? {
+            Ok(made) => match keys::read(asked, secret_key, Some(&made)) {
                 Found::Keys(keys) => Ok(Ok(*keys)),
                 Found::Faulty(error) => Ok(Err(error)),
                 Found::NoKey => Ok(Err(EncryptionError::invalid(format!(
-                    "a key was generated in Secret {secret_place} but is missing from it; check what else modifies the Secret"
+                    "a key was generated in Secret {secret_key} but is missing from it; check what else modifies the Secret"
                 )))),
             },
             Err(error) => Ok(Err(error)),

@@ -10,7 +10,7 @@ use sops::NewIdentity;
 use super::EncryptionError;
 use super::asked::{self, Asked};
 use super::keys::{self, Found, Keys};
-use crate::fixtures::{object, place};
+use crate::fixtures::{object, object_key};
 
 fn asked(encryption: Value) -> Result<Option<Asked>, EncryptionError> {
     let spec = json!({
@@ -18,7 +18,7 @@ fn asked(encryption: Value) -> Result<Option<Asked>, EncryptionError> {
         "kubeProviderRef": {"name": "local"}, "encryption": encryption,
     });
     let target: GitTarget = object("GitTarget", "team-a/apps", spec, json!({}));
-    asked::read(&place("team-a/apps"), &target)
+    asked::read(&object_key("team-a/apps"), &target)
 }
 
 /// The encryption settings for a Secret `keys` and these recipients.
@@ -39,7 +39,7 @@ fn secret(entries: &[(&str, &[u8])]) -> Secret {
 }
 
 fn found(asked: &Asked, secret: Option<&Secret>) -> Found {
-    keys::read(asked, &place("team-a/keys"), secret)
+    keys::read(asked, &object_key("team-a/keys"), secret)
 }
 
 fn usable(asked: &Asked, secret: &Secret) -> Keys {
@@ -72,7 +72,7 @@ fn encryption_is_on_only_if_age_is_enabled() {
     }
     let on = with_secret(json!({"extractFromSecret": true, "generateWhenMissing": true}));
     assert!(on.extract && on.make);
-    assert_eq!(on.secret, Some(place("team-a/keys")));
+    assert_eq!(on.secret, Some(object_key("team-a/keys")));
 }
 
 #[test]

@@ -262,7 +262,7 @@ pub(crate) fn shared_encrypted_file(id: &ResourceId, document: &Document) -> Ref
     }
 }
 
-/// The document is of another version of the type than the object was read in.
+/// The document has another API version than the live object.
 pub(crate) fn other_version(
     id: &ResourceId,
     document: &Document,
@@ -277,7 +277,7 @@ pub(crate) fn other_version(
     other_version_at(id, at, &document.api_version, desired)
 }
 
-/// What an object is built from is of another version of the type than the object was read in.
+/// The source document of a built object has another API version.
 pub(crate) fn other_version_at(
     id: &ResourceId,
     at: Location,

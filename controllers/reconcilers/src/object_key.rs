@@ -51,8 +51,8 @@ macro_rules! key_of_kind {
     ($($key:ident),+) => {
         $(
             impl From<&NamespacedName> for $key {
-                fn from(place: &NamespacedName) -> Self {
-                    Self::new(place.namespace.clone(), place.name.clone())
+                fn from(object_key: &NamespacedName) -> Self {
+                    Self::new(object_key.namespace.clone(), object_key.name.clone())
                 }
             }
 
