@@ -69,7 +69,7 @@ pub(super) fn new_object(builder: &mut CaseBuilder<'_>, kind: Kind) -> Value {
     builder.upsert_new(&value)
 }
 
-/// The built-in path, as `docs/guides/placement.md` describes it.
+/// The built-in path, as `docs/reference/placement.md` describes it.
 pub(super) fn built_in(value: &Value) -> RepoPath {
     let id = id_of(value);
     let namespace = id

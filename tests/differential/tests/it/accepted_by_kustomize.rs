@@ -12,7 +12,7 @@ use differential::kustomize::tally::are_equal;
 use differential::kustomize::unusual::{Variant, folders, variants};
 use serde_json::Value;
 
-const MANUAL: &str = include_str!("../../../../docs/guides/kustomize.md");
+const MANUAL: &str = include_str!("../../../../docs/reference/kustomize.md");
 
 /// For each exception: a substring of our refusal, and the phrase in the manual.
 const LISTED: &[(&str, &str)] = &[

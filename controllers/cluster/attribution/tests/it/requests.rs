@@ -266,7 +266,7 @@ fn a_request_yields_a_fact_exactly_when_the_api_server_persisted_it() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 
-    // The limit that docs/guides/audit.md describes, and its remedy.
+    // The limit that docs/reference/attribution.md describes, and its remedy.
     assert_eq!(
         (with_bodies.outcome, fact(&events, &with_bodies)),
         (Persisted, None)

@@ -29,7 +29,7 @@ const ALLOCATED: [&str; 6] = [
 
 /// Known mismatches, listed in `docs/reference/limits.md`. The test fails if one no longer occurs.
 const LIMITS: [(&str, &str); 6] = [
-    // The order of variables alone is no difference; see `docs/guides/kustomize.md`.
+    // The order of variables alone is no difference; see `docs/reference/kustomize.md`.
     (
         "deployments/web",
         "/spec/template/spec/containers/0/env/0/name is Some(String(\"EMPTY\"))",
