@@ -66,6 +66,9 @@ pub(super) fn readme(site: &Site) -> Result<()> {
     site.admin.apply(blocks(section, "yaml")[0])?;
     // The page's own wait is too short for a busy machine.
     site.kubectl("wait gittarget/demo -n team-a --for=condition=Ready --timeout=2m")?;
+    site.kubectl("describe gittarget demo -n team-a")?;
+    site.kubectl("get branchstatuses -n team-a -o wide")?;
+    site.kubectl("get refusal -n team-a")?;
     site.terminal.run(commands[1]).map(drop)
 }
 
