@@ -1,14 +1,13 @@
 # The version is that of tools/toolchain/src/helm.rs. Go checks the sources against its checksum database.
 FROM docker.io/library/golang:1.26-bookworm AS build-helm
 RUN CGO_ENABLED=0 go install -trimpath -ldflags='-s -w' helm.sh/helm/v4/cmd/helm@v4.2.0
+COPY image/licenses.sh /
+RUN /licenses.sh /licenses helm /go/bin/helm
 
-# The release workflow exports this stage.
-FROM scratch AS helm
-COPY --from=build-helm /go/bin/helm /helm
-
-FROM docker.io/library/rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.95.0-bookworm AS build
 WORKDIR /src
-COPY --from=helm /helm /helm
+COPY --from=build-helm /go/bin/helm /helm
+COPY --from=build-helm /licenses /rootfs/licenses
 COPY . .
 # `cli` builds in half the time, and the operator then uses about a quarter more CPU.
 ARG PROFILE=release

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Assembles the image's file system: the binary, the shared libraries that it loads, Helm, the CA roots and one user.
+# Assembles the image's file system: the binary, the shared libraries that it loads, Helm, the CA roots, their licences
+# and one user. The caller adds the licences of Helm, because that needs Go.
 # The Dockerfile and `cargo xtask image` both run this, so they make the same image.
 set -eu
 binary=$1
@@ -12,10 +13,16 @@ if ldd "$helm" >/dev/null 2>&1; then
     exit 1
 fi
 install -D -m 0755 "$helm" "$root/helm"
-for library in $(ldd "$binary" | grep -o '/[^ ]*'); do
+libraries=$(ldd "$binary" | grep -o '/[^ ]*' || true)
+for library in $libraries; do
     install -D -m 0755 "$library" "$root$library"
 done
 install -D -m 0644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
+here=$(dirname "$0")
+install -D -m 0644 "$here/../LICENSE" "$root/licenses/LICENSE"
+"$here/licenses.sh" "$root/licenses" rust
+# shellcheck disable=SC2086 # One argument for each library.
+"$here/licenses.sh" "$root/licenses" system $libraries /usr/share/ca-certificates/mozilla
 echo 'nonroot:x:65532:65532::/nonexistent:/nonexistent' >"$root/etc/passwd"
 echo 'nonroot:x:65532:' >"$root/etc/group"
 echo 'hosts: files dns' >"$root/etc/nsswitch.conf"

@@ -14,6 +14,8 @@ use toolchain::repository::root;
 
 use crate::build::{self, succeeds};
 
+/// The directory of licence texts, in the image and in the archives.
+pub(crate) const LICENSES: &str = "licenses";
 const CHART_IMAGE: &str = concat!("localhost/gitops-reverser:", env!("CARGO_PKG_VERSION"));
 
 /// Build the container image as an OCI archive, without a daemon.
@@ -38,6 +40,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
         std::env::consts::OS == "linux",
         "the image is made of this machine's libraries, so it needs Linux: use `docker build`"
     );
+    machine::find("go").context(
+        "Go is needed to fetch the licences of Helm's modules: install it from https://go.dev/dl",
+    )?;
     let buildah = machine::install("buildah", "buildah")?;
     let helm = arguments
         .helm
@@ -67,18 +72,16 @@ pub(crate) fn build_for_tests() -> Result<()> {
 
 fn package(
     buildah: &Path,
-    programs: [&Path; 2],
+    [binary, helm]: [&Path; 2],
     tag: &str,
     output: &Path,
     scratch: &Path,
 ) -> Result<()> {
     let context = scratch.join("build");
+    let rootfs = context.join("rootfs");
+    succeeds(collect_licenses(&rootfs).arg("helm").arg(helm))?;
     let assemble = root().join("image/rootfs.sh");
-    succeeds(
-        Command::new(assemble)
-            .args(programs)
-            .arg(context.join("rootfs")),
-    )?;
+    succeeds(Command::new(assemble).args([binary, helm, &rootfs]))?;
     let dockerfile = fs::read_to_string(root().join("Dockerfile"))?;
     let final_stage = dockerfile.rfind("\nFROM ");
     let final_stage = &dockerfile[final_stage.context("the Dockerfile has only one stage")?..];
@@ -91,6 +94,13 @@ fn package(
     succeeds(buildah().args(build).arg(&context))?;
     let archive = format!("oci-archive:{}:{tag}", output.display());
     succeeds(buildah().args(["push", "--quiet", tag, &archive]))
+}
+
+/// Returns the command that copies licence texts to [`LICENSES`] in `parent`. The caller adds their kind.
+pub(crate) fn collect_licenses(parent: &Path) -> Command {
+    let mut command = Command::new(root().join("image/licenses.sh"));
+    command.arg(parent.join(LICENSES));
+    command
 }
 
 /// Pushes archives of different architectures to a registry as one image index.

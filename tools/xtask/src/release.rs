@@ -41,7 +41,7 @@ pub(crate) enum Step {
     PushImage {
         /// Such as registry.example.com/gitops-reverser.
         repository: String,
-        /// The output of `cargo xtask image`, one for each architecture.
+        /// OCI archives, one for each architecture.
         #[arg(required = true)]
         archives: Vec<PathBuf>,
     },
@@ -120,11 +120,12 @@ fn archive(operator: &Path, dist: &Path) -> Result<()> {
             succeeds(Command::new(scratch.join(name)).arg("--version"))?;
         }
         fs::copy(root().join(LICENSE), scratch.join(LICENSE))?;
+        succeeds(image::collect_licenses(scratch).arg("rust"))?;
         succeeds(
             Command::new("tar")
                 .arg("-czf")
                 .arg(&output)
-                .args([OPERATOR, PLUGIN, LICENSE])
+                .args([OPERATOR, PLUGIN, LICENSE, image::LICENSES])
                 // Keeps the tar of macOS from adding `._` files.
                 .env("COPYFILE_DISABLE", "1")
                 .current_dir(scratch),
@@ -146,6 +147,7 @@ fn package_chart(repository: &str, dist: &Path) -> Result<()> {
                 .arg(&copy),
         )?;
         fs::write(copy.join("values.yaml"), values)?;
+        fs::copy(root().join(LICENSE), copy.join(LICENSE))?;
         let mut helm = Command::new(tools.path(Tool::Helm)?);
         succeeds(helm.args(["package", "--destination"]).arg(dist).arg(copy))
     })

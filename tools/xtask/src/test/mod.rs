@@ -176,7 +176,12 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
 }
 
 fn shellcheck() -> Result<()> {
-    let scripts = [".ci/run", "image/rootfs.sh", "tests/node/node.sh"];
+    let scripts = [
+        ".ci/run",
+        "image/licenses.sh",
+        "image/rootfs.sh",
+        "tests/node/node.sh",
+    ];
     succeeds(Command::new("shellcheck").args(scripts).current_dir(root()))
 }
 

@@ -36,6 +36,17 @@ pub(super) fn check_archive(archive: &Path) -> Result<String> {
         "{config}"
     );
     ensure!(!root.join("bin").exists() && !root.join("usr/bin").exists());
+    for file in [
+        "LICENSE",
+        "rust/std/MIT.txt",
+        "helm/std/LICENSE",
+        "system/libc6",
+    ] {
+        ensure!(
+            root.join("licenses").join(file).is_file(),
+            "no licenses/{file}"
+        );
+    }
     let roots = fs::read_to_string(root.join(CA_ROOTS))?;
     ensure!(roots.matches("BEGIN CERTIFICATE").count() > 50);
     Ok(roots)
