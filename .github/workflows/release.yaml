@@ -60,7 +60,7 @@ jobs:
           path: target/dist
 
   image:
-    needs: binary
+    needs: check
     strategy:
       matrix:
         include:
@@ -69,18 +69,23 @@ jobs:
           - platform: linux-arm64
             runner: ubuntu-24.04-arm
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 20
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
-        with:
-          name: dist-${{ matrix.platform }}
-      - run: tar -xzf gitops-reverser-*.tar.gz gitops-reverser
-      - run: cargo build --locked --package xtask
-      - run: docker build --target helm --output target/helm .
-      - run: sudo target/debug/xtask image --binary gitops-reverser --helm target/helm/helm --output ${{ matrix.platform }}.oci.tar
+      - run: docker build --tag localhost/candidate .
+      - name: Start the operator and Helm, as restricted as in a Pod
+        run: |
+          start() { docker run --rm --read-only --cap-drop ALL --network none "$@"; }
+          start localhost/candidate --version
+          start --volume "$PWD/charts:/charts:ro" --entrypoint /helm localhost/candidate \
+            template /charts/gitops-reverser --kube-version 1.36.0 >/dev/null
+      - name: Export that image
+        run: |
+          docker save --output candidate.tar localhost/candidate
+          image=$(sudo buildah pull --quiet docker-archive:candidate.tar)
+          sudo buildah push "$image" oci-archive:${{ matrix.platform }}.oci.tar
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           if-no-files-found: error
@@ -138,8 +143,26 @@ jobs:
           TOKEN: ${{ github.token }}
       - run: sudo target/debug/xtask release push-image "$REPOSITORY" linux-amd64.oci.tar linux-arm64.oci.tar
 
+  push-chart:
+    needs: [check, push-image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      packages: write
+    env:
+      REPOSITORY: ${{ needs.check.outputs.repository }}
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+      - run: helm registry login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
+      # Without `charts`, the chart would take the image's name and tag.
+      - run: helm push gitops-reverser-*.tgz "oci://${REPOSITORY%/*}/charts"
+
   draft-release:
-    needs: push-image
+    needs: push-chart
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -29,7 +29,14 @@ jobs:
     container:
       image: docker.io/library/rust:1.95.0-bookworm
       options: --init --shm-size=1g
+      volumes:
+        - /usr/local/lib/android:/unused/android
+        - /usr/share/dotnet:/unused/dotnet
     steps:
+      # A run without caches can need more than the 14 GB that a runner guarantees.
+      - name: Free disk space
+        if: runner.environment == 'github-hosted'
+        run: find /unused -mindepth 2 -delete && df -h .
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
@@ -63,4 +70,10 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
+      - uses: actions/cache@668228422ae6a00e4ad889ee87cd7109ec5666a7 # v5.0.4
+        with:
+          path: |
+            ~/.cargo/registry
+            target
+          key: rust-macos-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.cargo/config.toml') }}
       - run: cargo check --locked --package gitops-reverser --package xtask
