@@ -1,11 +1,10 @@
 //! Secrets reach Git encrypted for the configured recipients, and are rewritten only when they change.
 
-use std::fs;
 use std::process::Command;
 
 use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
-use testkit::{Tool, Tools, wait};
+use testkit::{Kubectl, Tool, Tools, Workbench, wait};
 
 use crate::leak_scanner::LeakScanner;
 
@@ -45,18 +44,16 @@ pub(crate) fn encrypt_with(env: &TestEnv, recipients: Value) {
 }
 
 /// Returns the private key that the operator made.
-fn private_key(env: &TestEnv) -> String {
+pub(crate) fn private_key(admin: &Kubectl) -> String {
     let template = "go-template={{range $name, $value := .data}}{{$value | base64decode}}{{end}}";
     let get = ["get", "secret", "sops-age-key", "-n", TEAM, "-o", template];
-    env.admin.run(&get).unwrap()
+    admin.run(&get).unwrap()
 }
 
 /// Decrypts with the real `sops`.
-pub(crate) fn decrypted(env: &TestEnv, text: &str, key: &str) -> Value {
-    let folder = env.logs().with_extension("decrypted");
-    fs::create_dir_all(&folder).unwrap();
-    let file = folder.join("database.sops.yaml");
-    fs::write(&file, text).unwrap();
+pub(crate) fn decrypted(text: &str, key: &str) -> Value {
+    let workbench = Workbench::new("decrypted").unwrap();
+    let file = workbench.write("database.sops.yaml", text).unwrap();
     let tools = Tools::ensure(&[Tool::Sops]).unwrap();
     let output = Command::new(tools.path(Tool::Sops).unwrap())
         .args(["decrypt", "--output-type", "json"])
@@ -64,7 +61,6 @@ pub(crate) fn decrypted(env: &TestEnv, text: &str, key: &str) -> Value {
         .env("SOPS_AGE_KEY", key)
         .output()
         .unwrap();
-    fs::remove_dir_all(&folder).unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     serde_json::from_slice(&output.stdout).unwrap()
@@ -136,8 +132,8 @@ fn a_secret_is_encrypted_with_a_generated_key_and_rewritten_only_on_change() {
         .file("main", &format!("{FOLDER}/.sops.yaml"))
         .unwrap();
     assert!(rules.contains("age1"), "{rules}");
-    let key = private_key(&env);
-    let opened = decrypted(&env, &encrypted, &key);
+    let key = private_key(&env.admin);
+    let opened = decrypted(&encrypted, &key);
     let base64 = |value: &Value| value.as_str().unwrap().to_owned();
     assert_eq!(base64(&opened["data"]["user"]), "bWFyaWdvbGQtdXNlci00MWM3");
     assert_eq!(opened["data"]["empty"], "");
@@ -150,10 +146,10 @@ fn a_secret_is_encrypted_with_a_generated_key_and_rewritten_only_on_change() {
         .wait_file(FILE, |text| line(text, "password:") != before)
         .unwrap();
     assert_eq!(line(&changed, "user:"), line(&encrypted, "user:"));
-    let opened = decrypted(&env, &changed, &key);
+    let opened = decrypted(&changed, &key);
     assert_ne!(
         opened["data"]["password"],
-        decrypted(&env, &encrypted, &key)["data"]["password"]
+        decrypted(&encrypted, &key)["data"]["password"]
     );
 
     check_counted(&env);

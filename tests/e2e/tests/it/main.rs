@@ -48,6 +48,7 @@ mod many_branches;
 mod namespaces;
 mod peer;
 mod previews;
+mod previous;
 mod pull;
 mod pull_requests;
 mod push_receiver;

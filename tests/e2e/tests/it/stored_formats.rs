@@ -236,7 +236,7 @@ fn replay(redis: Option<&Redis>) {
         "{obsolete:?}"
     );
     let rotated = revisions("secrets/rotated.sops.yaml");
-    let plaintext = |text: &String| decrypted(&env, text, &age_key().1)["data"]["value"].take();
+    let plaintext = |text: &String| decrypted(text, &age_key().1)["data"]["value"].take();
     let values: Vec<Value> = rotated.iter().map(plaintext).collect();
     // In Base64: first, journalled, latest.
     assert_eq!(values, ["Zmlyc3Q=", "am91cm5hbGxlZA==", "bGF0ZXN0"]);

@@ -16,7 +16,7 @@ use crate::image;
 /// How long one test of a suite may take before it fails.
 const TIME_LIMIT: Duration = Duration::from_mins(90);
 /// The commit that the suite `rolling-update` starts from.
-const PREVIOUS_COMMIT: &str = "44af8773a15d3a5f6fa7e31bc9c9cb9a41a84056";
+const PREVIOUS_COMMIT: &str = "4a916c349df2b76035dfe0ed738da784373e7937";
 /// The value of a variable that is replaced by a new seed in each run. The tests print it.
 const NEW_SEED: &str = "<seed>";
 
@@ -94,8 +94,8 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "upgrade", about: "a Helm upgrade from the first release", steps: &[
         Tests("e2e", "suite_upgrade::", &[]),
     ] },
-    Suite { name: "rolling-update", about: "a rolling update from the binary of an earlier commit", steps: &[
-        Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[]),
+    Suite { name: "rolling-update", about: "upgrades from an earlier commit: a rolling one, and one with unpushed edits", steps: &[
+        FLUX, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[]),
     ] },
     Suite { name: "admission", about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
         Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", NEW_SEED)]),
@@ -251,11 +251,8 @@ fn install_node() -> Result<()> {
     toolchain::node::install().map(drop)
 }
 
-/// Builds the operator of [`PREVIOUS_COMMIT`] in `target/previous`, unless `PREVIOUS_OPERATOR` names another binary.
+/// Checks [`PREVIOUS_COMMIT`] out in `target/previous`, and builds its operator unless `PREVIOUS_OPERATOR` names one.
 fn build_previous_operator() -> Result<()> {
-    if std::env::var_os("PREVIOUS_OPERATOR").is_some() {
-        return Ok(());
-    }
     let clone = root().join("target/previous");
     if !clone.exists() {
         succeeds(
@@ -270,6 +267,9 @@ fn build_previous_operator() -> Result<()> {
             .args(["checkout", "--quiet", PREVIOUS_COMMIT])
             .current_dir(&clone),
     )?;
+    if std::env::var_os("PREVIOUS_OPERATOR").is_some() {
+        return Ok(());
+    }
     let build = ["build", "--package=gitops-reverser", "--target-dir=target"];
     succeeds(cargo().args(build).current_dir(clone))
 }

@@ -64,7 +64,7 @@ pub(super) fn edits_of_a_secret_on_both_sides_survive_and_leak_nowhere(suite: &'
         json!({"user": STANDARD.encode(NEXT_USER), "password": STANDARD.encode(NEXT_PASSWORD)});
     assert_eq!(client.get(&path).unwrap()["data"], data);
     let text = folder.repository.file("main", &file).unwrap();
-    let in_git = decrypted(&suite.env(), &text, &key);
+    let in_git = decrypted(&text, &key);
     assert_eq!(in_git["data"], data);
     assert_eq!(folder.our_commits(), [USER, USER]);
 

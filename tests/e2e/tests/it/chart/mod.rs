@@ -9,10 +9,12 @@
 mod admission;
 mod cluster;
 mod flags;
+mod installed;
 mod lifetime;
 mod monitoring;
 mod nothing_ignored;
 mod production;
+mod suite_rolling_update;
 mod suite_upgrade;
 mod values;
 
