@@ -197,9 +197,9 @@ pub struct HistoryAnswers {
 /// What the Git job checks the edits of a shared folder against.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SharedFolder {
-    /// When each draft from the journal was accepted, if the target edits Helm values.
+    /// The tip that each draft from the journal was accepted on, if the target edits Helm values.
     #[serde(default, with = "crate::record::as_pairs")]
-    pub replayed: BTreeMap<crate::state::WriteId, model::Millis>,
+    pub replayed: BTreeMap<crate::state::WriteId, CommitId>,
     /// The Helm releases whose edits wait for a chart.
     #[serde(default)]
     pub waiting: BTreeMap<String, model::Refusal>,

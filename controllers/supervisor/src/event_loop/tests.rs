@@ -228,6 +228,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
     let entry = Entry::Accepted {
         number: DeliveryNumber(1),
         folder: None,
+        base: None,
         arrived: 0,
         delivery: &delivery,
     };

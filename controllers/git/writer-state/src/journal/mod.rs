@@ -47,6 +47,9 @@ pub struct RecoveredDelivery {
     pub number: DeliveryNumber,
     /// The folder that it was meant for, if it was known.
     pub folder: Option<FolderPath>,
+    /// The last known tip of the branch. Commits after it may be newer than the change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base: Option<CommitId>,
     /// Wall-clock arrival time, used to reconstruct its commit window.
     #[serde(default)]
     pub arrived: Millis,

@@ -51,8 +51,8 @@ impl Outcome {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
     last_id: u64,
-    /// The last of the changes that came from the journal.
-    last_replayed: u64,
+    /// The open changes that came from the journal, and the tip that each was accepted on.
+    replayed: BTreeMap<DeliveryNumber, Option<CommitId>>,
     open: BTreeMap<DeliveryNumber, Open>,
     snapshots: BTreeMap<WriteId, Open>,
     reports: Vec<ChangeReport>,
@@ -124,7 +124,7 @@ impl Changes {
             Event::Recovered { deliveries, .. } => {
                 for it in deliveries {
                     self.open(it.number, &it.delivery, it.arrived);
-                    self.last_replayed = self.last_id;
+                    self.replayed.insert(it.number, it.base.clone());
                 }
             }
             Event::Received {
@@ -297,10 +297,19 @@ impl Changes {
         }
     }
 
-    /// Returns when the first of these changes was accepted, if a previous process did that.
-    pub(super) fn replayed_from(&self, numbers: &Numbers) -> Option<Millis> {
-        let first = &self.open.get(&numbers.iter().next()?)?.report;
-        (first.id <= self.last_replayed).then_some(first.at)
+    /// Returns the tip that the first change of a draft was accepted on, if a previous process did that.
+    /// Where the journal has none, the applier's last recorded commit stands in.
+    pub(super) fn replayed_on(&self, draft: &Draft) -> Option<CommitId> {
+        let base = self.replayed.get(&draft.numbers.iter().next()?)?.clone();
+        base.or_else(|| {
+            draft
+                .target
+                .coordination
+                .as_ref()?
+                .recorded
+                .base_commit
+                .clone()
+        })
     }
 
     /// Splits changes into those of these entries' objects, and the others.
@@ -327,6 +336,7 @@ impl Changes {
     }
 
     pub(super) fn finish(&mut self, number: DeliveryNumber, outcome: &Outcome) {
+        self.replayed.remove(&number);
         self.reports
             .extend(self.open.remove(&number).map(|it| it.finish(outcome)));
     }

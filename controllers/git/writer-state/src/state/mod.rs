@@ -316,6 +316,11 @@ impl BranchState {
         self.saves.statuses(push_error)
     }
 
+    /// Returns the tip of the branch, as of the last fetch or push.
+    pub fn known_tip(&self) -> Option<model::CommitId> {
+        self.base.as_ref()?.commit.clone()
+    }
+
     /// Returns the folder of a target that is configured, or will be once earlier pushes are resolved.
     pub fn folder_of(&self, target: &TargetKey) -> Option<model::FolderPath> {
         if let Some(held) = self.recovery.held_config(target) {

@@ -316,6 +316,7 @@ impl BranchState {
                 folder,
                 arrived,
                 delivery,
+                ..
             } = write;
             if folder.is_some_and(|folder| folder != config.folder) {
                 self.let_go(target, Numbers::one(number), DropReason::FolderChanged);

@@ -241,6 +241,7 @@ impl Simulation {
             let kept = RecoveredDelivery {
                 number: accepted.number,
                 folder: self.state.folder_of(&accepted.delivery.target),
+                base: self.state.known_tip(),
                 arrived: arrived.wall,
                 delivery: accepted.delivery.clone(),
             };

@@ -199,9 +199,9 @@ impl BranchState {
                     .drafts
                     .iter()
                     .filter(|it| it.target_key() == key);
-                folder.replayed.extend(
-                    drafts.filter_map(|it| Some((it.id, self.changes.replayed_from(&it.numbers)?))),
-                );
+                folder
+                    .replayed
+                    .extend(drafts.filter_map(|it| Some((it.id, self.changes.replayed_on(it)?))));
                 let entries = target
                     .record
                     .of_kind(UnwrittenKind::Refused)

@@ -166,10 +166,10 @@ impl Cycle<'_> {
                         .get(target)?
                         .replayed
                         .get(&it.id)
-                        .copied()
+                        .cloned()
                 });
                 let later = match accepted.zip(past.tip()) {
-                    Some((at, root)) => self.commits_since(&root, at)?,
+                    Some((base, root)) => self.commits_since(&root, base)?,
                     None => Vec::new(),
                 };
                 for entry in entries {
@@ -194,23 +194,17 @@ impl Cycle<'_> {
         Ok(live)
     }
 
-    /// Returns what others have committed after a time. The journal does not say which commit an edit was made on.
+    /// Returns what others have pushed since `base`. A rewritten branch counts as one commit on top of it.
     fn commits_since(
         &mut self,
         root: &CommitId,
-        at: model::Millis,
+        base: CommitId,
     ) -> Result<Vec<super::history::Step>, CycleError> {
-        let history = self
-            .history()
-            .search(root, None, |it| it.commits.len() >= FETCHED_COMMITS)?;
-        let (store, mut steps) = (self.git.opened_store()?, Vec::new());
-        for commit in history.commits.into_iter().take(FETCHED_COMMITS - 1) {
-            let header = store.header(&commit).map_err(|error| from_store(&error))?;
-            if header.time_ms > at && header.committer.as_ref() != Some(&self.request.committer) {
-                steps.push((commit, header.parents.into_iter().next()));
-            }
+        if let Some(commits) = self.history().unmirrored_commits(root, Some(&base))? {
+            return Ok(commits);
         }
-        Ok(steps)
+        let before = self.history().fetch_if_there(&base)?.then_some(base);
+        Ok(vec![(root.clone(), before)])
     }
 
     /// Remembers the releases whose edits wait.

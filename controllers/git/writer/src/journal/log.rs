@@ -83,6 +83,7 @@ impl Log {
             Entry::Accepted {
                 number,
                 folder,
+                base,
                 arrived,
                 delivery,
             } => {
@@ -90,6 +91,7 @@ impl Log {
                 return state.accept(RecoveredDelivery {
                     number,
                     folder,
+                    base,
                     arrived,
                     delivery,
                 });

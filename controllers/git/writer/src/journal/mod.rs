@@ -150,6 +150,8 @@ pub enum Entry<'a> {
         number: DeliveryNumber,
         /// The folder that its target had at that moment, if it was known.
         folder: Option<FolderPath>,
+        /// The last known tip of the branch.
+        base: Option<model::CommitId>,
         /// When it arrived, in wall time.
         arrived: Millis,
         delivery: &'a Delivery,

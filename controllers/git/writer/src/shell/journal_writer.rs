@@ -30,6 +30,8 @@ pub(super) struct Batch {
     pub(super) events: Vec<Event>,
     /// The target folder of each delivery, in order.
     pub(super) folders: Vec<Option<FolderPath>>,
+    /// The last known tip of the branch.
+    pub(super) base: Option<model::CommitId>,
     /// Signalled once the state machine has the events.
     pub(super) acks: Vec<oneshot::Sender<()>>,
     /// Inbox permits, released at the same time.
@@ -366,6 +368,7 @@ fn changes(batch: &Batch) -> impl Iterator<Item = Entry<'_>> {
         .map(|((accepted, arrived), folder)| Entry::Accepted {
             number: accepted.number,
             folder: folder.clone(),
+            base: batch.base.clone(),
             arrived: arrived.wall,
             delivery: &accepted.delivery,
         })

@@ -346,6 +346,7 @@ impl BranchActor {
             }
         }
         let ready = if batch.has_deliveries() {
+            batch.base = self.state.known_tip();
             self.journal_writer.write(batch)
         } else {
             Some(batch)

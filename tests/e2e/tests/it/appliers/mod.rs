@@ -214,6 +214,7 @@ macro_rules! common_tests {
                 releases::three_variables_survive_a_lost_push_and_a_restart,
                 releases::an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_not_return,
                 releases::a_reverted_edit_waits_for_its_chart_and_keeps_its_author,
+                releases::a_waiting_edit_yields_to_an_old_commit_that_is_pushed_later,
             }
         }
 

@@ -151,10 +151,67 @@ pub(super) fn an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_n
 }
 
 pub(super) fn a_reverted_edit_waits_for_its_chart_and_keeps_its_author(suite: &'static Suite) {
+    let (folder, _repository) =
+        restart_while_an_edit_waits(suite, |folder| assert_eq!(folder.value("replicaCount"), 2));
+    folder.wait_value("replicaCount", &json!(3));
+    folder.fetch_and_apply();
+    folder.wait_server(REPLICAS, &json!(3));
+    folder.assert_only_commits(&[USER, USER]);
+}
+
+pub(super) fn a_waiting_edit_yields_to_an_old_commit_that_is_pushed_later(suite: &'static Suite) {
+    let (folder, _repository) = restart_while_an_edit_waits(suite, |folder| {
+        folder.push_values(&json!({"replicaCount": 9}));
+        let clone = folder.colleague.lock().unwrap();
+        clone
+            .git(&[
+                "commit",
+                "--amend",
+                "--no-edit",
+                "--date=2020-01-01T00:00:00Z",
+            ])
+            .unwrap();
+        clone
+            .git(&["rebase", "--committer-date-is-author-date", "HEAD^"])
+            .unwrap();
+        let path = folder.repository.path().to_str().unwrap();
+        clone
+            .git(&[
+                "-C",
+                path,
+                "fetch",
+                clone.path().to_str().unwrap(),
+                "+main:main",
+            ])
+            .unwrap();
+    });
+    folder.wait("the report of the outdated edit", || {
+        let warnings = folder.warnings()?;
+        ensure!(
+            warnings
+                .iter()
+                .any(|it| it.contains("may be newer than the edit")),
+            "{warnings:?}"
+        );
+        Ok(())
+    });
+    assert_eq!(folder.value("replicaCount"), 9);
+}
+
+/// Scales to three replicas while the chart is unavailable, kills and starts the operator, and brings the chart back.
+fn restart_while_an_edit_waits(
+    suite: &'static Suite,
+    while_down: fn(&Folder),
+) -> (Folder, FileServer) {
     let folder = Folder::committed(suite, Options::alone().editing_values());
     let (repository, artifacts) = (folder.publish_chart(), suite.applier.artifact_route());
     let url = repository.url();
     if artifacts.is_none() {
+        suite
+            .env()
+            .chart
+            .args
+            .retain(|it| !it.starts_with("--helm-chart-sources="));
         suite
             .env()
             .chart
@@ -185,16 +242,13 @@ pub(super) fn a_reverted_edit_waits_for_its_chart_and_keeps_its_author(suite: &'
     });
 
     suite.env().kill_operator();
+    while_down(&folder);
     folder.start_operator(true);
-    assert_eq!(folder.value("replicaCount"), 2);
     match artifacts {
         Some(route) => route.repair(),
         None => repository.set_available(true),
     }
-    folder.wait_value("replicaCount", &json!(3));
-    folder.fetch_and_apply();
-    folder.wait_server(REPLICAS, &json!(3));
-    folder.assert_only_commits(&[USER, USER]);
+    (folder, repository)
 }
 
 fn variable(name: &str) -> Value {

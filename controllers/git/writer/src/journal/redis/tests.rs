@@ -85,6 +85,7 @@ impl Leader {
         self.append(Entry::Accepted {
             number: DeliveryNumber(number),
             folder: None,
+            base: None,
             arrived: 0,
             delivery: &delivery(kind),
         })

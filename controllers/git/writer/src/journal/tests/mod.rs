@@ -89,6 +89,7 @@ fn accept(journal: &mut Journal, number: u64, delivery: &Delivery) -> Result<boo
     let entry = Entry::Accepted {
         number: DeliveryNumber(number),
         folder: FolderPath::new("apps").ok(),
+        base: None,
         arrived: 0,
         delivery,
     };

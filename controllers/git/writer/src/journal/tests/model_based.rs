@@ -211,6 +211,7 @@ fn check(backend: &impl Backend, steps: Vec<Step>) {
                 journal.log().record(Entry::Accepted {
                     number: next,
                     folder: None,
+                    base: None,
                     arrived: 0,
                     delivery: &delivery,
                 });

@@ -231,6 +231,7 @@ fn accept_first(journal: &mut Journal) {
     let entry = Entry::Accepted {
         number: DeliveryNumber(1),
         folder: Some(FolderPath::new("apps").unwrap()),
+        base: None,
         arrived: 0,
         delivery: &accepted,
     };

@@ -281,6 +281,7 @@ impl Simulation {
         };
         let journaled = RecoveredDelivery {
             number,
+            base: None,
             folder: None,
             arrived: self.now.wall,
             delivery: delivery.clone(),
