@@ -56,8 +56,12 @@ pub struct CertificateKeeper {
     mode: TlsMode,
     publisher: watch::Sender<Option<Arc<Serving>>>,
     /// Held during a poll, so that an older certificate is never published after a newer one.
-    polling: Arc<Mutex<()>>,
+    polling: Arc<Mutex<Option<Checked>>>,
 }
+
+/// Stored material that needed no renewal, and the hour in which that was checked. The check verifies signatures, which
+/// is most of a poll.
+type Checked = (Material, i64);
 
 /// The certificate could not be loaded or stored.
 #[derive(Debug, thiserror::Error)]
@@ -132,10 +136,10 @@ impl CertificateKeeper {
 
     /// Loads, renews if due, publishes if it differs.
     pub(crate) async fn poll(&self) -> Result<(), KeepError> {
-        let _polling = self.polling.lock().await;
+        let mut checked = self.polling.lock().await;
         let serving = match &self.mode {
             TlsMode::SelfManaged(names) => {
-                let material = self.load_or_make(names).await?;
+                let material = self.load_or_make(names, &mut checked).await?;
                 Serving {
                     chain: material.chain,
                     key: material.key,
@@ -170,13 +174,27 @@ impl CertificateKeeper {
         Ok(())
     }
 
-    async fn load_or_make(&self, names: &ServingNames) -> Result<Material, KeepError> {
+    async fn load_or_make(
+        &self,
+        names: &ServingNames,
+        checked: &mut Option<Checked>,
+    ) -> Result<Material, KeepError> {
         for _ in 0..CONFLICT_TRIES {
             let secret = self.get().await?;
             let stored = secret.as_ref().and_then(read_material);
             let now = Timestamp::now();
+            let hour = now.as_second() / 3_600;
+            if let Some((known, at)) = checked
+                && *at == hour
+                && stored.as_ref() == Some(known)
+            {
+                return Ok(known.clone());
+            }
             let made = match (evaluate(stored.as_ref(), names, now), stored) {
-                (Renewal::None, Some(stored)) => return Ok(stored),
+                (Renewal::None, Some(stored)) => {
+                    *checked = Some((stored.clone(), hour));
+                    return Ok(stored);
+                }
                 (Renewal::Leaf(reason), Some(stored)) => {
                     tracing::info!(?reason, secret = %self.secret, "generating a serving certificate");
                     make_leaf(stored.authorities, stored.authority_key, names, now)?

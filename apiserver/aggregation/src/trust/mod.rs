@@ -1,6 +1,7 @@
 //! The trusted CAs and identity headers, read from the cluster's authentication `ConfigMap` and replaced whenever it
 //! changes.
 
+mod verified;
 pub mod watch;
 
 use std::collections::BTreeMap;
@@ -55,15 +56,27 @@ impl FrontProxyTrust {
 
 /// Certificate authorities that certificates are checked against.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Authorities(Vec<TrustAnchor<'static>>);
+pub struct Authorities {
+    anchors: Vec<TrustAnchor<'static>>,
+    verified: verified::VerifiedChains,
+}
 
 impl Authorities {
     /// Checks that a chain leads to one of the authorities, is valid now, and may identify a client.
     pub fn verify(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), webpki::Error> {
+        self.verified
+            .check(chain, now, |at| self.verify_uncached(chain, at))
+    }
+
+    fn verify_uncached(
+        &self,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), webpki::Error> {
         let (leaf, intermediates) = chain.split_first().ok_or(webpki::Error::UnknownIssuer)?;
         webpki::EndEntityCert::try_from(leaf)?.verify_for_usage(
             webpki::ALL_VERIFICATION_ALGS,
-            &self.0,
+            &self.anchors,
             intermediates,
             now,
             webpki::KeyUsage::client_auth(),
@@ -75,7 +88,7 @@ impl Authorities {
 
     /// Returns whether there is no CA.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.anchors.is_empty()
     }
 
     fn parse(key: &'static str, pem: &str) -> Result<Self, TrustError> {
@@ -89,7 +102,10 @@ impl Authorities {
         if anchors.is_empty() {
             Err(TrustError::NoCertificate { key })
         } else {
-            Ok(Self(anchors))
+            Ok(Self {
+                anchors,
+                ..Self::default()
+            })
         }
     }
 }
