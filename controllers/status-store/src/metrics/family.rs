@@ -13,6 +13,12 @@ pub const MAX_SERIES: usize = 15_000;
 /// Label, with the value `true`, that marks the overflow series.
 pub const OVERFLOW_LABEL: &str = "otel_metric_overflow";
 
+/// The library requires a name and a help text for each series, and would keep a copy of the family's in each.
+const UNNAMED: &str = "_";
+
+/// Separates the label values in the key of a series. No UTF-8 text contains it.
+const SEPARATOR: u8 = 0xff;
+
 /// Definition of a metric family. The label count is part of the type, so a missing label is a compile error.
 #[derive(Debug, Clone, Copy)]
 pub struct FamilySpec<const N: usize> {
@@ -34,26 +40,26 @@ pub trait FamilyKind: Metric + Sized + 'static {
     /// The type in the exposition.
     const TYPE: MetricType;
 
-    /// Creates one unlabelled series; the family adds labels at collection time.
+    /// Creates one series. The family adds its name, help text and labels at collection time.
     ///
     /// # Errors
-    /// Fails if the name or the shape is invalid.
-    fn build(name: &str, meaning: &str, shape: &Self::Shape) -> prometheus::Result<Self>;
+    /// Fails if the shape is invalid.
+    fn build(shape: &Self::Shape) -> prometheus::Result<Self>;
 }
 
 impl FamilyKind for IntCounter {
     type Shape = ();
     const TYPE: MetricType = MetricType::COUNTER;
-    fn build(name: &str, meaning: &str, (): &()) -> prometheus::Result<Self> {
-        Self::with_opts(Opts::new(name, meaning))
+    fn build((): &()) -> prometheus::Result<Self> {
+        Self::with_opts(Opts::new(UNNAMED, UNNAMED))
     }
 }
 
 impl FamilyKind for IntGauge {
     type Shape = ();
     const TYPE: MetricType = MetricType::GAUGE;
-    fn build(name: &str, meaning: &str, (): &()) -> prometheus::Result<Self> {
-        Self::with_opts(Opts::new(name, meaning))
+    fn build((): &()) -> prometheus::Result<Self> {
+        Self::with_opts(Opts::new(UNNAMED, UNNAMED))
     }
 }
 
@@ -61,8 +67,8 @@ impl FamilyKind for Histogram {
     /// The upper bounds of the buckets, in seconds where the family is about time.
     type Shape = &'static [f64];
     const TYPE: MetricType = MetricType::HISTOGRAM;
-    fn build(name: &str, meaning: &str, buckets: &&'static [f64]) -> prometheus::Result<Self> {
-        Self::with_opts(HistogramOpts::new(name, meaning).buckets(buckets.to_vec()))
+    fn build(buckets: &&'static [f64]) -> prometheus::Result<Self> {
+        Self::with_opts(HistogramOpts::new(UNNAMED, UNNAMED).buckets(buckets.to_vec()))
     }
 }
 
@@ -81,11 +87,11 @@ struct Shared<M: FamilyKind, const N: usize> {
     // A lock, because any thread may record and the cap must be checked atomically with the insertion. It is held for
     // one map operation. The library's own vectors are not used: they join label values without a separator, so the
     // pairs ("a", "bc") and ("ab", "c") would share one series.
-    series: Mutex<Series<M, N>>,
+    series: Mutex<Series<M>>,
 }
 
-struct Series<M, const N: usize> {
-    by_labels: BTreeMap<[Box<str>; N], M>,
+struct Series<M> {
+    by_labels: BTreeMap<Box<[u8]>, M>,
     overflowed: bool,
 }
 
@@ -102,7 +108,7 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
             spec.labels.map(str::to_owned).to_vec(),
             HashMap::new(),
         )?;
-        let overflow = M::build(spec.name, spec.meaning, &shape)?;
+        let overflow = M::build(&shape)?;
         let series = Mutex::new(Series {
             by_labels: BTreeMap::new(),
             overflowed: false,
@@ -123,7 +129,7 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
     /// series.
     pub fn with(&self, values: [&str; N]) -> M {
         let mut series = self.series();
-        let key = values.map(Box::from);
+        let key = series_key(values);
         if let Some(known) = series.by_labels.get(&key) {
             return known.clone();
         }
@@ -131,22 +137,18 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
             series.overflowed = true;
             return self.shared.overflow.clone();
         }
-        let made = M::build(
-            self.shared.spec.name,
-            self.shared.spec.meaning,
-            &self.shared.shape,
-        )
-        .expect("because the overflow series was built from the same name and shape");
+        let made = M::build(&self.shared.shape)
+            .expect("because the overflow series was built from the same shape");
         series.by_labels.insert(key, made.clone());
         made
     }
 
     /// Removes the series of a deleted object.
     pub fn forget(&self, values: [&str; N]) {
-        self.series().by_labels.remove(&values.map(Box::from));
+        self.series().by_labels.remove(&series_key(values));
     }
 
-    fn series(&self) -> MutexGuard<'_, Series<M, N>> {
+    fn series(&self) -> MutexGuard<'_, Series<M>> {
         // A panic cannot leave the map half updated, so poisoning is ignored.
         self.shared
             .series
@@ -167,7 +169,10 @@ impl<M: FamilyKind, const N: usize> Collector for Family<M, N> {
             .iter()
             .map(|(values, metric)| {
                 let names = self.shared.spec.labels.iter().copied();
-                labelled(metric.metric(), names.zip(values.iter().map(AsRef::as_ref)))
+                let values = values
+                    .split(|byte| *byte == SEPARATOR)
+                    .flat_map(str::from_utf8);
+                labelled(metric.metric(), names.zip(values))
             })
             .collect();
         if series.overflowed {
@@ -182,6 +187,10 @@ impl<M: FamilyKind, const N: usize> Collector for Family<M, N> {
             samples,
         )]
     }
+}
+
+fn series_key<const N: usize>(values: [&str; N]) -> Box<[u8]> {
+    values.map(str::as_bytes).join(&SEPARATOR).into()
 }
 
 /// Joins samples under one name.
