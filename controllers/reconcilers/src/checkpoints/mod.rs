@@ -173,8 +173,10 @@ impl Store {
                     queue.push_back(index);
                 }
             }
-            sleep(MIN_INTERVAL).await;
-            let _elapsed = timeout(INTERVAL - MIN_INTERVAL, checkpoints.due()).await;
+            let earliest = Instant::now() + MIN_INTERVAL;
+            if timeout(INTERVAL, checkpoints.due()).await.is_ok() {
+                sleep(earliest.saturating_duration_since(Instant::now())).await;
+            }
         }
     }
 
