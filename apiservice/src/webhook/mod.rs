@@ -34,6 +34,8 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(2);
 /// Watches that start together get their rules in one write.
 const DEBOUNCE: Duration = Duration::from_millis(50);
+/// The same once the webhook works. A write then drops no rule of a watch that has yet to start.
+const NEW_WATCH_DEBOUNCE: Duration = Duration::from_millis(5);
 /// How long a rule outlasts its watches, which may only be restarting.
 const LINGER: Duration = Duration::from_secs(5);
 /// How long after the start new watches wait despite failed probes, since the APIService may not be available yet.
@@ -210,10 +212,12 @@ impl State {
         }
         self.wanted
             .extend(watched.keys().map(|one| (one.clone(), None)));
-        if self.wanted.len() > before {
-            DEBOUNCE
-        } else {
+        if self.wanted.len() == before {
             LINGER
+        } else if self.probed_at.is_some() {
+            NEW_WATCH_DEBOUNCE
+        } else {
+            DEBOUNCE
         }
     }
 }

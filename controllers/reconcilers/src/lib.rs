@@ -13,6 +13,7 @@ mod convert;
 mod object_key;
 
 mod first_pass;
+mod first_status;
 mod follow;
 mod kind;
 mod panics;

@@ -30,6 +30,16 @@ pub(super) async fn apply(
         context.observers.confirm(&observed.key, sharing);
     }
     let mut before = object.status.clone().unwrap_or_default();
+    // Writes to a shared folder wait until the status records its applier.
+    if sharing.is_none_or(|it| it.has_no_applier)
+        && let Some(delay) = memory.first_status.delay(
+            &before.conditions,
+            &decision.status.conditions,
+            tokio::time::Instant::now(),
+        )
+    {
+        return Ok(Next::After(delay.min(decision.next)));
+    }
     if before.conditions == decision.status.conditions {
         // Conditions are most of a status and a commit does not change them; only differences are written or reported.
         before.conditions.clear();

@@ -32,6 +32,7 @@ use supervisor::MirrorOrder;
 use self::encryption::Prepared;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::first_status::FirstStatus;
 use crate::kind::{Kind, Next};
 use crate::object_key::{self, NamespacedName};
 
@@ -51,6 +52,7 @@ pub(crate) struct Memory {
     resynced: BTreeMap<Collection, Millis>,
     /// When the reminder was last logged, in wall time.
     reminded: Option<Millis>,
+    first_status: FirstStatus,
 }
 
 impl Kind for GitTargets {

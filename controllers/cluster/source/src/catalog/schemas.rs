@@ -116,7 +116,7 @@ async fn read(
     custom: &[&GroupVersionScan],
     known: &Schemas,
 ) -> Result<Schemas, ApiError> {
-    let index = get(client, answer_limit, "/openapi/v3").await?;
+    let index: Value = get(client, answer_limit, "/openapi/v3").await?;
     let mut reads = Vec::new();
     for of in custom {
         let path = format!("apis/{}/{}", of.group, of.version);
@@ -145,14 +145,18 @@ async fn read(
     })
 }
 
-async fn get(client: &Client, answer_limit: Duration, address: &str) -> Result<Value, ApiError> {
+async fn get<T: serde::de::DeserializeOwned>(
+    client: &Client,
+    answer_limit: Duration,
+    address: &str,
+) -> Result<T, ApiError> {
     let request = http::Request::get(address)
         .header(http::header::ACCEPT, "application/json")
         .body(Vec::new())
         .map_err(|_| {
             ApiError::unavailable("the API server lists an OpenAPI document without a valid URL")
         })?;
-    match tokio::time::timeout(answer_limit, client.request::<Value>(request)).await {
+    match tokio::time::timeout(answer_limit, client.request(request)).await {
         Ok(answer) => Ok(answer?),
         Err(_) => Err(ApiError::unavailable(
             "the API server did not answer in time",
@@ -160,11 +164,16 @@ async fn get(client: &Client, answer_limit: Duration, address: &str) -> Result<V
     }
 }
 
+/// An OpenAPI document without its paths, which are most of it.
+#[derive(serde::Deserialize)]
+struct Document {
+    #[serde(default)]
+    components: Value,
+}
+
 /// Finds the schemas of a group version in its document.
-fn kinds(of: &GroupVersionScan, document: &Value) -> Vec<KindSchema> {
-    let schemas = document
-        .pointer("/components/schemas")
-        .and_then(Value::as_object);
+fn kinds(of: &GroupVersionScan, document: &Document) -> Vec<KindSchema> {
+    let schemas = document.components["schemas"].as_object();
     let mut found = Vec::new();
     for (resource, served) in &of.resources {
         let describes = |schema: &&Value| {
@@ -256,7 +265,7 @@ mod tests {
             },
             "com.example.v1.ItList": {"x-kubernetes-group-version-kind": gvk("Others")},
         }}});
-        let found = kinds(of, &document);
+        let found = kinds(of, &serde_json::from_value(document).unwrap());
         assert_eq!(
             found.len(),
             1,
@@ -267,6 +276,6 @@ mod tests {
             found[0].schema["properties"],
             json!({"size": size, "description": {"type": "string"}})
         );
-        assert!(kinds(of, &json!({})).is_empty());
+        assert!(kinds(of, &serde_json::from_str("{}").unwrap()).is_empty());
     }
 }
