@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum as _;
 use e2e::api::Api;
-use e2e::env::{EnvOptions, TEAM, TestEnv};
+use e2e::env::{EnvOptions, REPOSITORY, TEAM, TestEnv};
 use testkit::{ControlPlane, GitClone, Repository};
 
 use super::folder::{self, Layout, round_line};
@@ -27,6 +27,7 @@ const IDLE: Duration = Duration::from_secs(60);
 const ANALYSES: usize = 5;
 /// The operator refuses larger files.
 const MAX_FILE_SIZE: usize = 1 << 20;
+const READY_INTERVAL: Duration = Duration::from_millis(10);
 /// The interval between memory samples.
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
 
@@ -39,11 +40,13 @@ pub(crate) fn run(sizes: &[usize], layouts: &[Layout], program: Option<&Path>) -
         layouts
     };
     println!(
-        "{:<9} {:>9} | {:>12} {:>6} | {:>11} {:>8} {:>12} {:>11} {:>6} | {:>10} {:>6}",
+        "{:<9} {:>9} | {:>8} {:>12} {:>6} {:>9} | {:>11} {:>8} {:>12} {:>11} {:>6} | {:>10} {:>6}",
         "layout",
         "documents",
+        "Ready ms",
         "adoption CPU",
         "MiB",
+        "idle ms/s",
         "CPU ms/edit",
         "requests",
         "edit->push ms",
@@ -82,15 +85,17 @@ fn measure(program: &Path, layout: Layout, documents: usize) -> Result<()> {
     api.in_parallel(documents, |index| api.create(&folder::object(index)))?;
     env.start_operator()?;
 
-    let adoption = adopt(&env, &options)?;
+    let adoption = adopt(&env, &api, &options)?;
     let edits = edit(&env, &api, layout, documents)?;
     let pushes = push_plainly(&plain, layout, documents)?;
     let analysis = analyze(program, plain.0.path())?;
     println!(
-        "{:<9} {documents:>9} | {:>10.2} s {:>6.1} | {:>11.1} {:>8.1} {:>13.1} {pushes:>11.1} {:>6.2} | {:>10.0} {:>6.1}",
+        "{:<9} {documents:>9} | {:>8.0} {:>10.2} s {:>6.1} {:>9.2} | {:>11.1} {:>8.1} {:>13.1} {pushes:>11.1} {:>6.2} | {:>10.0} {:>6.1}",
         layout.name(),
+        milliseconds(adoption.until_ready),
         adoption.cpu_time.as_secs_f64(),
         adoption.resident,
+        edits.idle_ms,
         edits.processor_ms,
         edits.requests,
         edits.published_ms,
@@ -114,18 +119,31 @@ fn plain_repository(env: &TestEnv, files: &[(String, String)]) -> Result<(GitClo
 }
 
 struct Adoption {
+    until_ready: Duration,
     cpu_time: Duration,
     resident: f64,
 }
 
 /// Lets the running operator, which has nothing to do so far, adopt the folder.
-fn adopt(env: &TestEnv, options: &EnvOptions) -> Result<Adoption> {
+fn adopt(env: &TestEnv, api: &Api, options: &EnvOptions) -> Result<Adoption> {
     let before = {
         wait_idle(env)?;
         env.operator()?.usage()?
     };
-    env.apply_mirror(options)?;
-    env.wait_ready("demo")?;
+    let objects = env.mirror(options, &env.git.url(REPOSITORY)).objects();
+    let started = Instant::now();
+    for object in objects.iter().filter(|it| it["kind"] != "Namespace") {
+        api.create(object)?;
+    }
+    while !is_ready(api)? {
+        ensure!(
+            started.elapsed() < super::TIMEOUT,
+            "{}",
+            env.explain("demo")
+        );
+        thread::sleep(READY_INTERVAL);
+    }
+    let until_ready = started.elapsed();
     let after = env.operator()?.usage()?;
     env.wait_synced("demo")?;
     ensure!(
@@ -133,12 +151,24 @@ fn adopt(env: &TestEnv, options: &EnvOptions) -> Result<Adoption> {
         "adopting a matching folder must not commit"
     );
     Ok(Adoption {
+        until_ready,
         cpu_time: after.cpu_time.saturating_sub(before.cpu_time),
         resident: after.resident as f64 / 1024.0,
     })
 }
 
+fn is_ready(api: &Api) -> Result<bool> {
+    let path = format!("/apis/configbutler.ai/v1alpha3/namespaces/{TEAM}/gittargets/demo");
+    let target: serde_json::Value = serde_json::from_str(&api.request("GET", &path, "", "")?)?;
+    let mut conditions = target["status"]["conditions"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    Ok(conditions.any(|it| it["type"] == "Ready" && it["status"] == "True"))
+}
+
 struct Edits {
+    idle_ms: f64,
     processor_ms: f64,
     requests: f64,
     published_ms: f64,
@@ -163,10 +193,12 @@ fn edit(env: &TestEnv, api: &Api, layout: Layout, documents: usize) -> Result<Ed
         }
         Ok(())
     })?;
-    let idle = idle.as_secs_f64() / IDLE.as_secs_f64() * started.elapsed().as_secs_f64();
+    let idle_ms = milliseconds(idle) / IDLE.as_secs_f64();
+    let busy_ms = milliseconds(cpu_time) - idle_ms * started.elapsed().as_secs_f64();
     let requests = env.git.requests().len() - requests;
     Ok(Edits {
-        processor_ms: (cpu_time.as_secs_f64() - idle) * 1000.0 / EDITS as f64,
+        idle_ms,
+        processor_ms: busy_ms / EDITS as f64,
         requests: requests as f64 / EDITS as f64,
         published_ms: milliseconds(median(published)),
     })
