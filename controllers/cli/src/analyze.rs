@@ -378,9 +378,12 @@ fn text(report: &AnalyzeReport) -> String {
             (Some(mode), []) => format!(", {mode}"),
             (Some(mode), bases) => format!(", {mode} over {}", bases.join(", ")),
         };
+        let counted = |count, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
         format!(
-            "{}: {word}, {} documents in {} files{shape}",
-            folder.path, folder.documents, folder.files
+            "{}: {word}, {} in {}{shape}",
+            folder.path,
+            counted(folder.documents, "document"),
+            counted(folder.files, "file")
         )
     };
     lines.push(verdict(&report.folder));

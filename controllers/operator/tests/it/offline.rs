@@ -276,7 +276,7 @@ fn analyze_reports_issues_and_suggests_targets() {
 
     let one = run(dir.path(), &["analyze", "staging"], "");
     assert_eq!(code(&one), 0);
-    assert!(text(&one.stdout).contains(".: accepted, 1 documents in 1 files"));
+    assert!(text(&one.stdout).contains(".: accepted, 1 document in 1 file"));
     let yaml = run(dir.path(), &["analyze", "staging", "-o", "yaml"], "");
     assert!(text(&yaml.stdout).contains("accepted: true"));
 }
