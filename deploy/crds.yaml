@@ -2051,13 +2051,13 @@ spec:
                   leftovers:
                     description: The first 64 objects and fields that Git no longer has and that are still live. They are not written back.
                     items:
-                      description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                      description: A live object or field that Git does not have.
                       properties:
                         field:
-                          description: The field. Absent if the whole object is left over.
+                          description: The field. Absent if the entry is about the whole object.
                           type: string
                         manager:
-                          description: The field manager that keeps it.
+                          description: The field manager that keeps a leftover. Absent for a refused field.
                           type: string
                         object:
                           description: The type, namespace and name of the object.
@@ -2069,13 +2069,13 @@ spec:
                   refusedFields:
                     description: The first 64 edited fields that are refused because Git does not supply them or their object.
                     items:
-                      description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                      description: A live object or field that Git does not have.
                       properties:
                         field:
-                          description: The field. Absent if the whole object is left over.
+                          description: The field. Absent if the entry is about the whole object.
                           type: string
                         manager:
-                          description: The field manager that keeps it.
+                          description: The field manager that keeps a leftover. Absent for a refused field.
                           type: string
                         object:
                           description: The type, namespace and name of the object.
@@ -3296,13 +3296,13 @@ spec:
               leftovers:
                 description: Objects and fields that Git no longer has and that are still in the cluster. At most 64 are listed.
                 items:
-                  description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                  description: A live object or field that Git does not have.
                   properties:
                     field:
-                      description: The field. Absent if the whole object is left over.
+                      description: The field. Absent if the entry is about the whole object.
                       type: string
                     manager:
-                      description: The field manager that keeps it.
+                      description: The field manager that keeps a leftover. Absent for a refused field.
                       type: string
                     object:
                       description: The type, namespace and name of the object.
@@ -3599,13 +3599,13 @@ spec:
               leftovers:
                 description: Objects and fields that Git no longer has and that are still in the cluster. At most 64 are listed.
                 items:
-                  description: An object or field that Git no longer has and that the apply did not remove from the cluster.
+                  description: A live object or field that Git does not have.
                   properties:
                     field:
-                      description: The field. Absent if the whole object is left over.
+                      description: The field. Absent if the entry is about the whole object.
                       type: string
                     manager:
-                      description: The field manager that keeps it.
+                      description: The field manager that keeps a leftover. Absent for a refused field.
                       type: string
                     object:
                       description: The type, namespace and name of the object.
