@@ -425,10 +425,10 @@ impl Actor {
             stop: stream.stop.clone(),
             cancel: stream.cancel.clone(),
         };
-        let ends_as = key.clone();
         let task = self.tasks.spawn(async move {
             let end = watch.run(resume, detecting).await;
-            Finished::Watch(ends_as, end)
+            let (target, collection) = (watch.target, watch.collection);
+            Finished::Watch(StreamKey { target, collection }, end)
         });
         self.watches.insert(task.id(), key.clone());
         self.state.started(key, stream);
