@@ -124,7 +124,7 @@ impl Earlier<'_> {
                 .recovered
                 .get(edit.id())
                 .map_or(&[][..], Vec::as_slice);
-            if !is_listed && steps.is_empty() {
+            if !is_listed && steps.is_empty() && self.live.unfetched.is_empty() {
                 continue;
             }
             let now = self.manifest_of(
@@ -168,6 +168,17 @@ impl Earlier<'_> {
                     self.at(program, parent.as_ref(), edit)?,
                 );
                 held.extend(fields.extract_if(.., |it| !agree(&before, &after, it)));
+            }
+            let replaced = Value::Object(edit.before_edit().value());
+            for (commit, parent) in &self.live.unfetched {
+                let after = self.at(program, Some(commit), edit)?;
+                let before = self.at(program, parent.as_ref(), edit)?;
+                // A commit is older than an edit that replaced its value, and no longer counts once Git has another one.
+                held.extend(fields.extract_if(.., |it| {
+                    !agree(&before, &after, it)
+                        && agree(&after, &now, it)
+                        && !agree(&after, &replaced, it)
+                }));
             }
             if let Some(field) = held.first() {
                 let message = format!(

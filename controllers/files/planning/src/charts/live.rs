@@ -59,6 +59,8 @@ pub struct Live<'a> {
     pub deleted: BTreeMap<ResourceId, ApplierOwner>,
     /// For each edit from the watch history, the commits of others that may be newer.
     pub recovered: BTreeMap<ResourceId, Vec<(CommitId, Option<CommitId>)>>,
+    /// For edits from the journal, the commits of others that had not been fetched when they were accepted.
+    pub unfetched: Vec<(CommitId, Option<CommitId>)>,
     /// Why earlier edits wait, by [`release_key`]. Later ones must not overtake them.
     pub waiting: BTreeMap<String, Refusal>,
 }
@@ -72,6 +74,7 @@ impl<'a> Live<'a> {
             reported: BTreeSet::new(),
             deleted: BTreeMap::new(),
             recovered: BTreeMap::new(),
+            unfetched: Vec::new(),
             waiting: BTreeMap::new(),
         }
     }

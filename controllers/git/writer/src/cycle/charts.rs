@@ -168,13 +168,13 @@ impl Cycle<'_> {
                         .get(&it.id)
                         .cloned()
                 });
-                let later = match accepted.zip(past.tip()) {
+                live.unfetched = match accepted.zip(past.tip()) {
                     Some((base, root)) => self.commits_since(&root, base)?,
                     None => Vec::new(),
                 };
                 for entry in entries {
                     let id = entry.object_id().clone();
-                    live.recovered.insert(id.clone(), later.clone());
+
                     if entry.change.operation() == Operation::Delete {
                         live.deleted
                             .extend(entry.applier().map(|it| (id, it.clone())));

@@ -151,8 +151,9 @@ pub(super) fn an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_n
 }
 
 pub(super) fn a_reverted_edit_waits_for_its_chart_and_keeps_its_author(suite: &'static Suite) {
-    let (folder, _repository) =
-        restart_while_an_edit_waits(suite, |folder| assert_eq!(folder.value("replicaCount"), 2));
+    let (folder, _repository) = restart_while_an_edit_waits(suite, |folder| {
+        assert_eq!(folder.value("replicaCount"), 4);
+    });
     folder.wait_value("replicaCount", &json!(3));
     folder.fetch_and_apply();
     folder.wait_server(REPLICAS, &json!(3));
@@ -224,12 +225,16 @@ fn restart_while_an_edit_waits(
         repository: Some(&url),
         ..Release::default()
     });
+    // The operator has not fetched this commit, yet it is older than the edit.
+    folder.push_values(&json!({"replicaCount": 4}));
+    folder.fetch_and_apply();
+    folder.wait_server(REPLICAS, &json!(4));
     repository.set_available(false);
     if let Some(route) = artifacts {
         route.cut();
     }
     folder.edit_server("scale --replicas=3");
-    folder.wait_server(REPLICAS, &json!(2));
+    folder.wait_server(REPLICAS, &json!(4));
     folder.edit("web", "color", "red");
     folder.wait_in_git("web", "color", "red");
     folder.wait("the report of the waiting edit", || {
