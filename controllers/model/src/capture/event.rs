@@ -22,6 +22,9 @@ pub(crate) struct Write {
     manager: Option<String>,
     /// The multi-line texts that it replaced.
     pub(super) texts: Vec<Replaced>,
+    /// The fields that it set and that did not exist before.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    added: Vec<FieldPath>,
     /// The changed fields that are a controller's, unless the author is an editor.
     #[serde(skip)]
     controlled: Vec<FieldPath>,
@@ -118,6 +121,8 @@ impl DesiredObject {
                 })
             };
             write.texts = set.iter().filter_map(text).collect();
+            set.retain(|it| it.get(&old).is_none());
+            write.added = set;
         } else {
             let recorded = after.creation.as_ref().and_then(|it| it.manager.as_deref());
             write.manager = recorded.or(owners.creator()).map(str::to_owned);
@@ -130,6 +135,14 @@ impl DesiredObject {
     pub fn replaced_texts(&self) -> impl Iterator<Item = (&FieldPath, &str)> {
         let texts = self.write.iter().flat_map(|it| &it.texts);
         texts.filter_map(|it| Some((&it.field, it.value.as_ref()?.as_str()?)))
+    }
+
+    /// Returns whether a changed field did not exist before the edit.
+    pub fn adds(&self, field: &FieldPath) -> bool {
+        self.write
+            .iter()
+            .flat_map(|it| &it.added)
+            .any(|it| field.starts_with(it))
     }
 
     /// Takes the replaced texts of an edit that no watch saw from the document that the object last matched.
@@ -206,6 +219,10 @@ impl DesiredObject {
                 .is_none_or(|all| all.iter().any(|it| field.starts_with(it)))
         };
         if let Some(write) = &mut object.write {
+            write.added.retain(|it| !is_firsts(it));
+            write
+                .added
+                .extend(first.write.iter().flat_map(|it| it.added.clone()));
             write.texts.retain(|it| !is_firsts(&it.field));
             write
                 .texts

@@ -240,6 +240,19 @@ fn only_an_editors_new_object_gets_a_document() {
 }
 
 #[test]
+fn a_field_counts_as_added_if_the_first_of_its_edits_added_it() {
+    let other = ("script", "other", json!("x"));
+    let without = state(&live(std::slice::from_ref(&other)));
+    let [one, two] =
+        ["1", "2"].map(|it| state(&live(&[other.clone(), ("kubectl-edit", "text", json!(it))])));
+    let [first, second] = [(&without, &one), (&one, &two)]
+        .map(|(before, after)| event(Some(before), after, "ann").unwrap().0);
+    let field = &second.changed_fields().unwrap()[0];
+    assert!(first.adds(field) && !second.adds(field));
+    assert!(second.following(&first).adds(field));
+}
+
+#[test]
 fn combined_edits_keep_the_creator_and_the_first_replaced_text() {
     let [one, two, three] =
         ["1\n", "2\n", "3\n"].map(|it| state(&live(&[("script", "text", json!(it))])));

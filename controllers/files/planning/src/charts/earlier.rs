@@ -162,22 +162,14 @@ impl Earlier<'_> {
                     }));
                 }
             }
-            for (commit, parent) in steps {
-                let (after, before) = (
-                    self.at(program, Some(commit), edit)?,
-                    self.at(program, parent.as_ref(), edit)?,
-                );
+            for [before, after] in self.changes(program, steps, edit)? {
                 held.extend(fields.extract_if(.., |it| !agree(&before, &after, it)));
             }
-            let replaced = Value::Object(edit.before_edit().value());
-            for (commit, parent) in &self.live.unfetched {
-                let after = self.at(program, Some(commit), edit)?;
-                let before = self.at(program, parent.as_ref(), edit)?;
-                // A commit is older than an edit that replaced its value, and no longer counts once Git has another one.
+            for [before, after] in self.changes(program, &self.live.unfetched, edit)? {
                 held.extend(fields.extract_if(.., |it| {
-                    !agree(&before, &after, it)
-                        && agree(&after, &now, it)
-                        && !agree(&after, &replaced, it)
+                    may_be_newer([&before, &after, &now], it, |version| {
+                        was_made_on(edit, version, it)
+                    })
                 }));
             }
             if let Some(field) = held.first() {
@@ -198,6 +190,33 @@ impl Earlier<'_> {
         work.edits
             .retain(|it| it.changed_fields().is_none_or(|it| !it.is_empty()));
         Ok(reports)
+    }
+
+    /// Returns an object before and after each of these commits, which are listed newest first. The commits from one that
+    /// breaks the render to its repair count as one.
+    fn changes(
+        &self,
+        program: &mut dyn Program,
+        commits: &[(CommitId, Option<CommitId>)],
+        object: &DesiredObject,
+    ) -> Result<Vec<[Value; 2]>, Failure> {
+        let mut at = |commit| match self.at(program, commit, object) {
+            Err(failure) if !failure.is_passing => Ok(None),
+            rendered => rendered.map(Some),
+        };
+        let (mut changes, mut repaired) = (Vec::new(), None);
+        for (commit, parent) in commits {
+            let after = match repaired.take() {
+                Some(after) => after,
+                None => at(Some(commit))?.unwrap_or_default(),
+            };
+            match at(parent.as_ref())? {
+                Some(before) => changes.push([before, after]),
+                None => repaired = Some(after),
+            }
+        }
+        changes.extend(repaired.map(|after| [Value::Null, after]));
+        Ok(changes)
     }
 
     /// Returns an object as a commit renders it, or null.
@@ -226,7 +245,59 @@ impl Earlier<'_> {
     }
 }
 
+/// Returns whether a commit that led from `before` to `after` may have changed a field later than an edit did.
+fn may_be_newer(
+    [before, after, now]: [&Value; 3],
+    field: &FieldPath,
+    was_edited: impl Fn(&Value) -> bool,
+) -> bool {
+    // If Git has another value by now, the commit that set that one decides.
+    !agree(before, after, field)
+        && (was_edited(before) || (agree(after, now, field) && !was_edited(after)))
+}
+
+/// Returns whether an edit is known to have replaced what a version has in a field.
+fn was_made_on(edit: &DesiredObject, version: &Value, field: &FieldPath) -> bool {
+    if edit.adds(field) {
+        return agree(version, &Value::Null, field);
+    }
+    edit.replaced()
+        .iter()
+        .any(|it| it.value.is_some() && it.field.overlaps(field))
+        && agree(version, &edit.before_edit().value().into(), field)
+}
+
 fn agree(a: &Value, b: &Value, field: &FieldPath) -> bool {
     let [a, b] = [a, b].map(|it| field.get(it).unwrap_or(&Value::Null));
     yaml::same(a, b)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_edit_yields_to_unfetched_commits_unless_it_replaced_their_value() {
+        let field = FieldPath::of_keys(&["replicas"]);
+        for (history, now, replaced, yields) in [
+            (&[2, 3][..], 3, Some(3), false),
+            (&[2, 4, 3], 3, Some(3), false),
+            (&[2, 9], 9, Some(2), true),
+            (&[2, 9, 2], 2, Some(2), true),
+            (&[2, 2], 2, Some(2), false),
+            // A second edit follows the first.
+            (&[2, 3], 5, None, false),
+            (&[2, 9], 9, None, true),
+        ] {
+            let found = history.windows(2).any(|step| {
+                let versions = [step[0], step[1], now].map(|it| json!({"replicas": it}));
+                may_be_newer(versions.each_ref(), &field, |it| {
+                    it["replicas"].as_i64() == replaced
+                })
+            });
+            assert_eq!(found, yields, "{history:?}, {replaced:?}");
+        }
+    }
 }
