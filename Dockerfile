@@ -9,7 +9,7 @@ WORKDIR /src
 COPY --from=build-helm /go/bin/helm /helm
 COPY --from=build-helm /licenses /rootfs/licenses
 COPY . .
-# `cli` builds in half the time, and the operator then uses about a quarter more CPU.
+# `cli` skips link-time optimisation.
 ARG PROFILE=release
 # Only dependencies are reused: Cargo compares modification times, which mislead when two checkouts share the cache.
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
