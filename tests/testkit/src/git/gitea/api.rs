@@ -159,14 +159,25 @@ impl Gitea {
         let signature = sign(private, &token.body)?;
         // There is no API for this, so submit the web form.
         let session = self.log_in(account)?;
+        let page = "/user/settings/keys";
+        // Gitea 1.25 wants the form's CSRF token back.
+        let shown = Request::new("GET", page)
+            .header("Cookie", session.clone())
+            .send(self.http_port)?;
+        let csrf = shown
+            .body
+            .split(r#"name="_csrf" value=""#)
+            .nth(1)
+            .and_then(|it| it.split('"').next());
         let form = [
+            ("_csrf", csrf.unwrap_or_default()),
             ("type", "verify_ssh"),
             ("title", "none"),
             ("content", "none"),
             ("fingerprint", fingerprint),
             ("signature", &signature),
         ];
-        let page = "/user/settings/keys";
+
         let response = Request::new("POST", page)
             .header("Cookie", session)
             .form(&form)
