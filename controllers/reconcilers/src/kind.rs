@@ -171,11 +171,11 @@ impl<K: Kind<N>, N: Name> ReconcileLoop<K, N> {
             Ok((_, (_, Ok(Next::Forget)))) => None,
             Ok((_, (memory, Err(failure)))) => {
                 self.memories.insert(object_key.clone(), memory);
-                tracing::warn!(kind = K::NAME, object = %object_key, "cannot reconcile: {}", chain(&failure));
+                tracing::warn!(kind = K::NAME, place = %object_key, "cannot reconcile: {}", chain(&failure));
                 Some(self.back_off(&object_key, failures))
             }
             Err(_) => {
-                tracing::error!(kind = K::NAME, object = %object_key, "a reconcile panicked");
+                tracing::error!(kind = K::NAME, place = %object_key, "a reconcile panicked");
                 Some(self.back_off(&object_key, failures))
             }
         };
