@@ -17,7 +17,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use e2e::api::Api;
 use e2e::env::TestEnv;
+use serde_json::Value;
 use testkit::Repository;
 use toolchain::repository::{cargo, root};
 
@@ -90,4 +92,15 @@ fn median(mut taken: Vec<Duration>) -> Duration {
 
 fn milliseconds(taken: Duration) -> f64 {
     taken.as_secs_f64() * 1000.0
+}
+
+fn ready_targets(api: &Api) -> Result<usize> {
+    let path = "/apis/configbutler.ai/v1alpha3/gittargets";
+    let list: Value = serde_json::from_str(&api.request("GET", path, "", "")?)?;
+    let targets = list["items"].as_array().context("no list of GitTargets")?;
+    let conditions = targets
+        .iter()
+        .filter_map(|target| target["status"]["conditions"].as_array());
+    let is_ready = |it: &&Value| it["type"] == "Ready" && it["status"] == "True";
+    Ok(conditions.flatten().filter(is_ready).count())
 }

@@ -16,7 +16,9 @@ use e2e::env::{EnvOptions, REPOSITORY, TEAM, TestEnv};
 use testkit::{ControlPlane, GitClone, Repository};
 
 use super::folder::{self, Layout, round_line};
-use super::{cpu_during, median, milliseconds, program_or_build, tip, wait_idle, wait_moved};
+use super::{
+    cpu_during, median, milliseconds, program_or_build, ready_targets, tip, wait_idle, wait_moved,
+};
 
 const SIZES: [usize; 3] = [100, 1_000, 10_000];
 const EDITS: usize = 10;
@@ -135,7 +137,7 @@ fn adopt(env: &TestEnv, api: &Api, options: &EnvOptions) -> Result<Adoption> {
     for object in objects.iter().filter(|it| it["kind"] != "Namespace") {
         api.create(object)?;
     }
-    while !is_ready(api)? {
+    while ready_targets(api)? == 0 {
         ensure!(
             started.elapsed() < super::TIMEOUT,
             "{}",
@@ -155,16 +157,6 @@ fn adopt(env: &TestEnv, api: &Api, options: &EnvOptions) -> Result<Adoption> {
         cpu_time: after.cpu_time.saturating_sub(before.cpu_time),
         resident: after.resident as f64 / 1024.0,
     })
-}
-
-fn is_ready(api: &Api) -> Result<bool> {
-    let path = format!("/apis/configbutler.ai/v1alpha3/namespaces/{TEAM}/gittargets/demo");
-    let target: serde_json::Value = serde_json::from_str(&api.request("GET", &path, "", "")?)?;
-    let mut conditions = target["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    Ok(conditions.any(|it| it["type"] == "Ready" && it["status"] == "True"))
 }
 
 struct Edits {

@@ -10,14 +10,14 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::api::Api;
 use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, REPOSITORY, TEAM, TestEnv};
 use e2e::metrics::Scrape;
 use serde_json::{Value, json};
 use testkit::ControlPlane;
 
-use super::{cpu_during, milliseconds, program_or_build};
+use super::{cpu_during, milliseconds, program_or_build, ready_targets};
 
 const SIZES: [usize; 2] = [5_000, 50_000];
 const TYPES: usize = 40;
@@ -95,7 +95,9 @@ fn measure(program: &Path, size: Size, smallest: usize, edits: Edits) -> Result<
     let (mut env, api) = prepare(program, size)?;
     let started = Instant::now();
     env.start_operator()?;
-    wait_for(&mut env, "Ready targets", size.targets, |_| ready(&api))?;
+    wait_for(&mut env, "Ready targets", size.targets, |_| {
+        ready_targets(&api)
+    })?;
     line("time to Ready", started.elapsed().as_secs_f64(), "s");
     let start = env.operator()?.usage()?.cpu_time;
     line("CPU to Ready", start.as_secs_f64(), "s");
@@ -336,17 +338,6 @@ fn measure_restart(env: &mut TestEnv, size: Size, after: &str) -> Result<()> {
         "",
     );
     Ok(())
-}
-
-fn ready(api: &Api) -> Result<usize> {
-    let path = "/apis/configbutler.ai/v1alpha3/gittargets";
-    let list: Value = serde_json::from_str(&api.request("GET", path, "", "")?)?;
-    let targets = list["items"].as_array().context("no list of GitTargets")?;
-    let conditions = targets
-        .iter()
-        .filter_map(|target| target["status"]["conditions"].as_array());
-    let is_ready = |it: &&Value| it["type"] == "Ready" && it["status"] == "True";
-    Ok(conditions.flatten().filter(is_ready).count())
 }
 
 /// Counts the lines with a text in the manifests of all branches.
