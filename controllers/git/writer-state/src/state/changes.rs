@@ -298,7 +298,7 @@ impl Changes {
     }
 
     /// Returns the tip that the first change of a draft was accepted on, if a previous process did that.
-    /// Where the journal has none, the applier's last recorded commit stands in.
+    /// Falls back to the applier's last recorded commit if the journal has none.
     pub(super) fn replayed_on(&self, draft: &Draft) -> Option<CommitId> {
         let base = self.replayed.get(&draft.numbers.iter().next()?)?.clone();
         base.or_else(|| {
