@@ -28,7 +28,8 @@ jobs:
     # As root on Debian, xtask installs the packages that the tests need.
     container:
       image: docker.io/library/rust:1.95.0-bookworm
-      options: --init --shm-size=1g
+      # The capability lets the tests create a network namespace for sops.
+      options: --init --shm-size=1g --cap-add=SYS_ADMIN
       volumes:
         - /usr/local/lib/android:/unused/android
         - /usr/share/dotnet:/unused/dotnet

@@ -1,11 +1,11 @@
-//! A network namespace with only a loopback interface, for programs that insist on listening on every interface.
+//! A network namespace with only a loopback interface, for programs that listen on every interface or have cloud clients.
 
 use std::env;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use toolchain::machine;
+use toolchain::{Tool, Tools, machine};
 
 /// Set in the environment of a process that [`isolate`] has started.
 const ISOLATED: &str = "TESTKIT_NETWORK_ISOLATED";
@@ -18,12 +18,8 @@ pub fn isolate() -> Result<()> {
         return Ok(());
     }
     let ip = machine::install("ip", "iproute2")?;
-    let mut command = Command::new(machine::install("unshare", "util-linux")?);
-    if !rustix::process::geteuid().is_root() {
-        command.arg("--map-root-user");
-    }
-    let error = command
-        .args(["--net", "sh", "-c", r#""$0" link set lo up && exec "$@""#])
+    let error = unshare()?
+        .args(["sh", "-c", r#""$0" link set lo up && exec "$@""#])
         .arg(ip)
         .arg(env::current_exe()?)
         .args(env::args_os().skip(1))
@@ -35,4 +31,20 @@ pub fn isolate() -> Result<()> {
 /// Returns whether this process runs in the namespace.
 pub fn is_isolated() -> bool {
     env::var_os(ISOLATED).is_some()
+}
+
+/// Returns a command that runs `sops` without a network.
+pub fn offline_sops() -> Result<Command> {
+    let mut command = unshare()?;
+    command.arg(Tools::ensure(&[Tool::Sops])?.path(Tool::Sops)?);
+    Ok(command)
+}
+
+fn unshare() -> Result<Command> {
+    let mut command = Command::new(machine::install("unshare", "util-linux")?);
+    if !rustix::process::geteuid().is_root() {
+        command.arg("--map-root-user");
+    }
+    command.arg("--net");
+    Ok(command)
 }

@@ -13,7 +13,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use sops::NewIdentity;
 use tempfile::TempDir;
-use testkit::{Tool, Tools};
+use testkit::network;
 
 const PASSWORD: &str = "correct-horse-battery";
 const ENCODED: &str = "Y29ycmVjdC1ob3JzZS1iYXR0ZXJ5";
@@ -74,8 +74,8 @@ impl Workdir {
     }
 
     fn sops(&self, args: &[&str]) -> Output {
-        let tools = Tools::ensure(&[Tool::Sops]).unwrap();
-        let output = Command::new(tools.path(Tool::Sops).unwrap())
+        let output = network::offline_sops()
+            .unwrap()
             .args(args)
             .current_dir(self.dir.path())
             .env("SOPS_AGE_KEY_FILE", self.path("key.txt"))

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use e2e::env::{EnvOptions, FOLDER, TEAM, TestEnv};
 use serde_json::{Value, json};
-use testkit::{Kubectl, Tool, Tools, Workbench, wait};
+use testkit::{Kubectl, Workbench, network, wait};
 
 use crate::leak_scanner::LeakScanner;
 
@@ -54,8 +54,8 @@ pub(crate) fn private_key(admin: &Kubectl) -> String {
 pub(crate) fn decrypted(text: &str, key: &str) -> Value {
     let workbench = Workbench::new("decrypted").unwrap();
     let file = workbench.write("database.sops.yaml", text).unwrap();
-    let tools = Tools::ensure(&[Tool::Sops]).unwrap();
-    let output = Command::new(tools.path(Tool::Sops).unwrap())
+    let output = network::offline_sops()
+        .unwrap()
         .args(["decrypt", "--output-type", "json"])
         .arg(&file)
         .env("SOPS_AGE_KEY", key)

@@ -97,6 +97,7 @@ fn programs(arguments: &Arguments) -> Vec<(&'static str, &'static str)> {
     programs.extend([
         ("git", "git"),
         ("curl", "curl"),
+        ("unshare", "util-linux"),
         ("sshd", "openssh-server"),
         ("ssh-keygen", "openssh-client"),
     ]);

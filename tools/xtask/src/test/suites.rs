@@ -65,7 +65,7 @@ pub(super) static ALL: &[Suite] = &[
         GITEA, Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
     Suite { name: "sops", about: "the commands with PGP, SSH, Vault, AWS KMS and key groups", steps: &[
-        Program("ip", "iproute2"), Program("unshare", "util-linux"), Tests("e2e", "suite_sops::", &[]),
+        Program("ip", "iproute2"), Tests("e2e", "suite_sops::", &[]),
     ] },
     Suite { name: "helm", about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
         Tests("e2e", "helm::", &[("HELM_MAJOR", "3"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
@@ -79,11 +79,11 @@ pub(super) static ALL: &[Suite] = &[
         FLUX, Tests("e2e", "suite_flux::", &[]),
     ] },
     Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
-        Program("ip", "iproute2"), Program("unshare", "util-linux"), Tools(&[Tool::ArgoCd, Tool::Kustomize]),
+        Program("ip", "iproute2"), Tools(&[Tool::ArgoCd, Tool::Kustomize]),
         Tests("e2e", "suite_argocd::", &[]),
     ] },
     Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
-        Program("ip", "iproute2"), Program("unshare", "util-linux"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),
+        Program("ip", "iproute2"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),
         Tests("e2e", "suite_team::beside_flux", &[]), Tests("e2e", "suite_team::beside_argocd", &[]),
         Tests("e2e", "capture_costs::", &[]),
         GITEA, Tests("e2e", "suite_team::with_a_protected_branch", &[]),

@@ -1,13 +1,11 @@
 //! An encrypted Secret in a folder that is shared with Flux, which decrypts it.
 
-use std::process::Command;
-
 use anyhow::{Context, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use testkit::appliers::Flux;
-use testkit::{Tool, Tools};
+use testkit::network;
 
 use super::client::{BRANCH_STATUS, SECRET, USER, WATCH_RULE};
 use super::folder::{Folder, Options};
@@ -106,8 +104,8 @@ fn share_key_with_flux(folder: &Folder) -> String {
 fn push_with_sops(folder: &Folder, file: &str, key: &str, value: &str) {
     let clone = folder.colleague.lock().unwrap();
     clone.pull().unwrap();
-    let tools = Tools::ensure(&[Tool::Sops]).unwrap();
-    let output = Command::new(tools.path(Tool::Sops).unwrap())
+    let output = network::offline_sops()
+        .unwrap()
         .args([
             "set",
             file,

@@ -1,11 +1,9 @@
 //! A first import is previewed while the target is suspended, and then written exactly as previewed.
 
-use std::process::Command;
-
 use anyhow::{Result, ensure};
 use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TestEnv};
 use serde_json::{Value, json};
-use testkit::{Forwarder, GitClone, Tool, Tools, wait};
+use testkit::{Forwarder, GitClone, network, wait};
 
 use super::{apply_diff, config_map, get, items, patch_target, printed, run, start, text};
 
@@ -212,7 +210,6 @@ fn pushed_folder_matches_the_cluster(env: &TestEnv) -> Result<()> {
     let template = "go-template={{range .data}}{{. | base64decode}}{{end}}";
     let mut get_key = super::words("get secret sops-age-key");
     get_key.extend(["-o", template]);
-    let tools = Tools::ensure(&[Tool::Sops])?;
     let mut manifests = String::new();
     for file in env.repository.files("main")? {
         if !file.starts_with(FOLDER) || !file.ends_with(".yaml") || file.ends_with("/.sops.yaml") {
@@ -220,7 +217,7 @@ fn pushed_folder_matches_the_cluster(env: &TestEnv) -> Result<()> {
         }
         manifests += "---\n";
         if file.ends_with(".sops.yaml") {
-            let output = Command::new(tools.path(Tool::Sops)?)
+            let output = network::offline_sops()?
                 .arg("decrypt")
                 .arg(clone.path().join(&file))
                 .env("SOPS_AGE_KEY", env.admin.run(&get_key)?)

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
-use testkit::{Tool, Tools, wait};
+use testkit::{network, wait};
 
 use super::{Shop, run};
 
@@ -122,8 +122,7 @@ fn an_exported_namespace_matches_the_cluster_and_a_second_pull_changes_nothing()
     shop.cli.run("diff prod --strict", 5);
     with_key("diff prod --strict", 0);
 
-    let tools = Tools::ensure(&[Tool::Sops]).unwrap();
-    let mut sops = std::process::Command::new(tools.path(Tool::Sops).unwrap());
+    let mut sops = network::offline_sops().unwrap();
     sops.args(["decrypt", "--in-place"])
         .arg(shop.repository.path(SECRET_FILE));
     run(sops.env("SOPS_AGE_KEY", AGE_KEY), 0);

@@ -4,26 +4,22 @@
     reason = "the test runs sops as a person does"
 )]
 
-use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use serde_json::{Map, Value};
 use sops::NewIdentity;
-use testkit::{Tool, Tools, Workbench};
+use testkit::{Workbench, network};
 
 /// The binary, a working directory and a private key.
 pub(crate) struct RealSops {
-    program: PathBuf,
     bench: Workbench,
     key: String,
 }
 
 impl RealSops {
     pub(crate) fn new(identity: &NewIdentity) -> Self {
-        let tools = Tools::ensure(&[Tool::Sops]).unwrap();
         let entry = identity.entry();
         Self {
-            program: tools.path(Tool::Sops).unwrap().to_owned(),
             bench: Workbench::new("sops").unwrap(),
             key: entry.expose().lines().last().unwrap().to_owned(),
         }
@@ -76,7 +72,7 @@ impl RealSops {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command = network::offline_sops().unwrap();
         command
             .args(arguments)
             .current_dir(self.bench.folder())
