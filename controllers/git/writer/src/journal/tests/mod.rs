@@ -558,3 +558,19 @@ fn the_journal_file_is_readable_only_by_its_owner() {
     assert_eq!(mode(&fixture.path()), 0o600);
     assert_eq!(mode(fixture.path().parent().unwrap()), 0o700);
 }
+
+/// The operator wrote this file, with an edit's base commit, its added fields and its replaced texts. Never edit it.
+#[test]
+fn later_fields_of_format_1_are_read_whole() {
+    let bytes = include_bytes!("with-later-fields.journal");
+    let frames = frame::read(bytes).frames;
+    assert_eq!(frames.len(), 4);
+    for frame in frames.into_iter().skip(1) {
+        let record = &bytes[frame.record];
+        let entry::Record::Accepted(read) = entry::decode(record, None) else {
+            panic!("unreadable: {}", String::from_utf8_lossy(record));
+        };
+        let stored: serde_json::Value = serde_json::from_slice(&record[1..]).unwrap();
+        assert_eq!(serde_json::json!(read), stored);
+    }
+}
