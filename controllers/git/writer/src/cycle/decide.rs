@@ -36,13 +36,30 @@ impl Cycle<'_> {
             {
                 continue;
             }
-            let result = self.decide_one(&draft)?;
+            let result = self.decide_confirmed(&draft)?;
             self.outcome.drafts.push(DraftOutcome {
                 id: draft.id,
                 result,
             });
         }
         Ok(())
+    }
+
+    /// Plans a draft, and again on the remote's tip if the plan leaves something out and the branch has moved. After a
+    /// lost race only what was written is planned again, so an outdated "unchanged" or refusal would lose an edit.
+    fn decide_confirmed(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
+        let earlier = self.pending.len();
+        let result = self.decide_one(draft)?;
+        if self.refs_read || is_written_whole(draft, &result) {
+            return Ok(result);
+        }
+        let unconfirmed = self.pending.split_off(earlier);
+        if self.ls_remote()? {
+            self.project()?;
+            return self.decide_one(draft);
+        }
+        self.pending.extend(unconfirmed);
+        Ok(result)
     }
 
     fn decide_one(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
@@ -364,6 +381,14 @@ pub(super) fn changed(outcome: &Outcome) -> Vec<ResourceId> {
         .filter(|one| changes(&one.decision))
         .map(|one| one.id.clone())
         .collect()
+}
+
+fn is_written_whole(draft: &Draft, result: &DraftResult) -> bool {
+    let DraftResult::Classified(verdict) = result else {
+        return false;
+    };
+    let written = verdict.write.as_ref().map(|it| it.objects.len());
+    written == Some(draft.len()) && verdict.refused.is_empty()
 }
 
 pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {

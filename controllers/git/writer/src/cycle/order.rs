@@ -143,19 +143,7 @@ impl Cycle<'_> {
             if self.pending.is_empty() && self.next_batch() {
                 continue;
             }
-            let has_pushed = self.outcome.published.is_some() || !self.outcome.dropped.is_empty();
-            if self.pending.is_empty() && has_pushed {
-                return Ok(());
-            }
-            if self.pending.is_empty() {
-                // No push will confirm the base, so read the refs and plan again on the remote's current state.
-                if self.refs_read || self.request.drafts.is_empty() || !self.ls_remote()? {
-                    return Ok(());
-                }
-                self.outcome.drafts.clear();
-                continue;
-            }
-            if !self.request.publish {
+            if self.pending.is_empty() || !self.request.publish {
                 return Ok(());
             }
             match self.push()? {

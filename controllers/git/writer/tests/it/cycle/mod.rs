@@ -511,6 +511,50 @@ fn a_no_op_change_creates_no_commit_and_is_verified_by_a_fetch() {
     fixture.server(|server| assert_eq!(server.pushes, 0));
 }
 
+#[test]
+fn an_edit_that_undoes_an_unfetched_commit_is_written() {
+    const X: &str = "apps/team-a/configmaps/x.yaml";
+    let apps = target("apps");
+    let undo = draft(2, &apps, upsert("x", "1"));
+    let other = |id| draft(id, &apps, upsert("y", "1"));
+    let mut both = (*undo).clone();
+    if let DraftKind::Window { entries, .. } = &mut both.kind {
+        let mut second = entries[0].clone();
+        second.change = upsert("y", "1");
+        entries.push(second);
+    }
+    let cases = [
+        vec![undo.clone()],
+        vec![other(1), undo.clone()],
+        vec![undo.clone(), other(3)],
+        vec![Arc::new(both)],
+    ];
+    for (case, drafts) in cases.into_iter().enumerate() {
+        let mut fixture = Fixture::with_document();
+        fixture.run(request(&[&apps], Vec::new()));
+        fixture.server(|server| server.commit(X, &document("x", "bad", "")));
+        let trusting = || CycleRequest {
+            trusted: true,
+            ..request(&[&apps], drafts.clone())
+        };
+
+        fixture.server(|server| server.fetches = Some(0));
+        let failed = fixture.run(trusting());
+        assert!(failed.cycle_error.is_some(), "case {case}");
+        assert!(
+            failed.drafts.iter().all(|it| it.id != undo.id),
+            "case {case}"
+        );
+
+        fixture.server(|server| server.fetches = None);
+        assert_eq!(fixture.run(trusting()).cycle_error, None, "case {case}");
+        fixture.server(|server| {
+            assert_eq!(server.file(X), document("x", "1", ""), "case {case}");
+            assert_eq!(server.has_file("apps/team-a/configmaps/y.yaml"), case > 0);
+        });
+    }
+}
+
 /// The cycle metrics and their previous values.
 struct Counters {
     metrics: writer::metrics::BranchMetrics,
