@@ -151,9 +151,13 @@ impl Earlier<'_> {
                     .as_ref()
                     .map_err(Failure::clone)?
                     .iter();
+                // After a force push, no commit has the deployed version.
+                let stored = self.workspace.settings.stored_values.get(&self.group.name);
+                let from_git = deployed.filter(|_| !self.group.release.has_hidden_values(stored));
                 for old in all
                     .filter(|it| it.is(edit, &self.group.name.namespace))
                     .map(|it| &it.value)
+                    .chain(from_git)
                 {
                     held.extend(fields.extract_if(.., |it| {
                         !agree(old, &now, it)
@@ -202,7 +206,7 @@ impl Earlier<'_> {
     ) -> Result<Vec<[Value; 2]>, Failure> {
         let mut at = |commit| match self.at(program, commit, object) {
             Err(failure) if !failure.is_passing => Ok(None),
-            rendered => rendered.map(Some),
+            rendered => rendered,
         };
         let (mut changes, mut repaired) = (Vec::new(), None);
         for (commit, parent) in commits {
@@ -219,13 +223,13 @@ impl Earlier<'_> {
         Ok(changes)
     }
 
-    /// Returns an object as a commit renders it, or null.
+    /// Returns an object as a commit renders it, or null. Returns `None` if the release cannot be read there.
     fn at(
         &self,
         program: &mut dyn Program,
         commit: Option<&CommitId>,
         object: &DesiredObject,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Option<Value>, Failure> {
         let mut rendered = None;
         if let Some(commit) = commit {
             self.live.commits.read(commit, &mut |tree| {
@@ -234,7 +238,7 @@ impl Earlier<'_> {
                     .map(|it| self.render(program, it, tree));
             });
         }
-        Ok(self.manifest_of(object, rendered.transpose()?.unwrap_or_default()))
+        Ok(rendered.transpose()?.map(|it| self.manifest_of(object, it)))
     }
 
     fn manifest_of(&self, object: &DesiredObject, all: Vec<Manifest>) -> Value {

@@ -20,9 +20,23 @@ fn deployment(spec: &Value) -> Value {
 #[derive(Default)]
 struct Echo {
     is_loaded: bool,
+    deployed: Option<Deployed>,
 }
 
 impl Program for Echo {
+    fn installed(
+        &mut self,
+        _: &helm::carrier::Release,
+        _: &ReleaseName,
+        _: FileTree<'_>,
+        _: &mut helm::Past<'_>,
+    ) -> Result<helm::Installed, Failure> {
+        Ok(helm::Installed {
+            deployed: self.deployed.clone(),
+            values: None,
+        })
+    }
+
     fn load(
         &mut self,
         _: &ReleaseName,
@@ -100,6 +114,7 @@ fn outcome_with(
         namespace: "shop".to_owned(),
         name: "web".to_owned(),
     };
+    program.deployed.clone_from(&deployed);
     settings.deployed.extend(deployed.map(|it| (name, it)));
     let planner = Planner {
         helm: Some(Helm {
@@ -249,6 +264,58 @@ fn a_snapshot_does_not_undo_a_revert() {
         .0
     };
     assert_eq!((after("4"), after("5")), (1, 0));
+}
+
+#[test]
+fn a_snapshot_does_not_undo_a_force_push() {
+    let deployed = Deployed::Known {
+        current: deployment(&json!({"replicas": 3})).to_string(),
+        older: Vec::new(),
+    };
+    assert_eq!(
+        outcome_with(
+            RELEASE,
+            Intent::Upsert(scaled_by("kubectl")),
+            Some(deployed),
+            Some(&Live::new(&Before("2")))
+        ),
+        (0, Some(RefusalCode::GitMayBeAhead), true)
+    );
+}
+
+/// Three commits, of which the second is invalid YAML.
+struct Repaired;
+
+impl Commits for Repaired {
+    fn tip(&self) -> Option<model::CommitId> {
+        Some(commit("3"))
+    }
+
+    fn parent(&self, _: &model::CommitId) -> Option<model::CommitId> {
+        None
+    }
+
+    fn read(&self, id: &model::CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
+        Before(if *id == commit("2") { "[" } else { "2" }).read(id, visit);
+    }
+}
+
+fn commit(digit: &str) -> model::CommitId {
+    model::CommitId::new(digit.repeat(40)).unwrap()
+}
+
+#[test]
+fn a_replayed_edit_does_not_yield_to_broken_yaml_and_its_repair() {
+    let edit = scaled_by("kubectl").only(vec![model::FieldPath::of_keys(&["spec", "replicas"])]);
+    let mut live = Live::new(&Repaired);
+    live.unfetched = vec![
+        (commit("3"), Some(commit("2"))),
+        (commit("2"), Some(commit("1"))),
+    ];
+    assert_eq!(
+        outcome_with(RELEASE, Intent::Upsert(edit.into()), None, Some(&live)),
+        (1, None, true)
+    );
 }
 
 #[test]
