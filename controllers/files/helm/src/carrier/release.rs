@@ -94,6 +94,11 @@ impl Release {
         self.problem.get_or_insert(not_writable(message, remedy));
     }
 
+    /// Whether nothing, such as an invalid values file, keeps its render from being trusted.
+    pub fn is_readable(&self) -> bool {
+        self.problem.is_none()
+    }
+
     /// Returns its values files.
     pub fn files(&self) -> Vec<&RepoPath> {
         let files = self.layers.iter().filter_map(|it| match &it.place {

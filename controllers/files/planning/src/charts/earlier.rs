@@ -235,6 +235,7 @@ impl Earlier<'_> {
             self.live.commits.read(commit, &mut |tree| {
                 rendered = self
                     .release_in(&mut self.workspace.folder.clone(), tree)
+                    .filter(Release::is_readable)
                     .map(|it| self.render(program, it, tree));
             });
         }
