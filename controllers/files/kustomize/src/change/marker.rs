@@ -270,7 +270,11 @@ fn counterpart<'v>(old: &'v Value, step: &Step, value: &Value) -> Option<&'v Val
             let unnamed = in_place.filter(|item| name(item).is_none());
             candidates.find(|item| name(item) == wanted).or(unnamed)
         }
-        _ => in_place,
+        (Step::Item(_), None) => {
+            let mut items = old.as_array().into_iter().flatten();
+            items.find(|item| *item == value).or(in_place)
+        }
+        (Step::Key(_), _) => in_place,
     }
 }
 

@@ -45,17 +45,16 @@ pub(super) fn remove(
             .into_iter()
             .map(|chain| (chain, false));
         for (chain, is_override) in overrides.chain(emptied).collect::<Vec<_>>() {
-            for path in chain {
-                let Some(shorter) = without(&file, &changed.files[&file], &path) else {
-                    break;
-                };
-                let longer = changed.files.insert(file.clone(), shorter);
-                if !check.holds(&changed, is_override, cache)? {
-                    changed
-                        .files
-                        .extend(longer.map(|bytes| (file.clone(), bytes)));
-                    break;
+            'chain: for path in chain {
+                let longer = changed.files[&file].clone();
+                for shorter in removals(&file, &longer, &path) {
+                    changed.files.insert(file.clone(), shorter);
+                    if check.holds(&changed, is_override, cache)? {
+                        continue 'chain;
+                    }
                 }
+                changed.files.insert(file.clone(), longer);
+                break;
             }
         }
     }
@@ -180,6 +179,22 @@ fn changes(old: &Value, new: &Value, path: &mut Steps, found: &mut Vec<Steps>) {
         changes(old, value, path, found);
         path.pop();
     }
+}
+
+/// Returns the ways to remove a value. Our tag and digest may have to go together, as either alone drops the base's other.
+fn removals(file: &RepoPath, content: &[u8], path: &[Step]) -> Vec<Vec<u8>> {
+    let alone = without(file, content, path);
+    let both = alone.as_deref().and_then(|rest| {
+        let (other, entry) = match path.split_last()? {
+            (Step::Key(key), entry) if key == "newTag" => ("digest", entry),
+            (Step::Key(key), entry) if key == "digest" => ("newTag", entry),
+            _ => return None,
+        };
+        let other = [entry, &[Step::Key(other.to_owned())]].concat();
+        let is_ours = marker::marked(file, &encoding::decode(rest)?).contains(&other);
+        without(file, rest, &other).filter(|_| is_ours)
+    });
+    alone.into_iter().chain(both).collect()
 }
 
 /// Returns the file without a value, unless that holds other values or a person's comment. A list of a kustomization goes

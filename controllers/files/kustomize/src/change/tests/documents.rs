@@ -265,3 +265,31 @@ fn a_key_that_kustomize_drops_is_refused_by_name() {
     let message = &changed.refused[0].1.message;
     assert!(message.contains("drops a key \"<<\""), "{message}");
 }
+
+#[test]
+fn a_patch_is_not_written_if_a_reference_would_no_longer_follow_its_target() {
+    let objects = "apiVersion: admissionregistration.k8s.io/v1\nkind: MutatingWebhookConfiguration\nmetadata: {name: hook}\n\
+        webhooks: [{name: old, clientConfig: {service: {name: api}}}]\n\
+        ---\napiVersion: v1\nkind: Service\nmetadata: {name: api}\n\
+        ---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: other, namespace: shop}\n";
+    let tree = tree_of(&vec![
+        (
+            "app/kustomization.yaml",
+            "resources: [../base]\nnamePrefix: a-\nnamespace: shop\n".to_owned(),
+        ),
+        (
+            "base/kustomization.yaml",
+            "resources: [all.yaml]\n".to_owned(),
+        ),
+        ("base/all.yaml", objects.to_owned()),
+    ]);
+    let app = FolderPath::new("app").unwrap();
+    let desired = desired_changes(&tree, &[("a-hook", "/webhooks/0/name", json!("new"))]);
+    let scope = (&app, PatchMode::Author);
+    let changed = change_with(tree.tree(), &app, scope, &desired, &mut Cache::default()).unwrap();
+    assert_eq!(
+        (changed.files.len(), changed.refused.len()),
+        (0, 1),
+        "{changed:?}"
+    );
+}
