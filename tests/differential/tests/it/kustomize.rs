@@ -427,10 +427,16 @@ fn assert_exact(changes: &[Change]) -> Result<()> {
             .map(|it| (&it.mutation.files, it.folder.as_str())),
     )?;
     let mut wrong = Vec::new();
+    let mut broken = 0;
     for (change, (before, after)) in changes.iter().zip(before.into_iter().zip(after)) {
         let mutation = &change.mutation;
         let found = match (before, after) {
             (Ok(before), Ok(after)) => Ok(&changed(&before, &after) - &mutation.hashed),
+            // The input selected an object, and both builds miss that object now.
+            (Ok(_), Err(_)) if ours::render(&mutation.files, &change.folder).is_err() => {
+                broken += 1;
+                continue;
+            }
             (Err(error), _) | (_, Err(error)) => Err(error),
         };
         if found.as_ref() != Ok(&mutation.supplied) {
@@ -443,7 +449,11 @@ fn assert_exact(changes: &[Change]) -> Result<()> {
         }
     }
     wrong.sort_by_key(String::len);
-    println!("{} inputs changed", changes.len());
+    println!(
+        "{} inputs changed, {broken} of them break the build",
+        changes.len()
+    );
+    assert!(broken * 200 < changes.len(), "many builds break");
     assert!(
         wrong.is_empty(),
         "{} are wrong:\n{}",

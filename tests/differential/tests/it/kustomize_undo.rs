@@ -31,7 +31,7 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
     }
     let answers =
         Oracle::start(Version::Followed)?.build(landed.iter().map(|it| (&it.1.files, ROOT)))?;
-    let mut wrong = Vec::new();
+    let (mut wrong, mut leftovers) = (Vec::new(), Vec::new());
     let mut requoted = 0;
     for ((live, outcome), built) in landed.iter().zip(answers) {
         let render = |files| ours::render(files, ROOT).map_err(|error| anyhow!(error));
@@ -61,20 +61,36 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
             };
             let [before, between, after] =
                 [&live.files, &outcome.files, &undone.files].map(changed);
-            wrong.push(format!("{before}\nbecame (built as wanted: {is_changed})\n{between}\nand then\n{after}\nrefused: {:?}", undone.refused));
+            let builds = Oracle::start(Version::Followed)?.build([(&undone.files, ROOT)])?;
+            let is_undone = builds[0]
+                .as_ref()
+                .is_ok_and(|built| are_equal(&live.before, built));
+            let list = if is_changed && is_undone {
+                &mut leftovers
+            } else {
+                &mut wrong
+            };
+            list.push(format!("{before}\nbecame (built as wanted: {is_changed})\n{between}\nand then\n{after}\nrefused: {:?}", undone.refused));
         }
     }
     wrong.sort_by_key(String::len);
     println!(
-        "seed {}: {} changes were undone, {requoted} of them keep new quotes",
+        "seed {}: {} changes were undone, {requoted} of them keep new quotes and {} other leftovers",
         effort.seed,
-        landed.len()
+        landed.len(),
+        leftovers.len()
     );
     assert!(
         wrong.is_empty(),
         "{} are wrong; the shortest:\n{}",
         wrong.len(),
         wrong[..wrong.len().min(8)].join("\n=====\n")
+    );
+    // Not every undo can restore the bytes: see "Undoing an override" in docs/reference/kustomize.md.
+    assert!(
+        leftovers.len() * 400 < landed.len(),
+        "many leftovers:\n{}",
+        leftovers.join("\n=====\n")
     );
     assert!(landed.len() * 2 > effort.cases, "few changes land");
     assert!(requoted * 20 < landed.len(), "many values keep new quotes");
