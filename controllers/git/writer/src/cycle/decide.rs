@@ -36,7 +36,11 @@ impl Cycle<'_> {
             {
                 continue;
             }
-            let result = self.decide_confirmed(&draft)?;
+            let earlier = self.pending.len();
+            let mut result = self.decide_one(&draft)?;
+            if self.pending.len() == earlier && self.catch_up()? {
+                result = self.decide_one(&draft)?;
+            }
             self.outcome.drafts.push(DraftOutcome {
                 id: draft.id,
                 result,
@@ -45,21 +49,15 @@ impl Cycle<'_> {
         Ok(())
     }
 
-    /// Plans a draft, and again on the remote's tip if the plan leaves something out and the branch has moved. After a
-    /// lost race only what was written is planned again, so an outdated "unchanged" or refusal would lose an edit.
-    fn decide_confirmed(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
-        let earlier = self.pending.len();
-        let result = self.decide_one(draft)?;
-        if self.refs_read || is_written_whole(draft, &result) {
-            return Ok(result);
-        }
-        let unconfirmed = self.pending.split_off(earlier);
-        if self.ls_remote()? {
+    /// Reads the refs, unless this cycle has, and returns whether the base commit changed.
+    /// A plan that leaves something out needs this: after a lost race only what was written is planned again, so an
+    /// outdated "unchanged" or refusal would lose an edit.
+    fn catch_up(&mut self) -> Result<bool, CycleError> {
+        let has_moved = !self.refs_read && self.ls_remote()?;
+        if has_moved {
             self.project()?;
-            return self.decide_one(draft);
         }
-        self.pending.extend(unconfirmed);
-        Ok(result)
+        Ok(has_moved)
     }
 
     fn decide_one(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
@@ -97,6 +95,10 @@ impl Cycle<'_> {
         }
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
+        }
+        // Before the search for overwritten commits, which finds each only once.
+        if !is_written_whole(draft, &outcome) && self.catch_up()? {
+            return self.decide_one(draft);
         }
         // Only a plan shows that a document was encrypted again with the same values.
         if draft.types().iter().all(|it| it.sensitive) {
@@ -383,12 +385,10 @@ pub(super) fn changed(outcome: &Outcome) -> Vec<ResourceId> {
         .collect()
 }
 
-fn is_written_whole(draft: &Draft, result: &DraftResult) -> bool {
-    let DraftResult::Classified(verdict) = result else {
-        return false;
-    };
-    let written = verdict.write.as_ref().map(|it| it.objects.len());
-    written == Some(draft.len()) && verdict.refused.is_empty()
+fn is_written_whole(draft: &Draft, outcome: &Outcome) -> bool {
+    matches!(draft.kind, DraftKind::Window { .. })
+        && changed(outcome).len() == draft.len()
+        && outcome.refusals().next().is_none()
 }
 
 pub(super) fn tree_edit(edit: &FileEdit) -> TreeEdit {

@@ -106,8 +106,16 @@ impl Cycle<'_> {
             return Vec::new();
         };
         let found = self.replaced(&changes, target, files, outcome);
+        // An edit of some fields says nothing about the others.
+        let edits = outcome
+            .decided
+            .upserts
+            .iter()
+            .filter(|it| it.changed_fields().is_some());
+        let partial: BTreeSet<&ResourceId> = edits.map(|it| it.id()).collect();
         for one in &outcome.decisions {
             match one.decision {
+                Decision::Edited { .. } if partial.contains(&one.id) => {}
                 Decision::Removed { .. } => drop(changes.synced.remove(&one.id)),
                 Decision::NoChange | Decision::Edited { .. } | Decision::Created { .. } => {
                     changes.synced.insert(one.id.clone(), sequence);

@@ -517,17 +517,11 @@ fn an_edit_that_undoes_an_unfetched_commit_is_written() {
     let apps = target("apps");
     let undo = draft(2, &apps, upsert("x", "1"));
     let other = |id| draft(id, &apps, upsert("y", "1"));
-    let mut both = (*undo).clone();
-    if let DraftKind::Window { entries, .. } = &mut both.kind {
-        let mut second = entries[0].clone();
-        second.change = upsert("y", "1");
-        entries.push(second);
-    }
     let cases = [
         vec![undo.clone()],
         vec![other(1), undo.clone()],
         vec![undo.clone(), other(3)],
-        vec![Arc::new(both)],
+        vec![with_change(&undo, upsert("y", "1"))],
     ];
     for (case, drafts) in cases.into_iter().enumerate() {
         let mut fixture = Fixture::with_document();
@@ -844,7 +838,7 @@ fn a_refusal_after_one_lost_race_is_still_reported_after_a_second() {
     {
         entries.extend(others.iter().cloned());
     }
-    let mut decide = request(&[&apps], vec![Arc::new(both)]);
+    let mut decide = request(&[&apps], vec![with_change(&undo, upsert("y", "1"))]);
     decide.publish = false;
     let decided = fixture.run(decide);
     let DraftResult::Classified(verdict) = &decided.drafts[0].result else {

@@ -24,10 +24,14 @@ fn labelled(value: &str) -> Change {
 
 /// Writes a change on the base that is known, and returns the commits that it overwrote.
 fn overwritten_by(fixture: &mut Fixture, change: Change) -> Vec<CommitId> {
+    overwritten_by_draft(fixture, draft(1, &target("apps"), change))
+}
+
+fn overwritten_by_draft(fixture: &mut Fixture, draft: Arc<Draft>) -> Vec<CommitId> {
     let apps = target("apps");
     let outcome = fixture.run(CycleRequest {
         trusted: true,
-        ..request(&[&apps], vec![draft(1, &apps, change)])
+        ..request(&[&apps], vec![draft])
     });
     assert_eq!(outcome.cycle_error, None);
     let DraftResult::Classified(verdict) = &outcome.drafts[0].result else {
@@ -56,6 +60,28 @@ fn a_write_that_undoes_an_unapplied_commit_names_that_commit_once() {
     fixture.server(|server| server.next = Push::Loses("README.md", "after"));
     assert_eq!(overwritten_by(&mut fixture, labelled("1")), [theirs]);
     assert_eq!(overwritten_by(&mut fixture, labelled("3")), []);
+}
+
+#[test]
+fn a_draft_that_is_planned_twice_still_names_the_overwritten_commit() {
+    let (mut fixture, apps) = (in_sync(), target("apps"));
+    let theirs = fixture.server(|server| server.commit(X, &document("x", "2", "# note")));
+    overwritten_by(&mut fixture, upsert("y", "1"));
+    fixture.server(|server| server.commit("README.md", "later"));
+    let both = with_change(&draft(1, &apps, upsert("x", "3")), upsert("y", "1"));
+    assert_eq!(overwritten_by_draft(&mut fixture, both), [theirs]);
+}
+
+#[test]
+fn an_edit_of_one_field_does_not_hide_the_overwrite_of_another() {
+    let mut fixture = in_sync();
+    let theirs = fixture.server(|server| server.commit(X, &document("x", "2", "# note")));
+    let mut label = labelled("1");
+    if let Change::Upsert { object, .. } = &mut label {
+        *object = Arc::new(object.only(vec![model::FieldPath::of_keys(&["metadata", "labels"])]));
+    }
+    assert_eq!(overwritten_by(&mut fixture, label), []);
+    assert_eq!(overwritten_by(&mut fixture, labelled("3")), [theirs]);
 }
 
 #[test]

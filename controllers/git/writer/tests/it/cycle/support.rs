@@ -513,6 +513,18 @@ pub(crate) fn draft(id: u64, target: &Arc<TargetConfig>, change: Change) -> Arc<
     })
 }
 
+/// Returns a draft with one more change.
+pub(crate) fn with_change(draft: &Draft, change: Change) -> Arc<Draft> {
+    let mut draft = draft.clone();
+    if let DraftKind::Window { entries, .. } = &mut draft.kind {
+        entries.push(Delivery {
+            change,
+            ..entries[0].clone()
+        });
+    }
+    Arc::new(draft)
+}
+
 pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -> CycleRequest {
     CycleRequest {
         prune_limits: std::collections::BTreeMap::new(),
