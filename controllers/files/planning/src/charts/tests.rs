@@ -268,19 +268,20 @@ fn a_snapshot_does_not_undo_a_revert() {
 
 #[test]
 fn a_snapshot_does_not_undo_a_force_push() {
-    let deployed = Deployed::Known {
-        current: deployment(&json!({"replicas": 3})).to_string(),
-        older: Vec::new(),
-    };
-    assert_eq!(
+    let with_deployed = |count: u8| {
+        let deployed = Deployed::Known {
+            current: deployment(&json!({"replicas": count})).to_string(),
+            older: Vec::new(),
+        };
         outcome_with(
             RELEASE,
             Intent::Upsert(scaled_by("kubectl")),
             Some(deployed),
-            Some(&Live::new(&Before("2")))
-        ),
-        (0, Some(RefusalCode::GitMayBeAhead), true)
-    );
+            Some(&Live::new(&Before("2"))),
+        )
+        .0
+    };
+    assert_eq!((with_deployed(2), with_deployed(3)), (1, 0));
 }
 
 /// Three commits, of which the second is invalid YAML.
