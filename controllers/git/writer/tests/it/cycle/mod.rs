@@ -838,7 +838,7 @@ fn a_refusal_after_one_lost_race_is_still_reported_after_a_second() {
     {
         entries.extend(others.iter().cloned());
     }
-    let mut decide = request(&[&apps], vec![with_change(&undo, upsert("y", "1"))]);
+    let mut decide = request(&[&apps], vec![Arc::new(both)]);
     decide.publish = false;
     let decided = fixture.run(decide);
     let DraftResult::Classified(verdict) = &decided.drafts[0].result else {
