@@ -87,11 +87,8 @@ fn a_changed_or_added_value_and_its_undo_restore_the_bytes() -> Result<()> {
         wrong[..wrong.len().min(8)].join("\n=====\n")
     );
     // Not every undo can restore the bytes: see "Undoing an override" in docs/reference/kustomize.md.
-    assert!(
-        leftovers.len() * 400 < landed.len(),
-        "many leftovers:\n{}",
-        leftovers.join("\n=====\n")
-    );
+    println!("{}", leftovers.join("\n=====\n"));
+    assert!(leftovers.len() * 400 < landed.len(), "many leftovers");
     assert!(landed.len() * 2 > effort.cases, "few changes land");
     assert!(requoted * 20 < landed.len(), "many values keep new quotes");
     Ok(())

@@ -383,14 +383,8 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
         let (of, scope) = ((self.root, &render), (self.writable, PatchMode::Edit));
-        let object = &render.objects[self.at];
-        let desired = desired.relative_to(object);
-        let wanted = in_place(&desired.wanted, object, &desired.object);
+        let desired = desired.relative_to(&render.objects[self.at]);
         let rest = route_changes(overlay.tree(), of, scope, &[desired], cache)?;
-        // Only edits are verified. A reference can need none and yet no longer follow its target.
-        if rest.landed.is_empty() && !object.agrees_with(&wanted) {
-            return Ok(None);
-        }
         files.extend(
             rest.files
                 .into_iter()

@@ -406,6 +406,15 @@ fn route_all(
             edits.push(edit);
             routed.respelled.push(index);
         }
+        // The trial verifies only edits. A reference can be written as desired, and yet build to another name.
+        if edits.is_empty() && !object.agrees_with(&wanted) {
+            let differences = delta::deltas(&object.node, &wanted);
+            let field = differences.first().map(|it| delta::spelled(&it.way));
+            routed
+                .refused
+                .insert(index, refuse::overridden(router.root_path(), field));
+            continue;
+        }
         routed.routes.insert(index, edits);
         routed.expected.insert(index, Expected { at, wanted });
     }

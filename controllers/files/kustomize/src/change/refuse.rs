@@ -27,6 +27,17 @@ pub(super) fn not_rendered(kustomization: &RepoPath) -> Refusal {
     )
 }
 
+/// Refuses a value that the files have already, and that the build changes.
+pub(super) fn overridden(kustomization: &RepoPath, field: Option<String>) -> Refusal {
+    let at = Location {
+        path: kustomization.clone(),
+        line: None,
+        field,
+    };
+    let problem = "the build gives this field another value, such as the final name of an object that it refers to";
+    not_verified(at, problem.to_owned())
+}
+
 /// Refuses a value supplied from outside the folder.
 pub(super) fn read_only(at: Location, writable: &FolderPath) -> Refusal {
     let field = at.field.clone().unwrap_or_default();

@@ -191,7 +191,8 @@ fn removals(file: &RepoPath, content: &[u8], path: &[Step]) -> Vec<Vec<u8>> {
             _ => return None,
         };
         let other = [entry, &[Step::Key(other.to_owned())]].concat();
-        let is_ours = marker::marked(file, &encoding::decode(rest)?).contains(&other);
+        let marked = marker::marked(file, &encoding::decode(rest)?);
+        let is_ours = marked.iter().any(|own| other.starts_with(own));
         without(file, rest, &other).filter(|_| is_ours)
     });
     alone.into_iter().chain(both).collect()

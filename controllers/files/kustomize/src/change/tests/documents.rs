@@ -293,3 +293,24 @@ fn a_patch_is_not_written_if_a_reference_would_no_longer_follow_its_target() {
         "{changed:?}"
     );
 }
+
+#[test]
+fn a_reference_that_the_build_would_rename_is_refused() {
+    let objects = "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\n\
+        spec: {volumes: [{name: data, configMap: {name: settings}}]}\n\
+        ---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n";
+    let files = vec![
+        (
+            "app/kustomization.yaml",
+            "resources: [all.yaml]\nnamePrefix: a-\n".to_owned(),
+        ),
+        ("app/all.yaml", objects.to_owned()),
+    ];
+    let changed = changed(
+        &files,
+        &[("a-web", "/spec/volumes/0/configMap/name", json!("settings"))],
+    );
+    assert!(changed.files.is_empty());
+    let at = changed.refused[0].1.at.as_ref().unwrap();
+    assert_eq!(at.field.as_deref(), Some("spec.volumes[0].configMap.name"));
+}

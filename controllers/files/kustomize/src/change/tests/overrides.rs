@@ -237,17 +237,19 @@ fn images_and_replicas_of_a_base_are_overridden_in_the_overlay() {
 
 #[test]
 fn our_tag_and_digest_are_removed_together() {
-    let mut files = overlay(
-        "images:\n  - name: nginx\n    newName: mirror\n",
-        "images: [{name: nginx, newTag: v1, digest: 'sha256:aa'}]\n",
-    );
-    let before = files[0].1.clone();
-    for image in ["mirror:v2@sha256:bb", "mirror:v1@sha256:aa"] {
-        let sets = ["web", "other"].map(|name| (name, IMAGE, json!(image)));
-        let (_, written) = changed(&files, &sets).files.pop_first().unwrap();
-        files[0].1 = String::from_utf8(written).unwrap();
+    for mark in ["", marker::MARKER] {
+        let mut files = overlay(
+            &format!("images:\n  - name: nginx{mark}\n    newName: mirror\n"),
+            "images: [{name: nginx, newTag: v1, digest: 'sha256:aa'}]\n",
+        );
+        let before = files[0].1.clone();
+        for image in ["mirror:v2@sha256:bb", "mirror:v1@sha256:aa"] {
+            let sets = ["web", "other"].map(|name| (name, IMAGE, json!(image)));
+            let (_, written) = changed(&files, &sets).files.pop_first().unwrap();
+            files[0].1 = String::from_utf8(written).unwrap();
+        }
+        assert_eq!(files[0].1, before);
     }
-    assert_eq!(files[0].1, before);
 }
 
 #[test]
