@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future::BoxFuture;
 use manifests::Encryption;
 use model::{
     Collection, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, Signature, TargetKey, Uid,
@@ -14,6 +16,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use writer::journal::JournalKey;
 use writer::{BranchIdentity, SigningKey, TargetConfig};
+
+/// How long watches that end may take to deliver what they have read, which mostly waits for its author.
+const WATCH_DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Creates a remote. Called whenever a branch writer starts or its credential changes. Cancelling the token aborts the
 /// running session with an error and prevents new ones.
@@ -124,6 +129,13 @@ pub struct SupervisorHandle {
     pub(crate) checkpoints: Checkpoints,
 }
 
+/// Selects watches.
+#[derive(Debug, Clone)]
+pub(crate) enum WatchesOf {
+    Target(TargetKey),
+    Branch(GitBranchKey),
+}
+
 pub(crate) enum Command {
     KeepBranch(Box<BranchOrder>),
     RetireBranch(GitBranchKey),
@@ -140,6 +152,7 @@ pub(crate) enum Command {
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
+    DrainWatches(WatchesOf, oneshot::Sender<Vec<BoxFuture<'static, ()>>>),
     Withdraw(TargetKey),
     Evict(TargetKey),
     NoteTarget(TargetKey),
@@ -212,6 +225,7 @@ impl SupervisorHandle {
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn retire_branch(&self, key: &GitBranchKey) -> Result<(), SupervisorGone> {
+        self.drain_watches(WatchesOf::Branch(key.clone())).await?;
         self.send(Command::RetireBranch(key.clone())).await
     }
 
@@ -373,11 +387,13 @@ impl SupervisorHandle {
         self.send(Command::Mirror(Box::new(order))).await
     }
 
-    /// Stops mirroring a target. Its planned writes are still published.
+    /// Stops mirroring a target. What its watches have read is still published.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn withdraw(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.drain_watches(WatchesOf::Target(target.clone()))
+            .await?;
         self.send(Command::Withdraw(target.clone())).await
     }
 
@@ -403,6 +419,8 @@ impl SupervisorHandle {
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn forget_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.drain_watches(WatchesOf::Target(target.clone()))
+            .await?;
         self.send(Command::ForgetTarget(target.clone())).await
     }
 
@@ -438,6 +456,24 @@ impl SupervisorHandle {
     /// Fails when the supervisor has stopped.
     pub async fn drop_stray_stores(&self, live: BTreeSet<Uid>) -> Result<(), SupervisorGone> {
         self.send(Command::DropStrayStores(live)).await
+    }
+
+    /// Stops watches, and waits until the branch writer has what they have read. The caller waits, not the supervisor.
+    async fn drain_watches(&self, watches: WatchesOf) -> Result<(), SupervisorGone> {
+        let (reply, answer) = oneshot::channel();
+        self.send(Command::DrainWatches(watches.clone(), reply))
+            .await?;
+        let drained = futures::future::join_all(answer.await.map_err(|_| SupervisorGone)?);
+        if tokio::time::timeout(WATCH_DRAIN_TIMEOUT, drained)
+            .await
+            .is_err()
+        {
+            tracing::warn!(
+                ?watches,
+                "stopped watches with changes that were not accepted"
+            );
+        }
+        Ok(())
     }
 
     async fn send(&self, command: Command) -> Result<(), SupervisorGone> {

@@ -1,5 +1,6 @@
 //! The handle for sending commands to a source.
 
+use futures::future::BoxFuture;
 use model::{Collection, TargetKey};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -31,17 +32,21 @@ pub struct SourceHandle {
 #[error("the source has stopped; get a handle to the current one")]
 pub struct SourceGone;
 
+type Cursors = Vec<watch::Receiver<Cursor>>;
+
 /// A command for a source.
 #[derive(Debug)]
 pub(crate) enum Command {
     /// Mirror this target as declared.
     Declare(TargetDeclaration),
+    /// Stop reading for the target, and return the cursors of the watches that can still deliver.
+    Drain(TargetKey, oneshot::Sender<Cursors>),
     /// Stop mirroring the target.
     Withdraw(TargetKey),
     /// Observe one collection of the target again, or all of them.
     Resync(TargetKey, Option<Collection>),
     /// Return the cursors of the target's watches.
-    Cursors(TargetKey, oneshot::Sender<Vec<watch::Receiver<Cursor>>>),
+    Cursors(TargetKey, oneshot::Sender<Cursors>),
     /// Refresh discovery now.
     RefreshDiscovery,
 }
@@ -54,6 +59,17 @@ impl SourceHandle {
     /// Fails when the source has ended.
     pub async fn declare(&self, declaration: TargetDeclaration) -> Result<(), SourceGone> {
         self.send(Command::Declare(declaration)).await
+    }
+
+    /// Stops the target's watches from reading until it is withdrawn or gets another sink. The returned future waits
+    /// until what they have read is accepted, unless intake is paused.
+    pub async fn drain(&self, target: TargetKey) -> BoxFuture<'static, ()> {
+        let (reply, cursors) = oneshot::channel();
+        let _gone = self.send(Command::Drain(target, reply)).await;
+        Box::pin(async move {
+            let cursors = cursors.await.unwrap_or_default();
+            wait_until_past(cursors, Instant::now()).await;
+        })
     }
 
     /// Stops every watch of the target. What was not delivered yet is dropped, and its checkpoints stay.
@@ -81,14 +97,7 @@ impl SourceHandle {
     pub async fn accepted_before(&self, target: TargetKey, moment: Instant) {
         let (reply, cursors) = oneshot::channel();
         let _gone = self.send(Command::Cursors(target, reply)).await;
-        for mut cursor in cursors.await.unwrap_or_default() {
-            let is_past = |cursor: &Cursor| {
-                cursor
-                    .oldest_unaccepted
-                    .is_none_or(|read_at| read_at > moment)
-            };
-            let _has_ended = cursor.wait_for(is_past).await.is_err();
-        }
+        wait_until_past(cursors.await.unwrap_or_default(), moment).await;
     }
 
     /// Asks the cluster now what it serves, for callers who know that it changed.
@@ -101,5 +110,16 @@ impl SourceHandle {
 
     async fn send(&self, command: Command) -> Result<(), SourceGone> {
         self.sender.send(command).await.map_err(|_| SourceGone)
+    }
+}
+
+async fn wait_until_past(cursors: Cursors, moment: Instant) {
+    for mut cursor in cursors {
+        let is_past = |cursor: &Cursor| {
+            cursor
+                .oldest_unaccepted
+                .is_none_or(|read_at| read_at > moment)
+        };
+        let _has_ended = cursor.wait_for(is_past).await.is_err();
     }
 }

@@ -183,6 +183,9 @@ impl Supervisor {
             Command::KeepSource(order) => self.set_provider(*order),
             Command::DropSource(key) => self.remove_provider(&key),
             Command::Mirror(order) => self.mirror(*order).await,
+            Command::DrainWatches(watches, reply) => {
+                drop(reply.send(self.drain_watches(&watches).await));
+            }
             Command::Withdraw(target) => self.withdraw(&target).await,
             Command::Evict(target) => self.evict(&target).await,
             Command::NoteTarget(target) => self.publish_existence(&target),

@@ -216,6 +216,7 @@ impl Actor {
                         .planned(&self.key, PlanTrigger::Declaration, started.elapsed());
                 }
             }
+            Command::Drain(target, reply) => drop(reply.send(self.state.drain(&target))),
             Command::Withdraw(target) => self.state.withdraw(&target),
             Command::Resync(target, collection) => self.state.resync(&target, collection.as_ref()),
             Command::Cursors(target, reply) => drop(reply.send(self.state.cursors(&target))),

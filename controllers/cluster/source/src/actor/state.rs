@@ -56,8 +56,8 @@ pub(super) struct Target {
     pub(super) declaration: TargetDeclaration,
     /// Absent until the types are known.
     pub(super) plan: Option<WatchPlan>,
-    /// Whether its branch is gone. Only another branch brings the watches back.
-    branch_gone: bool,
+    /// Whether it is drained or its branch is gone. Only another branch brings the watches back.
+    is_detached: bool,
     /// Watches that ended unexpectedly and wait for the next round of discovery.
     pub(super) broken: BTreeMap<Collection, Millis>,
 }
@@ -119,13 +119,13 @@ impl State {
         let catalog = self.catalog.as_ref();
         let plan = catalog.map(|catalog| resolve(&declaration, catalog));
         let incomplete = plan.as_ref().is_some_and(has_unresolved);
-        let (branch_gone, broken) = match before {
-            Some(before) if same_branch => (before.branch_gone, before.broken),
+        let (is_detached, broken) = match before {
+            Some(before) if same_branch => (before.is_detached, before.broken),
             _ => (false, BTreeMap::new()),
         };
         let target = Target {
             plan,
-            branch_gone,
+            is_detached,
             broken,
             declaration,
         };
@@ -133,6 +133,19 @@ impl State {
         self.changed.insert(key.clone());
         self.targets.insert(key, target);
         is_new && incomplete
+    }
+
+    /// Ends the watches of a target, and returns the cursors of those whose sink accepts changes.
+    pub(super) fn drain(&mut self, key: &TargetKey) -> Vec<watch::Receiver<Cursor>> {
+        let Some(target) = self.targets.get_mut(key) else {
+            return Vec::new();
+        };
+        target.is_detached = true;
+        self.changed.insert(key.clone());
+        if target.declaration.sink.intake_paused() {
+            return Vec::new();
+        }
+        self.cursors(key)
     }
 
     pub(super) fn withdraw(&mut self, target: &TargetKey) {
@@ -311,7 +324,7 @@ impl State {
         if let (WatchEnd::BranchGone, Some(stream), Some(target)) = (end, stream, target)
             && Arc::ptr_eq(&stream.sink, &target.declaration.sink)
         {
-            target.branch_gone = true;
+            target.is_detached = true;
         }
     }
 
@@ -351,7 +364,7 @@ fn resolve(declaration: &TargetDeclaration, catalog: &Catalog) -> WatchPlan {
 
 /// Returns what should run for a target.
 fn wanted(target: Option<&Target>) -> WatchPlan {
-    let Some(target) = target.filter(|target| !target.branch_gone) else {
+    let Some(target) = target.filter(|target| !target.is_detached) else {
         return WatchPlan::default();
     };
     let mut plan = target.plan.clone().unwrap_or_default();

@@ -4,6 +4,7 @@
 
 mod concurrency;
 mod contested;
+mod deletions;
 mod edits;
 mod fixture;
 mod objects;
