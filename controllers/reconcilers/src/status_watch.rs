@@ -288,6 +288,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         shared,
         unwritten,
         read_request: _,
+        is_publishing: _,
         // These two only move checkpoints.
         unpublished_deletions: _,
         unpublished_edits: _,

@@ -254,6 +254,8 @@ pub struct TargetView {
     pub last_commit: Option<CommitId>,
     /// Objects that are accepted for the folder and not yet published.
     pub pending_objects: usize,
+    /// Whether any of them is on its way, rather than waiting for a repair.
+    pub is_publishing: bool,
     /// Collections with refused or dropped changes that may be writable now. Each needs a fresh snapshot.
     pub resync_needed: Vec<Collection>,
     /// The resourceVersion of each collection's oldest deletion that has not reached Git. Checkpoints stay behind it.

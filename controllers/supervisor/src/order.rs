@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::future::BoxFuture;
 use manifests::Encryption;
@@ -16,9 +15,6 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use writer::journal::JournalKey;
 use writer::{BranchIdentity, SigningKey, TargetConfig};
-
-/// How long watches that end may take to deliver what they have read, which mostly waits for its author.
-const WATCH_DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Creates a remote. Called whenever a branch writer starts or its credential changes. Cancelling the token aborts the
 /// running session with an error and prevents new ones.
@@ -129,9 +125,8 @@ pub struct SupervisorHandle {
     pub(crate) checkpoints: Checkpoints,
 }
 
-/// Selects watches.
-#[derive(Debug, Clone)]
-pub(crate) enum WatchesOf {
+/// The targets to drain.
+pub(crate) enum Leaving {
     Target(TargetKey),
     Branch(GitBranchKey),
 }
@@ -152,7 +147,7 @@ pub(crate) enum Command {
     KeepSource(Box<SourceOrder>),
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
-    DrainWatches(WatchesOf, oneshot::Sender<Vec<BoxFuture<'static, ()>>>),
+    DrainTargets(Leaving, oneshot::Sender<Vec<BoxFuture<'static, ()>>>),
     Withdraw(TargetKey),
     Evict(TargetKey),
     NoteTarget(TargetKey),
@@ -225,7 +220,7 @@ impl SupervisorHandle {
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn retire_branch(&self, key: &GitBranchKey) -> Result<(), SupervisorGone> {
-        self.drain_watches(WatchesOf::Branch(key.clone())).await?;
+        self.drain_targets(Leaving::Branch(key.clone())).await?;
         self.send(Command::RetireBranch(key.clone())).await
     }
 
@@ -387,18 +382,17 @@ impl SupervisorHandle {
         self.send(Command::Mirror(Box::new(order))).await
     }
 
-    /// Stops mirroring a target. What its watches have read is still published.
+    /// Stops mirroring a target, after publishing what its watches have read.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn withdraw(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
-        self.drain_watches(WatchesOf::Target(target.clone()))
-            .await?;
+        self.drain_targets(Leaving::Target(target.clone())).await?;
         self.send(Command::Withdraw(target.clone())).await
     }
 
-    /// Withdraws a target that was deleted or lost its grant. Its planned writes are published unless the host refuses
-    /// them.
+    /// Withdraws a target that was deleted or lost its grant, without a drain. Its planned writes are published unless
+    /// the host refuses them.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
@@ -414,13 +408,12 @@ impl SupervisorHandle {
         self.send(Command::NoteTarget(target.clone())).await
     }
 
-    /// Evicts a deleted GitTarget, and removes it from the views.
+    /// Drains and evicts a deleted GitTarget, and removes it from the views.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn forget_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
-        self.drain_watches(WatchesOf::Target(target.clone()))
-            .await?;
+        self.drain_targets(Leaving::Target(target.clone())).await?;
         self.send(Command::ForgetTarget(target.clone())).await
     }
 
@@ -458,21 +451,10 @@ impl SupervisorHandle {
         self.send(Command::DropStrayStores(live)).await
     }
 
-    /// Stops watches, and waits until the branch writer has what they have read. The caller waits, not the supervisor.
-    async fn drain_watches(&self, watches: WatchesOf) -> Result<(), SupervisorGone> {
+    async fn drain_targets(&self, leaving: Leaving) -> Result<(), SupervisorGone> {
         let (reply, answer) = oneshot::channel();
-        self.send(Command::DrainWatches(watches.clone(), reply))
-            .await?;
-        let drained = futures::future::join_all(answer.await.map_err(|_| SupervisorGone)?);
-        if tokio::time::timeout(WATCH_DRAIN_TIMEOUT, drained)
-            .await
-            .is_err()
-        {
-            tracing::warn!(
-                ?watches,
-                "stopped watches with changes that were not accepted"
-            );
-        }
+        self.send(Command::DrainTargets(leaving, reply)).await?;
+        futures::future::join_all(answer.await.map_err(|_| SupervisorGone)?).await;
         Ok(())
     }
 

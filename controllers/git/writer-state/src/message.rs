@@ -51,6 +51,8 @@ pub enum BranchMessage {
     Snapshot(Box<Snapshot>),
     /// A target is on the branch, with these settings from now on.
     ConfigureTarget(Box<TargetConfig>),
+    /// A target is about to leave: publish its changes without waiting for the window or the push interval.
+    DrainTarget(TargetKey),
     /// A target has left the branch. Its planned writes are still published.
     WithdrawTarget(TargetKey),
     /// A withdrawn target was deleted or lost its grant: its writes are dropped if the host refuses them.

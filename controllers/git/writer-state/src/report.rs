@@ -116,6 +116,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         .filter(|pending| pending.target == *key)
         .map(|pending| pending.objects)
         .sum();
+    let in_progress = state.parked_changes(Some(key)) + in_window + closed + decided;
     let folder: FolderState = target.folder.clone();
     TargetView {
         folder,
@@ -126,12 +127,8 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         collections: target.collections.clone(),
         retention: target.retention(),
         last_commit: target.last_commit.clone(),
-        pending_objects: in_window
-            + closed
-            + decided
-            + recovered
-            + state.deferred_changes(key)
-            + state.parked_changes(Some(key)),
+        pending_objects: in_progress + recovered + state.deferred_changes(key),
+        is_publishing: in_progress > 0,
         resync_needed: target.resync_needed(),
         unpublished_deletions: state.unpublished.deletions(key),
         unpublished_edits: target

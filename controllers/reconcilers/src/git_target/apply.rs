@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::events::PendingEvent;
 use crate::failure::Failure;
 use crate::kind::Next;
+use crate::object_key::is_leaving;
 use crate::status::{self, Outcome};
 
 pub(super) async fn apply(
@@ -84,7 +85,10 @@ async fn bring_about(
             memory.order = Some((**order).clone());
         }
         Mirror::Stop => {
-            context.supervisor.withdraw(&observed.key).await?;
+            // A lost grant ends the access at once, with the eviction below.
+            if is_leaving(observed.subject.object.as_ref()) || !decision.evict {
+                context.supervisor.withdraw(&observed.key).await?;
+            }
             memory.order = None;
         }
     }

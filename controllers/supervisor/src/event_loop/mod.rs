@@ -1,5 +1,6 @@
 //! The supervisor loop that owns all actors.
 
+mod leaving;
 mod local_stores;
 mod published;
 mod shutdown;
@@ -183,8 +184,8 @@ impl Supervisor {
             Command::KeepSource(order) => self.set_provider(*order),
             Command::DropSource(key) => self.remove_provider(&key),
             Command::Mirror(order) => self.mirror(*order).await,
-            Command::DrainWatches(watches, reply) => {
-                drop(reply.send(self.drain_watches(&watches).await));
+            Command::DrainTargets(leaving, reply) => {
+                drop(reply.send(self.drain_targets(&leaving).await));
             }
             Command::Withdraw(target) => self.withdraw(&target).await,
             Command::Evict(target) => self.evict(&target).await,

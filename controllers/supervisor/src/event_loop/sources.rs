@@ -1,11 +1,10 @@
 //! Runs a source only while a target uses it, so that an unused KubeProvider costs its cluster nothing.
 
-use futures::future::BoxFuture;
 use model::{KubeProviderKey, TargetKey};
 use source::SourceHandle;
 
 use super::Supervisor;
-use crate::order::{SourceOrder, WatchesOf};
+use crate::order::SourceOrder;
 
 impl Supervisor {
     pub(super) fn set_provider(&mut self, order: SourceOrder) {
@@ -23,26 +22,6 @@ impl Supervisor {
     pub(super) fn source_of(&self, target: &TargetKey) -> Option<&SourceHandle> {
         let provider = &self.placements.get(target)?.order.source;
         Some(&self.sources.get(provider)?.handle)
-    }
-
-    /// Stops watches from reading, and returns a future for each target that waits for its last changes.
-    pub(super) async fn drain_watches(&self, watches: &WatchesOf) -> Vec<BoxFuture<'static, ()>> {
-        let targets = match watches {
-            WatchesOf::Target(target) => vec![target],
-            WatchesOf::Branch(branch) => self
-                .placements
-                .iter()
-                .filter(|(_, placement)| placement.order.branch == *branch)
-                .map(|(target, _)| target)
-                .collect(),
-        };
-        let mut drains = Vec::new();
-        for target in targets {
-            if let Some(source) = self.source_of(target) {
-                drains.push(source.drain(target.clone()).await);
-            }
-        }
-        drains
     }
 
     /// Starts, replaces or stops the source of a provider.

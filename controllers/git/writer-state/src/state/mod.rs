@@ -362,6 +362,7 @@ impl BranchState {
                 }
                 self.take_recovered(now, &key);
             }
+            BranchMessage::DrainTarget(key) => self.targets.drain(&key),
             BranchMessage::WithdrawTarget(key) => {
                 self.end_coordination(now, &key);
                 if self
@@ -478,7 +479,11 @@ impl BranchState {
         let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
         let is_first = self.writes.pending.iter().any(is_snapshot)
             && self.targets.awaits_first_snapshot_push();
-        if is_first || self.applies.is_flushing() || self.has_writes_to_drain() {
+        if is_first
+            || self.applies.is_flushing()
+            || self.has_writes_to_drain()
+            || self.has_writes_of_draining_target()
+        {
             return 0;
         }
         match (&self.last_push, self.stopping) {

@@ -126,6 +126,7 @@ impl Recovery {
             | BranchMessage::Applier(..)
             | BranchMessage::Observed(..)
             | BranchMessage::ConfigureTarget(_)
+            | BranchMessage::DrainTarget(_)
             | BranchMessage::WithdrawTarget(_)
             | BranchMessage::EvictTarget(_)
             | BranchMessage::EvictRecovered { .. }

@@ -102,6 +102,12 @@ impl BranchState {
         Some(*failures)
     }
 
+    /// Returns whether a target that is about to leave has a planned write.
+    pub(super) fn has_writes_of_draining_target(&self) -> bool {
+        let mut pending = self.writes.pending.iter();
+        pending.any(|write| self.targets.is_draining(&write.target.key))
+    }
+
     /// Returns whether a write from before the drain is unpublished.
     pub(super) fn has_writes_to_drain(&self) -> bool {
         let Some(drain) = self.drain else {

@@ -54,6 +54,8 @@ pub struct TargetState {
     scanned_at: Option<CommitId>,
     /// Whether a write was refused although the scan before it accepted the folder.
     pub(super) refused_by_write: bool,
+    /// Whether it is about to leave the branch.
+    is_draining: bool,
 }
 
 /// The targets on the branch.
@@ -95,6 +97,16 @@ impl Targets {
                 true
             }
         }
+    }
+
+    pub(super) fn drain(&mut self, key: &TargetKey) {
+        if let Some(state) = self.states.get_mut(key) {
+            state.is_draining = true;
+        }
+    }
+
+    pub(super) fn is_draining(&self, key: &TargetKey) -> bool {
+        self.get(key).is_some_and(|state| state.is_draining)
     }
 
     pub(super) fn withdraw(&mut self, key: &TargetKey) {
@@ -279,6 +291,7 @@ impl TargetState {
             unchecked_owned: BTreeMap::new(),
             scanned_at: None,
             refused_by_write: false,
+            is_draining: false,
         }
     }
 

@@ -258,6 +258,9 @@ impl BranchState {
     }
 
     pub(crate) fn window_closes_at(&self, window: &OpenWindow) -> Millis {
+        if self.targets.is_draining(window.target()) {
+            return window.opened_at().monotonic;
+        }
         self.saves.window_closes_at(window)
     }
 

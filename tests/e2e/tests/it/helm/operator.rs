@@ -144,6 +144,39 @@ fn edits_become_values_and_helms_own_writes_reach_only_a_mirror() -> Result<()> 
     Ok(())
 }
 
+#[test]
+fn an_edit_in_an_open_window_becomes_a_value_when_its_target_is_deleted() -> Result<()> {
+    let mut env = prepare()?;
+    let clone = env.git.clone(REPOSITORY)?;
+    releases::write_charts(&clone)?;
+    clone.write(&releases::values_file("web-0"), VALUES)?;
+    clone.commit("Add the release")?;
+    clone.push()?;
+    Helm::new()?.run(
+        Some(env.control_plane.admin()),
+        &releases::upgrade(&clone, "web-0", SERVER),
+    )?;
+    let mut objects = releases::target(&[releases::entry("web-0", SERVER)], &["deployments"]);
+    objects[0]["spec"]["commit"]["window"] = json!({"idleTimeout": "5m", "maxDuration": "5m"});
+    env.admin.apply_all(&objects)?;
+    env.start_operator()?;
+    env.wait_synced(TARGET)?;
+
+    kubectl(&env.admin, "scale deployment web-0 --replicas=3")?;
+    wait::until_ok("the edit to be accepted", wait::GENEROUS, || {
+        let changes = kubectl(&env.admin, "get gitchanges")?;
+        ensure!(
+            changes
+                .lines()
+                .any(|line| line.contains("web-0") && line.contains("Pending")),
+            "{changes}"
+        );
+        Ok(())
+    })?;
+    kubectl(&env.admin, &format!("delete gittarget {TARGET}"))?;
+    wait_count(&env, "3")
+}
+
 /// Returns the usual mirror in an installation that may run Helm. The operator does not run yet.
 pub(super) fn prepare() -> Result<TestEnv> {
     let options = EnvOptions {

@@ -109,3 +109,19 @@ fn a_long_drain_pauses_applies_only_at_first() {
     sim.advance(10_000);
     assert!(!sim.state.is_winding_down());
 }
+
+#[test]
+fn a_draining_target_waits_for_neither_its_window_nor_the_push_interval() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(5_000);
+    sim.end_cycle(End::Works);
+    sim.send(delivery("a", "x", 2, "alice"));
+    assert!(sim.target_view().is_publishing);
+    sim.send(BranchMessage::DrainTarget(target("a")));
+    while sim.running.is_some() {
+        sim.end_cycle(End::Works);
+    }
+    assert_eq!(sim.announced.len(), 2);
+    assert!(!sim.target_view().is_publishing);
+}

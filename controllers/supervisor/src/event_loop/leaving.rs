@@ -1,0 +1,65 @@
+//! Publishes the last changes of targets that are about to stop.
+//!
+//! Until a change is pushed, it needs its target: for its author, the applier's state and its chart.
+
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::TargetKey;
+use status_store::{BranchView, Publication};
+use tokio::time::timeout;
+use writer::BranchMessage;
+
+use super::Supervisor;
+use crate::order::Leaving;
+
+/// How long the watches may take to deliver what they have read, which mostly waits for its author.
+const DELIVERY_TIMEOUT: Duration = Duration::from_mins(1);
+/// How long the branch writer may take after that. A host that hangs blocks the caller meanwhile.
+const PUSH_TIMEOUT: Duration = Duration::from_secs(15);
+
+impl Supervisor {
+    /// Stops the watches from reading, and returns a future for each target, so that the supervisor does not wait.
+    pub(super) async fn drain_targets(&self, leaving: &Leaving) -> Vec<BoxFuture<'static, ()>> {
+        let targets = match leaving {
+            Leaving::Target(target) => vec![target],
+            Leaving::Branch(branch) => self
+                .placements
+                .iter()
+                .filter(|(_, placement)| placement.order.branch == *branch)
+                .map(|(target, _)| target)
+                .collect(),
+        };
+        let mut drains = Vec::new();
+        for target in targets {
+            drains.extend(self.drain_target(target.clone()).await);
+        }
+        drains
+    }
+
+    async fn drain_target(&self, target: TargetKey) -> Option<BoxFuture<'static, ()>> {
+        let branch = &self.placements.get(&target)?.order.branch;
+        let slot = self.branches.get(branch).filter(|slot| !slot.retiring)?;
+        let delivered = self.source_of(&target)?.drain(target.clone()).await;
+        let (writer, mut view) = (slot.handle.clone(), slot.view.clone());
+        let drain = async move {
+            let delivery = timeout(DELIVERY_TIMEOUT, delivered).await;
+            let pushed = async {
+                let _gone = writer
+                    .notify(BranchMessage::DrainTarget(target.clone()))
+                    .await;
+                while is_publishing(&view.now(), &target) && view.changed().await {}
+            };
+            if timeout(PUSH_TIMEOUT, pushed).await.and(delivery).is_err() {
+                tracing::warn!(git_target = %target, "stopping before its last changes are published");
+            }
+        };
+        Some(drain.boxed())
+    }
+}
+
+fn is_publishing(view: &BranchView, target: &TargetKey) -> bool {
+    !matches!(view.publication, Publication::Failing { .. })
+        && view.targets.get(target).is_some_and(|it| it.is_publishing)
+}
