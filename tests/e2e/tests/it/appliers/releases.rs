@@ -225,11 +225,12 @@ fn restart_while_an_edit_waits(
         repository: Some(&url),
         ..Release::default()
     });
+    // The upgrade can delete a hook, and the operator would download and cache the chart to explain that.
+    repository.set_available(false);
     // The operator has not fetched this commit, yet it is older than the edit.
     folder.push_values(&json!({"replicaCount": 4}));
     folder.fetch_and_apply();
     folder.wait_server(REPLICAS, &json!(4));
-    repository.set_available(false);
     if let Some(route) = artifacts {
         route.cut();
     }
