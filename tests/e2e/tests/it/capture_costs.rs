@@ -72,13 +72,13 @@ fn requests_of_busy_controllers_and_of_restarts() -> Result<()> {
             );
         }
         let document = env.wait_file(&file, |_| true)?;
-        for key in ["status", "tuned"] {
-            assert_eq!(
-                document.contains(key),
-                capture == "Everything",
-                "{document}"
-            );
-        }
+        // Even a mirror leaves out what a known controller manages.
+        assert!(!document.contains("status"), "{document}");
+        assert_eq!(
+            document.contains("tuned"),
+            capture == "Everything",
+            "{document}"
+        );
     }
     Ok(())
 }
