@@ -214,6 +214,16 @@ impl SupervisorHandle {
         self.send(Command::Protect(key.clone(), journal_key)).await
     }
 
+    /// Stops the watches of a branch that is about to be retired, without waiting for their last changes.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn stop_watches(&self, key: &GitBranchKey) -> Result<(), SupervisorGone> {
+        let (reply, _unread) = oneshot::channel();
+        self.send(Command::DrainTargets(Leaving::Branch(key.clone()), reply))
+            .await
+    }
+
     /// Drains and stops a branch writer: its writes are published or refused. It is then removed from the directory,
     /// and its local store is deleted.
     ///
@@ -408,12 +418,11 @@ impl SupervisorHandle {
         self.send(Command::NoteTarget(target.clone())).await
     }
 
-    /// Drains and evicts a deleted GitTarget, and removes it from the views.
+    /// Evicts a deleted GitTarget, and removes it from the views.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn forget_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
-        self.drain_targets(Leaving::Target(target.clone())).await?;
         self.send(Command::ForgetTarget(target.clone())).await
     }
 

@@ -17,6 +17,8 @@ pub(crate) struct Placement {
     pub(crate) on_branch: Option<Incarnation>,
     /// The branch writer and the source between which it is declared.
     pub(crate) declared: Option<(Incarnation, Incarnation)>,
+    /// Whether its last changes are being published.
+    pub(crate) is_draining: bool,
 }
 
 /// All placements. Pure: it returns the messages that are due, and the caller records when they are sent.
@@ -54,9 +56,25 @@ impl Placements {
                 order,
                 on_branch: None,
                 declared: None,
+                is_draining: false,
             },
         );
         moved
+    }
+
+    pub(crate) fn mark_draining(&mut self, target: &TargetKey) {
+        if let Some(placement) = self.all.get_mut(target) {
+            placement.is_draining = true;
+        }
+    }
+
+    /// Returns the other targets that write to the folder of an order.
+    pub(crate) fn overlapping(&self, order: &MirrorOrder) -> impl Iterator<Item = &Placement> {
+        self.all.values().filter(|other| {
+            other.order.branch == order.branch
+                && other.order.config.key != order.config.key
+                && other.order.config.folder.overlaps(&order.config.folder)
+        })
     }
 
     pub(crate) fn remove(&mut self, target: &TargetKey) -> Option<MirrorOrder> {

@@ -59,6 +59,10 @@ impl Kind for GitBranches {
         let Some(object) = object_key.find(&self.0.stores.git_branches) else {
             return self.vanished(&key, memory).await;
         };
+        if object_key::is_leaving(object.as_ref()) {
+            // Before any request, because the mirrored objects may be deleted next.
+            self.0.supervisor.stop_watches(&key).await?;
+        }
         memory.uid = object_key::uid(object.as_ref());
         let mut observed = observe::objects(&self.0, object_key, object);
         let eligibility = eligibility::eligibility(&observed);

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use writer::BranchMessage;
 
 use super::Supervisor;
-use crate::order::Leaving;
+use crate::order::{Leaving, MirrorOrder};
 
 /// How long the watches may take to deliver what they have read, which mostly waits for its author.
 const DELIVERY_TIMEOUT: Duration = Duration::from_mins(1);
@@ -21,26 +21,45 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Supervisor {
     /// Stops the watches from reading, and returns a future for each target, so that the supervisor does not wait.
-    pub(super) async fn drain_targets(&self, leaving: &Leaving) -> Vec<BoxFuture<'static, ()>> {
+    pub(super) async fn drain_targets(&mut self, leaving: &Leaving) -> Vec<BoxFuture<'static, ()>> {
         let targets = match leaving {
-            Leaving::Target(target) => vec![target],
+            Leaving::Target(target) => vec![target.clone()],
             Leaving::Branch(branch) => self
                 .placements
                 .iter()
                 .filter(|(_, placement)| placement.order.branch == *branch)
-                .map(|(target, _)| target)
+                .map(|(target, _)| target.clone())
                 .collect(),
         };
         let mut drains = Vec::new();
         for target in targets {
-            drains.extend(self.drain_target(target.clone()).await);
+            self.placements.mark_draining(&target);
+            drains.extend(self.drain_target(target).await);
         }
         drains
     }
 
+    /// Ends the drains in the folder of a new order, whose older changes would overwrite its snapshot.
+    pub(super) async fn withdraw_predecessors(&mut self, order: &MirrorOrder) {
+        let draining = self
+            .placements
+            .overlapping(order)
+            .filter(|it| it.is_draining);
+        let targets: Vec<TargetKey> = draining.map(|it| it.order.config.key.clone()).collect();
+        for target in targets {
+            self.withdraw(&target).await;
+        }
+    }
+
     async fn drain_target(&self, target: TargetKey) -> Option<BoxFuture<'static, ()>> {
-        let branch = &self.placements.get(&target)?.order.branch;
-        let slot = self.branches.get(branch).filter(|slot| !slot.retiring)?;
+        let order = &self.placements.get(&target)?.order;
+        if self.placements.overlapping(order).next().is_some() {
+            return None;
+        }
+        let slot = self
+            .branches
+            .get(&order.branch)
+            .filter(|slot| !slot.retiring)?;
         let delivered = self.source_of(&target)?.drain(target.clone()).await;
         let (writer, mut view) = (slot.handle.clone(), slot.view.clone());
         let drain = async move {
