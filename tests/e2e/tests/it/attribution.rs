@@ -99,6 +99,37 @@ fn start_mirror(env: &mut TestEnv, options: &EnvOptions, more: &[Value]) {
     env.wait_synced("demo").unwrap();
 }
 
+#[test]
+fn a_waiting_edit_of_a_deleted_target_does_not_overwrite_its_successor() -> Result<()> {
+    let mut options = options(ControlPlane::builder());
+    let audit = AuditSetup::new()?;
+    let mut env = audit.prepare(&mut options)?;
+    // The API server's posts fail, so each change waits for the whole grace period.
+    env.chart.args.push("--audit-insecure".to_owned());
+    start_mirror(&mut env, &options, &[]);
+    let ann = User::named(&env, "ann");
+    ann.create(json!({"name": "web"}), 1);
+    let target = env.admin.json(&["get", "gittarget/demo", "-n", TEAM])?;
+    let mut rule = env
+        .admin
+        .json(&["get", "watchrule/configmaps", "-n", TEAM])?;
+    rule["spec"]["gitTargetRef"]["name"] = json!("next");
+    ann.run("delete gittarget demo");
+    ann.edit("web", 2);
+    for mut object in [target, rule] {
+        object["metadata"] = json!({"name": "next", "namespace": TEAM});
+        ann.api.create(&object)?;
+    }
+    env.wait_synced("next")?;
+
+    // This change waits as long, so the first would be in Git before it.
+    ann.create(json!({"name": "later"}), 3);
+    env.wait_file("team-a/configmaps/later.yaml", |_| true)?;
+    let document = env.wait_file("team-a/configmaps/web.yaml", |_| true)?;
+    ensure!(document.contains("ann=2"), "{document}");
+    Ok(())
+}
+
 fn marked_by(change: &Change) -> Option<&str> {
     change.what.rsplit_once('=').map(|(author, _)| author)
 }
