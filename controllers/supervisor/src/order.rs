@@ -392,16 +392,23 @@ impl SupervisorHandle {
         self.send(Command::Mirror(Box::new(order))).await
     }
 
-    /// Stops mirroring a target, after publishing what its watches have read.
+    /// Stops the watches of a target and waits until their changes are published. Withdraw or evict it afterwards.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn drain_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.drain_targets(Leaving::Target(target.clone())).await
+    }
+
+    /// Stops mirroring a target. Its planned writes are still published.
     ///
     /// # Errors
     /// Fails when the supervisor has stopped.
     pub async fn withdraw(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
-        self.drain_targets(Leaving::Target(target.clone())).await?;
         self.send(Command::Withdraw(target.clone())).await
     }
 
-    /// Withdraws a target that was deleted or lost its grant, without a drain. Its planned writes are published unless
+    /// Withdraws a target that was deleted or lost its grant. Its planned writes are published unless
     /// the host refuses them.
     ///
     /// # Errors

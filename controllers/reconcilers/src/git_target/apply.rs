@@ -1,5 +1,7 @@
 //! Writes the status of a GitTarget and tells the supervisor what to mirror.
 
+use std::time::Duration;
+
 use kube::{Api, Resource};
 use writer::message::RecordRequest;
 
@@ -10,8 +12,10 @@ use crate::context::Context;
 use crate::events::PendingEvent;
 use crate::failure::Failure;
 use crate::kind::Next;
-use crate::object_key::is_leaving;
+use crate::object_key::{NamespacedName, is_leaving, uid};
 use crate::status::{self, Outcome};
+
+const RECREATION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) async fn apply(
     context: &Context,
@@ -71,6 +75,25 @@ pub(super) async fn apply(
         .await)
 }
 
+/// Publishes the last changes of a target, unless it is recreated: the new one watches nothing until this returns.
+pub(super) async fn drain(
+    context: &Context,
+    object_key: &NamespacedName,
+    memory: &Memory,
+) -> Result<(), Failure> {
+    let key = object_key.into();
+    let current = || object_key.find(&context.stores.git_targets);
+    let recreated = async {
+        while current().is_none_or(|it| uid(it.as_ref()) == memory.uid) {
+            tokio::time::sleep(RECREATION_POLL_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        result = context.supervisor.drain_target(&key) => Ok(result?),
+        () = recreated => Ok(()),
+    }
+}
+
 async fn bring_about(
     context: &Context,
     observed: &Observed,
@@ -87,6 +110,9 @@ async fn bring_about(
         Mirror::Stop => {
             // A lost grant ends the access at once, with the eviction below.
             if is_leaving(observed.subject.object.as_ref()) || !decision.evict {
+                drain(context, &observed.subject.object_key, memory).await?;
+            }
+            if !decision.evict {
                 context.supervisor.withdraw(&observed.key).await?;
             }
             memory.order = None;

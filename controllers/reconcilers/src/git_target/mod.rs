@@ -25,7 +25,6 @@ pub(crate) use admission::admitted;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use model::{Collection, Millis, TargetKey, Uid};
 use supervisor::MirrorOrder;
@@ -36,8 +35,6 @@ use crate::failure::Failure;
 use crate::first_status::FirstStatus;
 use crate::kind::{Kind, Next};
 use crate::object_key::{self, NamespacedName};
-
-const RECREATION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Reconciles GitTargets.
 pub(crate) struct GitTargets(pub(crate) Arc<Context>);
@@ -68,9 +65,7 @@ impl Kind for GitTargets {
         memory: &mut Memory,
     ) -> Result<Next, Failure> {
         let Some(object) = object_key.find(&self.0.stores.git_targets) else {
-            if memory.order.is_some() {
-                self.withdraw_unless_recreated(object_key).await?;
-            }
+            apply::drain(&self.0, object_key, memory).await?;
             self.0.supervisor.forget_target(&object_key.into()).await?;
             self.0.observers.stop(&TargetKey::from(object_key));
             return Ok(Next::Forget);
@@ -108,20 +103,6 @@ impl Kind for GitTargets {
 }
 
 impl GitTargets {
-    /// Publishes the last changes of a deleted target. One with the same name watches nothing until this returns.
-    async fn withdraw_unless_recreated(&self, object_key: &NamespacedName) -> Result<(), Failure> {
-        let key = TargetKey::from(object_key);
-        let recreated = async {
-            while object_key.find(&self.0.stores.git_targets).is_none() {
-                tokio::time::sleep(RECREATION_POLL_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            result = self.0.supervisor.withdraw(&key) => Ok(result?),
-            () = recreated => Ok(()),
-        }
-    }
-
     /// Periodically logs the reminder about the keys.
     fn remind(&self, object_key: &NamespacedName, encryption: &Prepared, memory: &mut Memory) {
         let Some(reminder) = &encryption.reminder else {

@@ -18,12 +18,16 @@ use crate::order::{Leaving, MirrorOrder};
 const DELIVERY_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long the branch writer may take after that. A host that hangs blocks the caller meanwhile.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(15);
+const TAKEN_OVER: &str = "another target has the folder; any unplanned changes are dropped";
 
 impl Supervisor {
     /// Stops the watches from reading, and returns a future for each target, so that the supervisor does not wait.
     pub(super) async fn drain_targets(&mut self, leaving: &Leaving) -> Vec<BoxFuture<'static, ()>> {
         let targets = match leaving {
-            Leaving::Target(target) => vec![target.clone()],
+            Leaving::Target(target) => {
+                self.placements.mark_draining(target);
+                vec![target.clone()]
+            }
             Leaving::Branch(branch) => self
                 .placements
                 .iter()
@@ -33,34 +37,36 @@ impl Supervisor {
         };
         let mut drains = Vec::new();
         for target in targets {
-            self.placements.mark_draining(&target);
             drains.extend(self.drain_target(target).await);
         }
         drains
     }
 
     /// Ends the drains in the folder of a new order, whose older changes would overwrite its snapshot.
-    pub(super) async fn withdraw_predecessors(&mut self, order: &MirrorOrder) {
+    pub(super) async fn evict_predecessors(&mut self, order: &MirrorOrder) {
         let draining = self
             .placements
             .overlapping(order)
             .filter(|it| it.is_draining);
         let targets: Vec<TargetKey> = draining.map(|it| it.order.config.key.clone()).collect();
         for target in targets {
-            self.withdraw(&target).await;
+            tracing::warn!(git_target = %target, "{TAKEN_OVER}");
+            self.evict(&target).await;
         }
     }
 
     async fn drain_target(&self, target: TargetKey) -> Option<BoxFuture<'static, ()>> {
         let order = &self.placements.get(&target)?.order;
-        if self.placements.overlapping(order).next().is_some() {
-            return None;
-        }
+
         let slot = self
             .branches
             .get(&order.branch)
             .filter(|slot| !slot.retiring)?;
         let delivered = self.source_of(&target)?.drain(target.clone()).await;
+        if self.placements.overlapping(order).next().is_some() {
+            tracing::warn!(git_target = %target, "{TAKEN_OVER}");
+            return None;
+        }
         let (writer, mut view) = (slot.handle.clone(), slot.view.clone());
         let drain = async move {
             let delivery = timeout(DELIVERY_TIMEOUT, delivered).await;

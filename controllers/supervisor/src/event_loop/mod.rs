@@ -392,7 +392,7 @@ impl Supervisor {
     }
 
     async fn mirror(&mut self, order: MirrorOrder) {
-        self.withdraw_predecessors(&order).await;
+        self.evict_predecessors(&order).await;
         self.publish_existence(&order.config.key);
         let source = order.source.clone();
         if let Some(before) = self.placements.set(order) {
