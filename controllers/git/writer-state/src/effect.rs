@@ -44,7 +44,7 @@ pub enum DropReason {
     FolderChanged,
     /// A previous writer accepted them, and their target did not come back in time.
     TargetMissing,
-    /// Their target had left the branch before they arrived.
+    /// Their target left the branch before they were planned.
     TargetGone,
     /// Their target is suspended.
     Suspended,
@@ -94,14 +94,9 @@ impl DropReason {
         }
     }
 
-    /// Returns whether authors were lost unintentionally. The other reasons follow directly from a user's action.
+    /// Returns whether the drop needs a warning. A suspension asks for it, and the target's status shows it.
     pub fn is_loss(self) -> bool {
-        match self {
-            Self::FolderChanged | Self::TargetMissing | Self::BranchGivenUp | Self::PushRefused => {
-                true
-            }
-            Self::TargetGone | Self::Suspended => false,
-        }
+        self != Self::Suspended
     }
 }
 

@@ -153,6 +153,7 @@ struct Simulation {
     unsettled: BTreeMap<DeliveryNumber, RecoveredDelivery>,
     /// Accepted changes that were dropped.
     dropped: Vec<(DropReason, u64)>,
+    announced_drops: u64,
     sent: Vec<Sent>,
     /// Saves that are not settled.
     saves: BTreeMap<DeliveryNumber, crate::save::AcceptedSave>,
@@ -212,6 +213,7 @@ impl Simulation {
             record: Vec::new(),
             unsettled: BTreeMap::new(),
             dropped: Vec::new(),
+            announced_drops: 0,
             saves: BTreeMap::new(),
             sent: Vec::new(),
             accepted: DeliveryNumber::default(),
@@ -294,11 +296,11 @@ impl Simulation {
                     }
                     self.running = Some(*request);
                 }
-                Effect::Announce(occurrence) => {
-                    if let Occurrence::Published { commit, .. } = *occurrence {
-                        self.announced.push(commit);
-                    }
-                }
+                Effect::Announce(occurrence) => match *occurrence {
+                    Occurrence::Published { commit, .. } => self.announced.push(commit),
+                    Occurrence::Dropped { dropped, .. } => self.announced_drops += dropped.count,
+                    _ => {}
+                },
                 Effect::Settle(settled) => {
                     for number in settled.iter().flat_map(|settled| settled.numbers.iter()) {
                         let known = self.unsettled.remove(&number).map(drop);

@@ -141,6 +141,7 @@ fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() 
     sim.send(BranchMessage::WithdrawTarget(target("a")));
     assert!(sim.unsettled.is_empty());
     assert_eq!(sim.dropped, [(DropReason::TargetGone, 2)]);
+    assert_eq!(sim.announced_drops, 2);
 }
 
 #[test]
