@@ -37,20 +37,10 @@ pub(crate) fn values(ports: Ports) -> Value {
 
 /// Installs the missing CRDs, and the chart's objects except those that need a node.
 pub(crate) fn install(admin: &Kubectl, chart: &RenderedChart) -> Result<()> {
-    let file = |crd: &String| {
-        format!(
-            "--filename={}",
-            chart::folder().join("crds").join(file_of(crd)).display()
-        )
-    };
-    let files: Vec<String> = missing_crds(admin)?.iter().map(file).collect();
+    let file = |crd: &String| chart::folder().join("crds").join(file_of(crd));
+    let files: Vec<_> = missing_crds(admin)?.iter().map(file).collect();
     if !files.is_empty() {
-        for command in [
-            ["apply", "--server-side", "--validate=false"],
-            ["wait", "--for=condition=Established", "--timeout=60s"],
-        ] {
-            admin.run(&[&command.map(str::to_owned)[..], &files].concat())?;
-        }
+        admin.install_crds(&files)?;
     }
     let namespace = json!({"metadata": {"name": chart.namespace}});
     admin.create_raw("/api/v1/namespaces", &namespace)?;

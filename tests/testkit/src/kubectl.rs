@@ -13,6 +13,10 @@ use serde_json::Value;
 
 use crate::kubeconfig::Kubeconfig;
 use crate::query::Query;
+use crate::wait;
+
+/// Prints the API path of a CRD's objects, and a space.
+const PRINT_COLLECTION: &str = "-o=jsonpath=/apis/{.spec.group}/{.spec.versions[?(@.storage==true)].name}/{.spec.names.plural} ";
 
 /// Runs kubectl as one user; cheap to clone, and usable from any thread.
 #[derive(Clone, Debug)]
@@ -135,6 +139,27 @@ impl Kubectl {
             &["apply", "--validate=false", "-f", "-"],
             &stream.join("\n"),
         )
+    }
+
+    /// Applies the CRDs in these files or directories, and waits until they are served.
+    pub fn install_crds(&self, paths: &[PathBuf]) -> Result<()> {
+        let files = paths.iter().map(|path| format!("-f={}", path.display()));
+        let run = |arguments: &[&str]| {
+            let arguments = arguments.iter().map(ToString::to_string);
+            self.run(&arguments.chain(files.clone()).collect::<Vec<_>>())
+        };
+        run(&["apply", "--server-side", "--validate=false"])?;
+        // kubectl fails instead of waiting while a CRD has no conditions at all.
+        let collections = wait::until_ok("the CRDs", wait::GENEROUS, || {
+            run(&["wait", "--for=condition=Established", PRINT_COLLECTION])
+        })?;
+        // In Kubernetes 1.34 and 1.35, the first request for a type can hang (kubernetes/kubernetes#140911).
+        for collection in collections.split_whitespace() {
+            wait::until_ok(collection, wait::GENEROUS, || {
+                self.get_raw(&format!("{collection}?limit=1&timeout=5s"))
+            })?;
+        }
+        Ok(())
     }
 
     /// Sends a GET request for a path of the API and returns the body.

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::{command, identity, install_crds, wait_healthy};
+use super::{command, identity, wait_healthy};
 use crate::redis::{self, Redis};
 use crate::tools::{machine, module_folder};
 use crate::{ControlPlane, Kubeconfig, Kubectl, Process, Tool, Tools, Workbench, network, ports};
@@ -47,7 +47,7 @@ impl ArgoCd {
             "Argo CD serves metrics on every interface: call network::isolate first"
         );
         let admin = control_plane.as_admin()?;
-        install_crds(&admin, &[crd("application")?, crd("appproject")?])?;
+        admin.install_crds(&[crd("application")?, crd("appproject")?])?;
         admin.apply_all(&settings())?;
         let mut argocd = Self {
             processes: Vec::new(),
@@ -87,7 +87,7 @@ impl ArgoCd {
 
     /// Installs the ApplicationSet CRD and starts its controller.
     pub fn start_application_sets(&self, admin: &Kubectl) -> Result<Process> {
-        install_crds(admin, &[crd("applicationset")?])?;
+        admin.install_crds(&[crd("applicationset")?])?;
         let mut command = self.component("argocd-applicationset-controller")?;
         command
             .args(self.controller_flags("argocd-repo-server"))

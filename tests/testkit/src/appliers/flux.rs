@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::{command, identity, install_crds, wait_healthy};
+use super::{command, identity, wait_healthy};
 use crate::tools::module_folder;
 use crate::{ControlPlane, Forwarder, Process, Tool, Tools, Workbench, ports};
 
@@ -33,7 +33,7 @@ impl Flux {
         let admin = control_plane.as_admin()?;
         admin.run(&["create", "namespace", Self::NAMESPACE])?;
         let crds = CONTROLLERS.map(|tool| Ok(module_folder(tool)?.join("config/crd/bases")));
-        install_crds(&admin, &crds.into_iter().collect::<Result<Vec<_>>>()?)?;
+        admin.install_crds(&crds.into_iter().collect::<Result<Vec<_>>>()?)?;
 
         let workbench = Workbench::new("flux")?;
         let kubeconfig = identity(control_plane)?;

@@ -6,14 +6,14 @@ mod flux;
 use std::env;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
 pub use self::argocd::ArgoCd;
 pub use self::flux::Flux;
-use crate::{ControlPlane, Kubeconfig, Kubectl, Process, Workbench, wait};
+use crate::{ControlPlane, Kubeconfig, Process, Workbench, wait};
 
 /// The user name with which an applier calls the API server.
 pub const USER: &str = "applier";
@@ -33,20 +33,6 @@ fn command(program: &Path, workbench: &Workbench, kubeconfig: &Kubeconfig) -> Co
         .env("TMPDIR", workbench.folder())
         .env("KUBECONFIG", kubeconfig.path());
     command
-}
-
-/// Applies the CRDs in these files or directories, and waits until they are served.
-fn install_crds(admin: &Kubectl, paths: &[PathBuf]) -> Result<()> {
-    let files = paths.iter().map(|path| format!("-f={}", path.display()));
-    let run = |arguments: &[&str]| {
-        let arguments = arguments.iter().map(ToString::to_string);
-        admin.run(&arguments.chain(files.clone()).collect::<Vec<_>>())
-    };
-    run(&["apply", "--server-side", "--validate=false"])?;
-    // kubectl fails instead of waiting while a CRD has no conditions at all.
-    wait::until_ok("the CRDs", wait::GENEROUS, || {
-        run(&["wait", "--for=condition=Established"]).map(drop)
-    })
 }
 
 /// Waits until `/healthz` on that port answers with success.
