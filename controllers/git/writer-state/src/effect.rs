@@ -44,7 +44,7 @@ pub enum DropReason {
     FolderChanged,
     /// A previous writer accepted them, and their target did not come back in time.
     TargetMissing,
-    /// Their target left the branch before they were planned.
+    /// Their target left the branch before they could be written.
     TargetGone,
     /// Their target is suspended.
     Suspended,

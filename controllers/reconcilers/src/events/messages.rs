@@ -248,13 +248,12 @@ fn describe_dropped(Dropped { target, why, count }: &Dropped) -> String {
         }
         DropReason::FolderChanged => "the GitTarget's folder changed across the restart",
         DropReason::TargetMissing => "the GitTarget was not mirrored within an hour of the restart",
-        DropReason::TargetGone | DropReason::Suspended | DropReason::BranchGivenUp => {
-            "the GitTarget is no longer mirrored"
-        }
+        DropReason::TargetGone => "they were refused or still waiting when the GitTarget stopped",
+        DropReason::Suspended | DropReason::BranchGivenUp => "the GitTarget is no longer mirrored",
     };
     format!(
-        "dropped {count} unpublished change(s) of GitTarget {target}, because {cause}; the cluster still has them, and \
-         another target can mirror them without their authors"
+        "dropped {count} unpublished change(s) of GitTarget {target}, because {cause}; another target can mirror \
+         the edits that the cluster still has, without their authors; remove deleted objects from Git yourself"
     )
 }
 

@@ -335,10 +335,16 @@ impl Changes {
         }
     }
 
-    pub(super) fn finish(&mut self, number: DeliveryNumber, outcome: &Outcome) {
+    /// Gives a change its outcome, and returns its report.
+    pub(super) fn finish(
+        &mut self,
+        number: DeliveryNumber,
+        outcome: &Outcome,
+    ) -> Option<&ChangeReport> {
         self.replayed.remove(&number);
         self.reports
-            .extend(self.open.remove(&number).map(|it| it.finish(outcome)));
+            .push(self.open.remove(&number)?.finish(outcome));
+        self.reports.last()
     }
 
     /// Finishes a write's snapshot, if it has one.
@@ -350,6 +356,11 @@ impl Changes {
     pub(super) fn take_reports(&mut self) -> Vec<ChangeReport> {
         std::mem::take(&mut self.reports)
     }
+}
+
+/// Returns whether a change was not written, unless the prune mode or a later change asked for that.
+pub(super) fn is_lost(report: &ChangeReport) -> bool {
+    matches!(&report.state, ChangeState::NotWritten { cause, .. } if **cause != retained() && *cause != replaced())
 }
 
 fn objects_of(write: Option<&PendingWrite>) -> BTreeSet<&ResourceId> {

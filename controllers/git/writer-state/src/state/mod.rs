@@ -364,6 +364,7 @@ impl BranchState {
             }
             BranchMessage::DrainTarget(key) => self.targets.drain(&key),
             BranchMessage::WithdrawTarget(key) => {
+                self.targets.drain(&key);
                 self.end_coordination(now, &key);
                 if self
                     .window

@@ -109,6 +109,11 @@ impl Targets {
         self.get(key).is_some_and(|state| state.is_draining)
     }
 
+    /// Returns whether a target is on the branch and not about to leave.
+    pub(super) fn stays(&self, key: &TargetKey) -> bool {
+        self.get(key).is_some_and(|state| !state.is_draining)
+    }
+
     pub(super) fn withdraw(&mut self, key: &TargetKey) {
         self.states.remove(key);
     }

@@ -312,7 +312,15 @@ impl BranchState {
         for number in numbers.iter() {
             self.removals.forget(number);
             self.unpublished.settle(number);
-            self.changes.finish(number, outcome);
+            // A target that leaves takes its status and views along, so the branch reports what was not written.
+            if let Some(report) = self.changes.finish(number, outcome)
+                && super::changes::is_lost(report)
+                && !matches!(outcome, Outcome::Dropped(_))
+                && !self.targets.stays(&report.target)
+            {
+                let target = report.target.clone();
+                self.count_dropped(&target, DropReason::TargetGone, 1);
+            }
         }
         self.release(Settled {
             numbers,

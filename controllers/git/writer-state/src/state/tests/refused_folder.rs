@@ -145,6 +145,26 @@ fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() 
 }
 
 #[test]
+fn a_refused_edit_is_announced_as_dropped_once_if_its_target_leaves() {
+    let mut sim = Simulation::settled();
+    // Once the queue is full, edits are refused instead of deferred.
+    for version in 1..=40 {
+        sim.send(delivery("a", "x", version, "alice"));
+        sim.refuse_all();
+    }
+    assert_eq!(sim.announced_drops, 0);
+    let deferred = u64::try_from(sim.unsettled.len()).unwrap();
+
+    sim.send(BranchMessage::DrainTarget(target("a")));
+    sim.send(delivery("a", "x", 41, "alice"));
+    sim.refuse_all();
+    assert_eq!(sim.announced_drops, 1);
+
+    sim.send(BranchMessage::WithdrawTarget(target("a")));
+    assert_eq!(sim.announced_drops, 1 + deferred);
+}
+
+#[test]
 fn rescanning_the_same_commit_does_not_clear_a_refusal_found_by_a_write() {
     let mut sim = Simulation::settled();
     sim.send(removal("x", "alice"));
