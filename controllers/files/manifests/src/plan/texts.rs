@@ -52,7 +52,8 @@ impl OpenFile {
 
     /// Returns the values of all documents.
     pub(crate) fn values(&self) -> &[Value] {
-        let parse = || yaml::values(self.text.as_deref()?).ok();
+        let add = |values: &mut Vec<Value>, it: yaml::Reading| values.push(it.value);
+        let parse = || yaml::fold(self.text.as_deref()?, &[], Vec::new, add).ok();
         self.values.get_or_init(|| parse().unwrap_or_default())
     }
 
