@@ -45,6 +45,13 @@ pub(crate) struct Hidden {
     pub(crate) may_be_hashed: bool,
 }
 
+impl Hidden {
+    /// Whether they have a prefix or suffix that an object lacks. One of them may then have had that object's name.
+    pub(crate) fn is_renamed_unlike(&self, name: &str) -> bool {
+        !name.starts_with(&self.prefix) || !name.ends_with(&self.suffix)
+    }
+}
+
 /// What a build does not render, and what it does to that.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Unrendered {
@@ -54,6 +61,8 @@ pub struct Unrendered {
     exposed: Vec<(&'static str, Value)>,
     /// How many entries match no rendered object, and are assumed to be for one of theirs.
     pub assumed: usize,
+    /// How many patches for a rendered object may also match one of theirs by its earlier name.
+    pub(crate) ambiguous: usize,
     /// The local values that a remote base may rewrite.
     pub(crate) dependents: Dependents,
 }
@@ -83,6 +92,8 @@ impl Unrendered {
         }
         let what = if after.assumed > self.assumed {
             "an entry that would match no rendered object"
+        } else if after.ambiguous > self.ambiguous {
+            "a new patch"
         } else {
             let mut positions = 0..self.exposed.len().max(after.exposed.len());
             let at = positions.find(|at| self.exposed.get(*at) != after.exposed.get(*at))?;

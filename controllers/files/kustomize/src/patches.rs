@@ -14,7 +14,7 @@ use super::manifest::Manifest;
 use super::merge::{GroupVersionKind, MergeError, Merged, Texts, merge};
 use super::node::{Content, Node, Supplier};
 use super::object::{Id, Object, Step, Way};
-use super::opaque::Unrendered;
+use super::opaque::{Hidden, Unrendered};
 use super::operations::Operation;
 use super::parse::{Expression, PatchField, Target};
 use super::{operations, pairs};
@@ -27,6 +27,7 @@ pub(crate) fn patch(
     patches: &[&PatchFile],
     loader: &Loader<'_>,
     mut open: Option<&mut Unrendered>,
+    hidden: &[Hidden],
     may_share_names: bool,
 ) -> Result<Vec<Object>, Box<Issue>> {
     if patches.is_empty() {
@@ -36,7 +37,7 @@ pub(crate) fn patch(
     let mut known = None;
     for patch in patches {
         if let (Some(open), Some(target)) = (&mut open, &patch.entry.target)
-            && let Some(what) = target.vagueness(&objects, may_share_names)
+            && let Some(what) = target.vagueness(&objects, hidden, may_share_names)
         {
             let merged = patch.manifests.list.iter().map(|manifest| &manifest.node);
             let written = patch
@@ -56,7 +57,14 @@ pub(crate) fn patch(
             Some(target) => with_target(&mut objects, patch, target, loader)?,
             None => {
                 let known = known.get_or_insert_with(|| Known::of(&objects));
-                by_identity(&mut objects, known, patch, loader, open.as_deref_mut())?;
+                by_identity(
+                    &mut objects,
+                    known,
+                    patch,
+                    loader,
+                    open.as_deref_mut(),
+                    hidden,
+                )?;
             }
         }
         if patch.entry.options.allow_name_change {
@@ -92,6 +100,7 @@ fn by_identity(
     patch: &PatchFile,
     loader: &Loader<'_>,
     mut open: Option<&mut Unrendered>,
+    hidden: &[Hidden],
 ) -> Result<(), Box<Issue>> {
     let is_legacy = patch.entry.field == PatchField::StrategicMerge;
     for manifest in &patch.manifests.list {
@@ -115,12 +124,22 @@ fn by_identity(
                 "name the object as it is before this kustomization changes its namespace, or remove the patch",
             ));
         };
+        if let (Some(open), Some(object)) = (&mut open, &objects[*index]) {
+            open.ambiguous += usize::from(may_have_namesake(object, hidden));
+        }
         // Kustomize applies the deprecated list as it applies a patch with a target.
         let texts = is_legacy.then(|| as_texts(&manifest.node, loader));
         let node = texts.as_ref().unwrap_or(&manifest.node);
         apply(&mut objects[*index], patch, manifest, node, loader)?;
     }
     Ok(())
+}
+
+/// Whether a patch for this object may also match one that is not rendered, by its earlier name.
+fn may_have_namesake(object: &Object, hidden: &[Hidden]) -> bool {
+    hidden
+        .iter()
+        .any(|it| it.is_renamed_unlike(&object.id().name))
 }
 
 /// Applies the one patch of a file to every object that its target selects.
@@ -232,12 +251,20 @@ impl Target {
     }
 
     /// Says why it may also select an object that is not rendered.
-    fn vagueness(&self, objects: &[Option<Object>], may_share_names: bool) -> Option<&'static str> {
+    fn vagueness(
+        &self,
+        objects: &[Option<Object>],
+        hidden: &[Hidden],
+        may_share_names: bool,
+    ) -> Option<&'static str> {
         let is_exact = |part: &Option<Expression>| part.as_ref().is_some_and(Expression::is_name);
         if !is_exact(&self.kind) || !is_exact(&self.name) {
             return Some("a patch whose target has no exact kind and name");
         }
         let mut selected = objects.iter().flatten().filter(|it| self.selects(it));
+        if !hidden.is_empty() && selected.clone().any(|it| may_have_namesake(it, hidden)) {
+            return Some("a patch whose target may be the earlier name of a renamed object");
+        }
         (may_share_names
             && !is_exact(&self.namespace)
             && selected.any(|it| !it.is_cluster_scoped()))

@@ -125,6 +125,7 @@ impl Builder<'_, '_> {
             listed,
             self.loader,
             open,
+            &all.hidden,
             may_share_names,
         )?;
         self.is_coupled |= all.objects.len() != count;

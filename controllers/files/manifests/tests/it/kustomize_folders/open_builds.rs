@@ -3,7 +3,7 @@
 use manifests::Decision;
 use manifests::plan::Omission;
 
-use super::{WEB, config, folder, reading, removal, shown, web};
+use super::{WEB, bare, config, folder, reading, removal, shown, web};
 use crate::support::decision;
 
 #[test]
@@ -46,6 +46,26 @@ fn local_objects_are_edited_and_removed_and_no_other_object_is_placed() {
         let refusal = repo.refused(&web(1, "nginx:2.0"));
         assert!(refusal.message.contains("may also apply"), "{refusal}");
     }
+}
+
+#[test]
+fn no_patch_is_added_that_may_match_a_renamed_remote_object() {
+    let remote = "resources: ['https://example.com/release.yaml']\n";
+    let mut repo = folder("namespace: demo\nresources: [../base, ../vendor]\n")
+        .with("base/kustomization.yaml", "resources: [c.yaml]\n")
+        .with("base/c.yaml", &bare("c", "x"))
+        .with(
+            "vendor/kustomization.yaml",
+            &format!("namePrefix: v-\n{remote}"),
+        );
+    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    repo.refused(&config("c", "z"));
+
+    repo.put("vendor/kustomization.yaml", remote);
+    assert!(
+        repo.mirror(&config("c", "z"))
+            .contains(&"+patches:".to_owned())
+    );
 }
 
 const OVER_REMOTE_BASE: &str =
