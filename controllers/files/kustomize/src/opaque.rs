@@ -3,9 +3,13 @@
 //! They add objects that we cannot see, which makes a build open. So that no edit changes one of these objects, the
 //! build records every value that may reach them, and an edit must leave those values as they are.
 
+use std::collections::BTreeSet;
+
 use model::Location;
 use serde_json::Value;
 
+use super::names::takes_affixes;
+use super::object::{Id, Object};
 use super::remote::Dependents;
 
 /// An input that is not rendered.
@@ -46,9 +50,12 @@ pub(crate) struct Hidden {
 }
 
 impl Hidden {
-    /// Whether they have a prefix or suffix that an object lacks. One of them may then have had that object's name.
-    pub(crate) fn is_renamed_unlike(&self, name: &str) -> bool {
-        !name.starts_with(&self.prefix) || !name.ends_with(&self.suffix)
+    /// Whether they were renamed, and not as an object was. One of them may then have had that object's name.
+    pub(crate) fn is_renamed_unlike(&self, object: &Object) -> bool {
+        let prefix = || object.prefixes.iter().rev().cloned().collect::<String>();
+        !(self.prefix.is_empty() && self.suffix.is_empty())
+            && takes_affixes(object.type_of())
+            && (self.prefix != prefix() || self.suffix != object.suffixes.concat())
     }
 }
 
@@ -61,8 +68,8 @@ pub struct Unrendered {
     exposed: Vec<(&'static str, Value)>,
     /// How many entries match no rendered object, and are assumed to be for one of theirs.
     pub assumed: usize,
-    /// How many patches for a rendered object may also match one of theirs by its earlier name.
-    pub(crate) ambiguous: usize,
+    /// The ids in patches for a rendered object that may also be the earlier id of one of theirs.
+    pub(crate) ambiguous: BTreeSet<Id>,
     /// The local values that a remote base may rewrite.
     pub(crate) dependents: Dependents,
 }
@@ -90,10 +97,15 @@ impl Unrendered {
                 base.at.path
             ));
         }
+        if let Some(id) = after.ambiguous.difference(&self.ambiguous).next() {
+            return Some(format!(
+                "a new patch for {} {} could also match an object of a chart, remote resource or plugin \
+                 that had this name before its namePrefix or nameSuffix",
+                id.kind, id.name
+            ));
+        }
         let what = if after.assumed > self.assumed {
             "an entry that would match no rendered object"
-        } else if after.ambiguous > self.ambiguous {
-            "a new patch"
         } else {
             let mut positions = 0..self.exposed.len().max(after.exposed.len());
             let at = positions.find(|at| self.exposed.get(*at) != after.exposed.get(*at))?;

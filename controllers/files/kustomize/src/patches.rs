@@ -124,8 +124,10 @@ fn by_identity(
                 "name the object as it is before this kustomization changes its namespace, or remove the patch",
             ));
         };
-        if let (Some(open), Some(object)) = (&mut open, &objects[*index]) {
-            open.ambiguous += usize::from(may_have_namesake(object, hidden));
+        if let (Some(open), Some(object)) = (&mut open, &objects[*index])
+            && may_have_namesake(object, hidden)
+        {
+            open.ambiguous.insert(id);
         }
         // Kustomize applies the deprecated list as it applies a patch with a target.
         let texts = is_legacy.then(|| as_texts(&manifest.node, loader));
@@ -137,9 +139,7 @@ fn by_identity(
 
 /// Whether a patch for this object may also match one that is not rendered, by its earlier name.
 fn may_have_namesake(object: &Object, hidden: &[Hidden]) -> bool {
-    hidden
-        .iter()
-        .any(|it| it.is_renamed_unlike(&object.id().name))
+    hidden.iter().any(|it| it.is_renamed_unlike(object))
 }
 
 /// Applies the one patch of a file to every object that its target selects.

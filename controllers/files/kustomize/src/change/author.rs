@@ -3,6 +3,7 @@
 //! Our patch for an object is always computed against the build without it, so it holds only what still differs and
 //! disappears when nothing does. Every candidate is built and compared before it is taken.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use model::{FileTree, FolderPath, RepoPath};
@@ -46,6 +47,8 @@ pub(super) struct Author<'a> {
     /// The text of the root kustomization.
     text: String,
     own: Option<OwnPatch>,
+    /// Why the first candidate that may reach an unrendered object was rejected.
+    pub(super) obstacle: OnceCell<String>,
 }
 
 /// Our existing patch for the object.
@@ -100,6 +103,7 @@ impl<'a> Author<'a> {
             reader: reader.clone(),
             text,
             own,
+            obstacle: OnceCell::new(),
         }))
     }
 
@@ -373,13 +377,12 @@ impl<'a> Author<'a> {
         let others_stay = self.render.objects.len() == render.objects.len()
             && pairs.all(|(at, (old, new))| {
                 old.stable_id() == new.stable_id() && (at == self.at || new.is_unchanged_since(old))
-            })
-            && self
-                .render
-                .unrendered
-                .difference(&render.unrendered)
-                .is_none();
+            });
         if !others_stay {
+            return Ok(None);
+        }
+        if let Some(problem) = self.render.unrendered.difference(&render.unrendered) {
+            self.obstacle.get_or_init(|| problem);
             return Ok(None);
         }
         let (of, scope) = ((self.root, &render), (self.writable, PatchMode::Edit));

@@ -197,12 +197,21 @@ fn route_or_author(
         let of = (of.0, &render);
         let author = Author::new(overlay.tree(), of, writable, desired, cache)?;
         let more = match author
+            .as_ref()
             .map(|author| author.author(desired, cache))
             .transpose()?
             .flatten()
         {
             Some(more) => more,
-            None if refused.contains_key(&desired.object) => continue,
+            None if refused.contains_key(&desired.object) => {
+                if let Some(obstacle) = author.and_then(|it| it.obstacle.into_inner())
+                    && let Some(refusal) = refused.get_mut(&desired.object)
+                    && refusal.message != obstacle
+                {
+                    refusal.message = format!("{}, and {obstacle}", refusal.message);
+                }
+                continue;
+            }
             None => {
                 let plain = route_changes(
                     overlay.tree(),

@@ -59,7 +59,8 @@ fn no_patch_is_added_that_may_match_a_renamed_remote_object() {
             &format!("namePrefix: v-\n{remote}"),
         );
     repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
-    repo.refused(&config("c", "z"));
+    let refusal = repo.refused(&config("c", "z"));
+    assert!(refusal.message.contains("namePrefix"), "{refusal}");
 
     repo.put("vendor/kustomization.yaml", remote);
     assert!(
