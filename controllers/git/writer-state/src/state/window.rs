@@ -30,6 +30,8 @@ pub struct OpenWindow {
     opened_at: Now,
     last_change_at: Millis,
     content_bytes: usize,
+    /// Whether it has an edit from before the start, in a shared folder.
+    pub(super) has_recovered: bool,
 }
 
 impl OpenWindow {
@@ -43,6 +45,7 @@ impl OpenWindow {
             opened_at: now,
             last_change_at: now.monotonic,
             content_bytes: 0,
+            has_recovered: false,
         };
         window.add(now, accepted);
         window

@@ -70,6 +70,20 @@ fn an_edit_that_an_apply_overwrites_returns_through_one_repair() {
 }
 
 #[test]
+fn a_later_edit_does_not_undo_a_replayed_one_that_an_apply_has_reverted() {
+    let mut sim = start_simulation(false);
+    start_apply(&mut sim, &[("image", "1"), ("pushed", "x")]);
+    sim.cluster.edit("app", "image", None);
+    sim.watch_all();
+    sim.apply();
+    sim.start();
+    // The snapshot overtakes the removal, so it does not end that commit window.
+    sim.advance(11_000);
+    sim.cluster.edit("app", "mine", Some("y".to_owned()));
+    assert_settles_at(&mut sim, &one(&[("pushed", "x"), ("mine", "y")]));
+}
+
+#[test]
 fn leftovers_that_the_status_only_counts_stay_out_of_git_over_restarts() {
     let mut sim = start_simulation(false);
     let before = sim.git.objects(sim.git.tip());

@@ -45,6 +45,8 @@ pub(super) struct Simulation {
     /// The observer's unreported reading, and the last attempt that it reported as ended.
     observation: Option<Observation>,
     pub(super) observed: Option<Attempt>,
+    /// The recorded commit that stands for that attempt until one is reported.
+    pub(super) observed_at_start: Option<model::CommitId>,
     /// The causes of the removals that were reported as withheld.
     pub(super) withheld: Vec<String>,
     /// The claim's status.
@@ -96,6 +98,7 @@ impl Simulation {
             transforms: false,
             observation: None,
             observed: None,
+            observed_at_start: None,
             withheld: Vec::new(),
             status: RecordedState::default(),
             journal: BTreeMap::new(),
@@ -175,6 +178,7 @@ impl Simulation {
         (self.state, self.running) = (super::super::Simulation::new_state(), None);
         self.to_flush.clear();
         (self.observation, self.observed) = (None, None);
+        self.observed_at_start.clone_from(&self.status.observed);
         self.feed(Event::Recovered {
             deliveries: self.journal.values().cloned().collect(),
             sent: Vec::new(),

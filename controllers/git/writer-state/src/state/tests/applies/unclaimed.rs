@@ -300,6 +300,11 @@ fn is_ambiguous(sim: &Simulation, step: &Step) -> bool {
     let known = sim.observed.iter().flat_map(|attempt| &attempt.commits);
     let oldest = known
         .chain(&sim.status.observed)
+        .chain(
+            sim.observed_at_start
+                .iter()
+                .filter(|_| sim.observed.is_none()),
+        )
         .map(git::index)
         .min()
         .unwrap_or(0);
