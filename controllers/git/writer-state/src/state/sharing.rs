@@ -148,14 +148,7 @@ impl BranchState {
             self.close_window_of(now, &delivery);
             return self.settle_one(number, &outcome);
         }
-        // An unseen apply may have reverted a recovered edit, and this state would then replace it.
-        if !change.is_recovered && self.window.as_ref().is_some_and(|it| it.has_recovered) {
-            self.close_window_of(now, &delivery);
-        }
         if self.write_change(now, change.accepted) {
-            if let Some(window) = &mut self.window {
-                window.has_recovered |= change.is_recovered;
-            }
             // The window that took the change gets this number or a later one, and a flush closes it first.
             let write = WriteId(self.writes.next_id().0 - u64::from(self.window.is_none()));
             self.applies

@@ -30,8 +30,6 @@ pub struct OpenWindow {
     opened_at: Now,
     last_change_at: Millis,
     content_bytes: usize,
-    /// Whether it has an edit from before the start, in a shared folder.
-    pub(super) has_recovered: bool,
 }
 
 impl OpenWindow {
@@ -45,7 +43,6 @@ impl OpenWindow {
             opened_at: now,
             last_change_at: now.monotonic,
             content_bytes: 0,
-            has_recovered: false,
         };
         window.add(now, accepted);
         window
@@ -117,6 +114,30 @@ impl OpenWindow {
 
     pub(super) fn contains(&self, target: &TargetKey, id: &ResourceId) -> bool {
         self.is_for(target) && self.positions.contains_key(id)
+    }
+
+    /// Returns whether a change would replace an edit with a value that it did not set, such as that of an unseen apply.
+    fn is_undone_by(&self, delivery: &Delivery) -> bool {
+        let entry = self
+            .positions
+            .get(delivery.object_id())
+            .map(|at| &self.entries[*at].change);
+        let (Some(Change::Upsert { object: first, .. }), Change::Upsert { object, .. }) =
+            (entry, &delivery.change)
+        else {
+            return false;
+        };
+        let (Some(earlier), Some(later)) = (first.changed_fields(), object.changed_fields()) else {
+            return false;
+        };
+        let (before, after) = (first.value().into(), object.value().into());
+        earlier.iter().any(|field| {
+            let edited = field.get(&before);
+            let changes_it = |it: &FieldPath| {
+                field.starts_with(it) || (edited.is_some() && it.starts_with(field))
+            };
+            edited != field.get(&after) && !later.iter().any(changes_it) && !object.keeps(field)
+        })
     }
 
     pub(super) fn last_change_at(&self) -> Millis {
@@ -225,7 +246,10 @@ impl BranchState {
             let may_revert = delivery.recovered.is_some()
                 && delivery.change.operation() != Operation::Delete
                 && window.positions.contains_key(delivery.object_id());
-            window.author == delivery.author && window.target.key == delivery.target && !may_revert
+            window.author == delivery.author
+                && window.target.key == delivery.target
+                && !may_revert
+                && !window.is_undone_by(delivery)
         });
         if !fits {
             self.close_window(now);
