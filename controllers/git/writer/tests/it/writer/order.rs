@@ -303,7 +303,9 @@ fn a_change_for_an_unknown_target_is_counted_once_as_dropped() {
     with_dirs(|server, dirs| async move {
         let _runs_meanwhile = server;
         let mut registrar = status_store::metrics::Registrar::new("test");
+        let (occurrences, announced) = tokio::sync::mpsc::channel(16);
         let dependencies = Dependencies {
+            occurrences,
             metrics: crate::writer::support::metrics(&mut registrar),
             ..dependencies(dirs.journal(), Arc::new(SystemClock::start()))
         };
@@ -312,6 +314,7 @@ fn a_change_for_an_unknown_target_is_counted_once_as_dropped() {
         delivery.target.name = model::ObjectName::new("gone").unwrap();
         writer.handle.offer(delivery).await.unwrap();
         assert_eq!(writer.stop().await, 0);
+        assert_eq!(announced.len(), 1, "the drop is announced once");
         let mut grown = Vec::new();
         for family in registrar.finish().0.gather() {
             let series = family.get_metric().iter();
