@@ -98,7 +98,8 @@ fn append(text: &str, readings: &[Reading], rng: &mut Rng) -> Result<(), String>
         .collect();
     let values = yaml::values(&after).map_err(|error| format!("{error}: {after:?}"))?;
     // A separator that ends the text opens the new document instead of an empty one.
-    if values.len() == expected.len() && text.trim_end().ends_with("---") {
+    let visible = text.trim_end_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+    if values.len() == expected.len() && visible.ends_with("---") {
         expected.pop_if(|last| last.is_null());
     }
     expected.push(Value::Object(object));
