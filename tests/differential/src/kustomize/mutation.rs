@@ -26,6 +26,15 @@ pub struct Mutation {
     pub hashed: BTreeSet<Leaf>,
 }
 
+impl Mutation {
+    /// Whether the input is an object's namespace, which also decides which references find the object.
+    pub fn moves_an_object(&self) -> bool {
+        self.supplied
+            .iter()
+            .any(|(_, pointer)| pointer == "/metadata/namespace")
+    }
+}
+
 /// An input that can change without moving any value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Input {

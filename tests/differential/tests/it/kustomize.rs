@@ -431,7 +431,22 @@ fn assert_exact(changes: &[Change]) -> Result<()> {
     for (change, (before, after)) in changes.iter().zip(before.into_iter().zip(after)) {
         let mutation = &change.mutation;
         let found = match (before, after) {
-            (Ok(before), Ok(after)) => Ok(&changed(&before, &after) - &mutation.hashed),
+            (Ok(before), Ok(after)) => {
+                let found = &changed(&before, &after) - &mutation.hashed;
+                let is_as_ours = |files: &Files, built: &[Value]| {
+                    ours::objects(files, &change.folder).is_ok_and(|it| are_equal(built, &it))
+                };
+                if mutation.moves_an_object()
+                    && found != mutation.supplied
+                    && found.is_superset(&mutation.supplied)
+                    && is_as_ours(&change.before, &before)
+                    && is_as_ours(&mutation.files, &after)
+                {
+                    broken += 1;
+                    continue;
+                }
+                Ok(found)
+            }
             // The input selected an object, and both builds miss that object now.
             (Ok(_), Err(_)) if ours::render(&mutation.files, &change.folder).is_err() => {
                 broken += 1;
@@ -450,7 +465,7 @@ fn assert_exact(changes: &[Change]) -> Result<()> {
     }
     wrong.sort_by_key(String::len);
     println!(
-        "{} inputs changed, {broken} of them break the build",
+        "{} inputs changed, {broken} of them break the build or a reference",
         changes.len()
     );
     assert!(broken * 200 < changes.len(), "many builds break");
