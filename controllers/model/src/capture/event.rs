@@ -206,6 +206,27 @@ impl DesiredObject {
         .finish()
     }
 
+    /// Returns whether this edit has values in an earlier one's fields that neither has set, as after an unseen apply.
+    /// Committing the two together would lose the earlier one.
+    pub fn undoes(&self, first: &Self) -> bool {
+        let (Some(earlier), Some(later)) = (first.changed_fields(), self.changed_fields()) else {
+            return false;
+        };
+        let [edited, actual] = [first, self].map(Self::value_with_withheld);
+        let mut expected = edited.clone();
+        copy_fields(&mut expected, &actual, later);
+        earlier.iter().any(|field| {
+            let is_restored = field.get(&edited).is_none()
+                && later.iter().any(|it| it != field && it.starts_with(field));
+            // Texts are merged by line, so it matters which one this edit started from.
+            let has_other_text = self.replaced_texts().any(|(at, text)| {
+                at.starts_with(field) && at.get(&edited).and_then(Value::as_str) != Some(text)
+            });
+            (field.get(&expected) != field.get(&actual) || is_restored || has_other_text)
+                && !self.keeps(field)
+        })
+    }
+
     /// Returns this change with what is known about an earlier one that is committed together with it.
     #[must_use]
     pub fn following(&self, first: &Self) -> Self {

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::{Bar, Capture, Origin};
-use crate::fields::{Ownership, classify_change};
+use crate::fields::{Ownership, as_edit, classify_change};
 use crate::*;
 
 const ROBOT: &str = "system:serviceaccount:tools:robot";
@@ -329,4 +329,49 @@ fn an_edit_carries_the_values_of_a_reverted_one() {
     let both = second.with_values_of(&first);
     assert_eq!(both.value()["spec"], json!({"size": 1, "a": 2, "b": 2}));
     assert_eq!(both.changed_fields(), second.changed_fields());
+}
+
+#[test]
+fn a_later_edit_undoes_an_earlier_one_only_after_a_revert() {
+    let items = |names: &[&str], value: u8| {
+        let item =
+            |name: &&str| json!({"name": name, "value": if *name == "a" { value } else { 0 }});
+        json!({"spec": {"items": names.iter().map(item).collect::<Value>()}})
+    };
+    let text = |text: &str| json!({"spec": {"text": text}});
+    let finalizer =
+        |name: &str, size: u8| json!({"metadata": {"finalizers": [name]}, "spec": {"size": size}});
+    // The applied state, the first edit, the second edit after a revert, and the second edit without one.
+    let cases = [
+        [(0, 0), (1, 0), (0, 1), (1, 1)].map(|(a, b)| json!({"spec": {"a": a, "b": b}})),
+        ["a\nb\n", "A\nb\n", "a\nB\n", "A\nB\n"].map(text),
+        [
+            items(&["a", "b"], 0),
+            items(&["b", "a"], 0),
+            items(&["a", "b"], 1),
+            items(&["b", "a"], 1),
+        ],
+        [
+            items(&["a", "b"], 0),
+            items(&["b"], 0),
+            items(&["a", "b"], 1),
+            items(&["a", "b"], 1),
+        ],
+        [("x/a", 0), ("x/b", 0), ("x/a", 1), ("x/b", 1)].map(|(name, size)| finalizer(name, size)),
+    ];
+    for case in cases {
+        let [applied, edited, reverted, continued] = case.clone().map(|mut value| {
+            let keys = json!({r#"k:{"name":"a"}"#: {}, r#"k:{"name":"b"}"#: {}});
+            value["metadata"]["name"] = json!("a");
+            value["metadata"]["managedFields"] =
+                json!([{"manager": "kubectl", "fieldsV1": {"f:spec": {"f:items": keys}}}]);
+            state(&LiveObject {
+                value: serde_json::from_value(value).unwrap(),
+                ..live(&[("kubectl", "size", json!(1))])
+            })
+        });
+        let first = as_edit(&applied, &edited);
+        assert!(as_edit(&applied, &reverted).undoes(&first), "{case:?}");
+        assert!(!as_edit(&edited, &continued).undoes(&first), "{case:?}");
+    }
 }

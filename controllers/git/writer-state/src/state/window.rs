@@ -116,7 +116,6 @@ impl OpenWindow {
         self.is_for(target) && self.positions.contains_key(id)
     }
 
-    /// Returns whether a change would replace an edit with a value that it did not set, such as that of an unseen apply.
     fn is_undone_by(&self, delivery: &Delivery) -> bool {
         let entry = self
             .positions
@@ -127,17 +126,7 @@ impl OpenWindow {
         else {
             return false;
         };
-        let (Some(earlier), Some(later)) = (first.changed_fields(), object.changed_fields()) else {
-            return false;
-        };
-        let (before, after) = (first.value().into(), object.value().into());
-        earlier.iter().any(|field| {
-            let edited = field.get(&before);
-            let changes_it = |it: &FieldPath| {
-                field.starts_with(it) || (edited.is_some() && it.starts_with(field))
-            };
-            edited != field.get(&after) && !later.iter().any(changes_it) && !object.keeps(field)
-        })
+        object.undoes(first)
     }
 
     pub(super) fn last_change_at(&self) -> Millis {
