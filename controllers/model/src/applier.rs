@@ -215,7 +215,7 @@ pub enum Writer {
     UnknownReplaceable,
     /// Like `Unknown`, for the deletion of an Argo CD hook.
     UnknownHook,
-    /// A write under the field manager of `kubectl apply`, which Argo CD uses too.
+    /// A write that may be Argo CD's: one under the field manager of `kubectl apply`, or a new order of a list.
     UnknownMigration,
 }
 

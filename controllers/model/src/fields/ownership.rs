@@ -164,6 +164,12 @@ impl Ownership {
         self.owners(field).iter().any(|manager| manager.is_applier)
     }
 
+    pub(super) fn argo_cd_owns(&self, field: &FieldPath) -> bool {
+        self.owners(field)
+            .iter()
+            .any(|it| it.is_applier && it.name.starts_with("argocd-"))
+    }
+
     /// Returns a manager of the field, if it has one and the applier is not among them.
     pub fn other_owner(&self, field: &FieldPath) -> Option<&str> {
         let owners = self.owners(field);

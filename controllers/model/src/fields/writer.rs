@@ -60,7 +60,10 @@ pub fn classify_write(
     let old_time = old_owners.applied_at();
     let writer = if old_time.is_some() && new_owners.is_applied_since(&old_owners) {
         Writer::Applier
-    } else if new_owners.may_be_migration(&old_owners, &set) {
+    } else if new_owners.may_be_migration(&old_owners, &set)
+        // Argo CD applies on the client side, where a new order alone records no manager.
+        || (difference.fields.is_empty() && difference.reordered.iter().any(|it| new_owners.argo_cd_owns(it)))
+    {
         Writer::UnknownMigration
     } else if set
         .iter()

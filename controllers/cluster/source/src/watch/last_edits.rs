@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use attribution::Query;
 use model::{Capture, Change, Delivery, FieldPath, Operation, ResourceId, Writer};
-use serde_json::Value;
 
 /// The edits of each object that still have a field, oldest first.
 #[derive(Default)]
@@ -41,6 +40,8 @@ impl LastEdits {
         let edits = self.0.entry(delivery.object_id().clone()).or_default();
         edits.retain_mut(|earlier| {
             earlier.source != source
+                // The later one may be Argo CD's revert of the earlier one.
+                || source.0 == Writer::UnknownMigration
                 || hand_over(&mut earlier.delivery.change, &mut delivery.change)
         });
         // A creation that includes later edits may have several authors.
@@ -81,14 +82,7 @@ fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
         *object = Arc::new(object.on_top_of(first));
         return false;
     };
-    // Texts are merged by line, so an edit that started from the reverted text does not replace the earlier one.
-    let value = Value::Object(first.value());
-    let is_independent = |field: &FieldPath| {
-        let text = field.get(&value).and_then(Value::as_str);
-        object
-            .replaced_texts()
-            .any(|(at, replaced)| at == field && Some(replaced) != text)
-    };
+    let is_independent = |field: &FieldPath| object.undoes(&first.only(vec![field.clone()]));
     let (moved, left): (Vec<_>, Vec<_>) = fields
         .iter()
         .cloned()

@@ -8,7 +8,7 @@ use model::{Change, Delivery, ReadError, Writer};
 
 use super::select::{is_helms, is_object};
 use crate::Planner;
-use crate::compare::explains;
+use crate::compare::{explains, sets_rendered};
 
 /// Who made a removal from chart output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,11 +78,7 @@ impl Planner<'_> {
                     match object.filter(|_| delivery.writer == Writer::UnknownMigration) {
                         Some(object) => {
                             let live = wanted_whole(value, object, &policy.defaults);
-                            object
-                                .changed_fields()
-                                .unwrap_or_default()
-                                .iter()
-                                .all(|it| it.get(&live) == it.get(value))
+                            sets_rendered(object, &live, value)
                         }
                         None => explains(value, delivery),
                     }

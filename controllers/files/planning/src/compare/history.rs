@@ -1,7 +1,7 @@
 //! What applying a commit removes from the cluster.
 
 use manifests::plan::RenderedFolder;
-use model::{Change, Delivery, ReadError, ResourceId, Writer};
+use model::{Change, Delivery, DesiredObject, ReadError, ResourceId, Writer};
 use serde_json::Value;
 
 /// Returns whether applying the folder has the effect of a removal, or of a write that may be Argo CD's.
@@ -18,14 +18,36 @@ pub fn explains_removal(
             if delivery.writer == Writer::UnknownMigration =>
         {
             let live = folder.matching(&rendered, object);
-            let mut changed = object.changed_fields().unwrap_or_default().iter();
             // Encrypted values cannot be compared here, and the applier's is the likelier write during a sync.
-            rendered.get("sops").is_some()
-                || changed.all(|field| field.get(&live) == field.get(&rendered))
+            rendered.get("sops").is_some() || sets_rendered(object, &live, &rendered)
         }
         (Change::Remove { id, .. }, _) if folder.supersedes(id) => true,
         (_, rendered) => rendered.is_none_or(|rendered| explains(&rendered, delivery)),
     })
+}
+
+/// Returns whether a write gave each changed field its rendered value, or restored the rendered order of its items.
+pub(crate) fn sets_rendered(object: &DesiredObject, live: &Value, rendered: &Value) -> bool {
+    object
+        .changed_fields()
+        .unwrap_or_default()
+        .iter()
+        .all(|field| {
+            let is_in_order = |list: Option<&Value>| {
+                let items = field.get(rendered)?.as_array()?;
+                let names = list?.as_array()?.iter().filter_map(|it| it.get("name"));
+                Some(
+                    names
+                        .filter_map(|name| items.iter().position(|it| it["name"] == *name))
+                        .is_sorted(),
+                )
+            };
+            let old = object.replaced().iter().find(|it| it.field == *field);
+            // An apply leaves in the items what others have added.
+            field.get(live) == field.get(rendered)
+                || [old.and_then(|it| it.value.as_ref()), field.get(live)].map(is_in_order)
+                    == [Some(false), Some(true)]
+        })
 }
 
 /// Returns whether the commits that an applier may have applied unseen explain a removal, given [`explains_removal`] of

@@ -14,7 +14,7 @@ mod tip;
 mod unapplied;
 
 pub use base::{Findings, SnapshotBase};
-pub(crate) use history::explains;
+pub(crate) use history::{explains, sets_rendered};
 pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
 pub use snapshot::{Difference, InCommit, Reduction, distrust_lists};

@@ -1,11 +1,13 @@
 //! Recognizing Argo CD's writes by their field manager and tracking annotation.
 
+use anyhow::ensure;
 use serde_json::{Value, json};
 
-use super::client::{CONFIG_MAP, USER};
+use super::client::{CONFIG_MAP, DEPLOYMENT, USER};
 use super::folder::{Folder, Options};
 use super::suite::Suite;
 use super::suite_argocd::application;
+use super::transformations::deployment;
 use super::tree::PATH;
 
 const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
@@ -21,6 +23,34 @@ pub(super) fn a_self_heal_with_kubectls_field_manager_causes_no_commit(suite: &'
     folder.wait_quiet();
     folder.converge();
     assert_edit_survived(&folder);
+}
+
+pub(super) fn a_self_heal_of_a_lists_order_causes_no_commit(suite: &'static Suite) {
+    const CONTAINERS: &str = "/spec/template/spec/containers";
+    let folder = Folder::committed(suite, Options::default());
+    let shop = |containers: [&Value; 2]| {
+        let mut shop = deployment(&folder, "shop", "shop:1", &[]);
+        *shop.pointer_mut(CONTAINERS).unwrap() = json!(containers);
+        shop
+    };
+    let [mut app, proxy] = ["app", "proxy"].map(|name| json!({"name": name, "image": "shop:1"}));
+    folder.push_files(&[("apps/shop.yaml", shop([&app, &proxy]))]);
+    folder.apply(PATH, &[]);
+    folder.observe();
+
+    // The self-heal keeps this field, so its list differs from the synced commit's.
+    app["workingDir"] = json!("/srv");
+    let (path, edited) = (DEPLOYMENT.path(&folder.name, "shop"), shop([&proxy, &app]));
+    suite.client.patch(&path, json!({"spec": edited["spec"]}));
+    folder.wait("the self-heal and the commit", || {
+        ensure!(suite.client.get(&path)?.pointer(CONTAINERS).unwrap()[0]["name"] == "app");
+        ensure!(!folder.our_commits().is_empty());
+        Ok(())
+    });
+    folder.wait_quiet();
+    assert_eq!(*folder.git().get("shop"), edited);
+    assert_eq!(folder.our_commits(), [USER]);
+    assert_eq!(folder.warnings().unwrap(), [""; 0]);
 }
 
 pub(super) fn a_claim_repairs_a_rollback_with_kubectls_field_manager(suite: &'static Suite) {
