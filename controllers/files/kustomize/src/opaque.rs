@@ -50,10 +50,10 @@ pub(crate) struct Hidden {
 }
 
 impl Hidden {
-    /// Whether they were renamed, and not as an object was. One of them may then have had that object's name.
-    pub(crate) fn is_renamed_unlike(&self, object: &Object) -> bool {
+    /// Whether one of them may have had the name by which a patch finds an object, and still end with another one.
+    pub(crate) fn may_share_name(&self, object: &Object, is_current_name: bool) -> bool {
         let prefix = || object.prefixes.iter().rev().cloned().collect::<String>();
-        !(self.prefix.is_empty() && self.suffix.is_empty())
+        !(is_current_name && self.prefix.is_empty() && self.suffix.is_empty())
             && takes_affixes(object.type_of())
             && (self.prefix != prefix() || self.suffix != object.suffixes.concat())
     }

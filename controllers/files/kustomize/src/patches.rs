@@ -125,7 +125,7 @@ fn by_identity(
             ));
         };
         if let (Some(open), Some(object)) = (&mut open, &objects[*index])
-            && may_have_namesake(object, hidden)
+            && may_have_namesake(object, id.name == object.name(), hidden)
         {
             open.ambiguous.insert(id);
         }
@@ -137,9 +137,11 @@ fn by_identity(
     Ok(())
 }
 
-/// Whether a patch for this object may also match one that is not rendered, by its earlier name.
-fn may_have_namesake(object: &Object, hidden: &[Hidden]) -> bool {
-    hidden.iter().any(|it| it.is_renamed_unlike(object))
+/// Whether a patch for this object may also match one that is not rendered, by an earlier name of either.
+fn may_have_namesake(object: &Object, is_current_name: bool, hidden: &[Hidden]) -> bool {
+    hidden
+        .iter()
+        .any(|it| it.may_share_name(object, is_current_name))
 }
 
 /// Applies the one patch of a file to every object that its target selects.
@@ -262,7 +264,11 @@ impl Target {
             return Some("a patch whose target has no exact kind and name");
         }
         let mut selected = objects.iter().flatten().filter(|it| self.selects(it));
-        if !hidden.is_empty() && selected.clone().any(|it| may_have_namesake(it, hidden)) {
+        if !hidden.is_empty()
+            && selected
+                .clone()
+                .any(|it| may_have_namesake(it, is_match(&self.name, it.name()), hidden))
+        {
             return Some("a patch whose target may be the earlier name of a renamed object");
         }
         (may_share_names

@@ -195,3 +195,31 @@ fn an_entry_of_replicas_may_reach_a_remote_workload_of_another_kind() {
     let refusal = repo.refused(&web(3, "nginx:1.0"));
     assert!(refusal.message.contains("entry of replicas"), "{refusal}");
 }
+
+#[test]
+fn beside_a_remote_file_only_a_patch_for_the_current_name_is_edited() {
+    let with = |patches: &str| {
+        let mut repo = folder(&format!(
+            "namespace: demo\nresources: [../base, 'https://example.com/release.yaml']\n{patches}"
+        ))
+        .with(
+            "base/kustomization.yaml",
+            "namePrefix: b-\nresources: [c.yaml]\n",
+        )
+        .with("base/c.yaml", &bare("c", "x"));
+        repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+        repo
+    };
+    let patched = |name: &str| {
+        with(&format!(
+            "patches:\n- {{path: p.yaml, target: {{kind: ConfigMap, name: {name}}}}}\n"
+        ))
+        .with("apps/p.yaml", &bare("c", "p"))
+    };
+    let live = config("b-c", "z");
+    assert_eq!(patched("b-c").mirror(&live), ["-  key: p", "+  key: z"]);
+    let lines = patched("c").mirror(&live);
+    assert!(lines.iter().all(|it| it.starts_with('+')), "{lines:?}");
+    assert!(lines.contains(&"+  name: b-c".to_owned()), "{lines:?}");
+    assert!(with("").mirror(&live).contains(&"+patches:".to_owned()));
+}
