@@ -35,6 +35,9 @@ pub struct Reading {
     /// The end and the commit of a sync or rollback that a later selective sync would hide. Argo CD only.
     #[serde(default)]
     pub last_full_sync: Option<(crate::Millis, CommitId)>,
+    /// The end of its last sync of any kind. Argo CD only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub synced_at: Option<crate::Millis>,
     /// The objects that it applies, if it lists them.
     pub inventory: Option<Arc<Inventory>>,
     /// Whether its last apply failed before it pruned, so that the inventory may lack new objects.

@@ -305,6 +305,7 @@ pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
         is_stopped: hold::is_stopped(ApplierKind::ArgoCd, application),
         force: argocd::is_forced(application),
         applied: compared.filter(|_| is_matched),
+        synced_at: text(&state["finishedAt"]).and_then(model::time::parse_timestamp),
         last_full_sync: items(&status["history"]).last().and_then(|it| {
             text(&it["deployedAt"])
                 .and_then(model::time::parse_timestamp)

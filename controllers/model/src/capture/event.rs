@@ -268,6 +268,26 @@ impl DesiredObject {
     }
 }
 
+impl Delivery {
+    /// Returns whether it only changes the order of lists, and may be Argo CD's.
+    pub fn is_ambiguous_reorder(&self) -> bool {
+        let (Change::Upsert { object, .. }, Writer::UnknownMigration) = (&self.change, self.writer)
+        else {
+            return false;
+        };
+        let value = Value::Object(object.value());
+        object.changed.iter().flatten().all(|field| {
+            let old = object.replaced.iter().find(|it| it.field == *field);
+            match (old.and_then(|it| it.value.as_ref()), field.get(&value)) {
+                (Some(Value::Array(old)), Some(Value::Array(new))) => {
+                    old.len() == new.len() && old.iter().all(|it| new.contains(it))
+                }
+                _ => false,
+            }
+        })
+    }
+}
+
 impl Capture {
     /// Reduces a change whose author is settled to what its writer may commit. Returns false if nothing is left for
     /// the branch writer to write, report or notice.

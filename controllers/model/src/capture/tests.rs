@@ -375,3 +375,27 @@ fn a_later_edit_undoes_an_earlier_one_only_after_a_revert() {
         assert!(!as_edit(&edited, &continued).undoes(&first), "{case:?}");
     }
 }
+
+#[test]
+fn a_new_order_may_be_argo_cds() {
+    let [before, after] = [["a", "b"], ["b", "a"]].map(|names| {
+        let mut live = live(&[(
+            "argocd-controller",
+            "items",
+            json!(names.map(|it| json!({"name": it}))),
+        )]);
+        live.value["metadata"]["managedFields"][0]["fieldsV1"]["f:spec"]["f:items"] =
+            json!({r#"k:{"name":"a"}"#: {}});
+        state(&live)
+    });
+    let (writer, object) = classify_change(Some(&before), &after).unwrap();
+    let change = Change::Upsert {
+        object: Arc::new(object),
+        operation: Operation::Update,
+    };
+    let sent = Delivery {
+        writer,
+        ..delivery(change, "")
+    };
+    assert!(sent.is_ambiguous_reorder());
+}

@@ -41,7 +41,7 @@ impl LastEdits {
         edits.retain_mut(|earlier| {
             earlier.source != source
                 // The later one may be Argo CD's revert of the earlier one.
-                || source.0 == Writer::UnknownMigration
+                || admitted.is_ambiguous_reorder()
                 || hand_over(&mut earlier.delivery.change, &mut delivery.change)
         });
         // A creation that includes later edits may have several authors.

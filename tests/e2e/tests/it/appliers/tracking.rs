@@ -11,6 +11,7 @@ use super::transformations::deployment;
 use super::tree::PATH;
 
 const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
+const CONTAINERS: &str = "/spec/template/spec/containers";
 const SERVER_SIDE: [&str; 1] = ["ServerSideApply=true"];
 
 pub(super) fn a_self_heal_with_kubectls_field_manager_causes_no_commit(suite: &'static Suite) {
@@ -26,21 +27,18 @@ pub(super) fn a_self_heal_with_kubectls_field_manager_causes_no_commit(suite: &'
 }
 
 pub(super) fn a_self_heal_of_a_lists_order_causes_no_commit(suite: &'static Suite) {
-    const CONTAINERS: &str = "/spec/template/spec/containers";
     let folder = Folder::committed(suite, Options::default());
-    let shop = |containers: [&Value; 2]| {
-        let mut shop = deployment(&folder, "shop", "shop:1", &[]);
-        *shop.pointer_mut(CONTAINERS).unwrap() = json!(containers);
-        shop
-    };
     let [mut app, proxy] = ["app", "proxy"].map(|name| json!({"name": name, "image": "shop:1"}));
-    folder.push_files(&[("apps/shop.yaml", shop([&app, &proxy]))]);
+    folder.push_files(&[("apps/shop.yaml", shop(&folder, [&app, &proxy]))]);
     folder.apply(PATH, &[]);
     folder.observe();
 
     // The self-heal keeps this field, so its list differs from the synced commit's.
     app["workingDir"] = json!("/srv");
-    let (path, edited) = (DEPLOYMENT.path(&folder.name, "shop"), shop([&proxy, &app]));
+    let (path, edited) = (
+        DEPLOYMENT.path(&folder.name, "shop"),
+        shop(&folder, [&proxy, &app]),
+    );
     suite.client.patch(&path, json!({"spec": edited["spec"]}));
     folder.wait("the self-heal and the commit", || {
         ensure!(suite.client.get(&path)?.pointer(CONTAINERS).unwrap()[0]["name"] == "app");
@@ -51,6 +49,38 @@ pub(super) fn a_self_heal_of_a_lists_order_causes_no_commit(suite: &'static Suit
     assert_eq!(*folder.git().get("shop"), edited);
     assert_eq!(folder.our_commits(), [USER]);
     assert_eq!(folder.warnings().unwrap(), [""; 0]);
+}
+
+pub(super) fn an_order_restored_during_downtime_without_a_sync_is_committed(suite: &'static Suite) {
+    let folder = Folder::committed(suite, Options::alone());
+    let [app, proxy] = ["app", "proxy"].map(|name| json!({"name": name, "image": "shop:1"}));
+    let [synced, swapped] = [[&app, &proxy], [&proxy, &app]].map(|it| shop(&folder, it));
+    folder.push_files(&[("apps/shop.yaml", synced.clone())]);
+    folder.apply(PATH, &[]);
+    suite.client.patch(
+        &folder.applier_path(),
+        json!({"spec": {"syncPolicy": null}}),
+    );
+    folder.observe();
+    for wanted in [swapped, synced] {
+        folder.wait_quiet();
+        suite.env().stop_operator().unwrap();
+        suite.client.patch(
+            &DEPLOYMENT.path(&folder.name, "shop"),
+            json!({"spec": wanted["spec"]}),
+        );
+        suite.start_operator(true).unwrap();
+        folder.wait("the order in Git", || {
+            ensure!(*folder.git().get("shop") == wanted);
+            Ok(())
+        });
+    }
+}
+
+fn shop(folder: &Folder, containers: [&Value; 2]) -> Value {
+    let mut shop = deployment(folder, "shop", "shop:1", &[]);
+    *shop.pointer_mut(CONTAINERS).unwrap() = json!(containers);
+    shop
 }
 
 pub(super) fn a_claim_repairs_a_rollback_with_kubectls_field_manager(suite: &'static Suite) {

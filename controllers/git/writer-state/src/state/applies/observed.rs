@@ -80,6 +80,8 @@ pub(super) struct Evidence {
     pub(super) is_complete: bool,
     /// Whether its author is an editor, so that it waits for no running apply. An applier may have such a name too.
     pub(super) is_editors: bool,
+    /// Whether it is a recovered write that only a sync could explain, and none has run since the checkpoint.
+    pub(super) follows_last_sync: bool,
     /// The commits that may have caused it; `None` if no apply can have.
     pub(super) facts: Option<OperationFacts>,
     pub(super) since: Vec<CommitId>,
@@ -216,11 +218,18 @@ impl Observed {
         if !evidence.is_complete || !is_applied {
             return;
         }
+        let checkpoint = delivery.recovered.as_ref().and_then(|it| it.at);
+        // The applier's times have whole seconds.
+        let is_since_checkpoint = |ended: Millis| checkpoint.map(|it| ended / 1000 >= it / 1000);
+        evidence.follows_last_sync = delivery.writer == Writer::UnknownMigration
+            && !is_running
+            && !appliers.is_empty()
+            && appliers.iter().all(|(_, seen)| {
+                seen.reading.synced_at.and_then(is_since_checkpoint) == Some(false)
+            });
         for (_, seen) in appliers {
-            // The applier's times have whole seconds.
             if let Some((ended, commit)) = &seen.reading.last_full_sync
-                && let Some(checkpoint) = delivery.recovered.as_ref().and_then(|it| it.at)
-                && *ended / 1000 >= checkpoint / 1000
+                && is_since_checkpoint(*ended) == Some(true)
                 && !seen.reading.attempt.commits.contains(commit)
             {
                 evidence

@@ -41,6 +41,12 @@ impl Applier {
         if !is_doubtful(delivery) {
             return Some(delivery.writer);
         }
+        // Argo CD may have a person's name, so the author decides only if the time of the sync cannot.
+        let is_persons_order =
+            parked.is_recovered && delivery.author.is_person() && delivery.is_ambiguous_reorder();
+        if parked.evidence.follows_last_sync || is_persons_order {
+            return Some(Writer::User);
+        }
         let recorded = OperationFacts {
             attempted: self.recorded_attempts.clone(),
             force: false,
