@@ -37,7 +37,15 @@ pub(super) fn over(base: &Node, patch: &Node, texts: &dyn Texts) -> Result<Node,
     if is_block && patch.as_str().is_some_and(|text| text.starts_with('\t')) {
         return Err(MergeProblem::TabFirst);
     }
-    let is_quoted = is_block || matches!(first, Some(b'"' | b'\''));
+    // An earlier merge has passed its quotes on.
+    let has_inherited_quotes = matches!(base.supplier, Supplier::Patch(_))
+        && base.as_str().is_some_and(|it| {
+            matches!(
+                resolve(it),
+                Meaning::Value(Value::Number(_) | Value::Bool(_))
+            )
+        });
+    let is_quoted = is_block || has_inherited_quotes || matches!(first, Some(b'"' | b'\''));
     match &patch.content {
         Content::Scalar(value @ (Value::Number(_) | Value::Bool(_))) if is_quoted => {
             let text = spelling(patch, texts).unwrap_or_else(|| value.to_string());
