@@ -1,4 +1,5 @@
-//! Reduces a range of changes to the last edit of each field, so that replaying it commits no old value. Pure.
+//! Reduces a range of changes to the last edit of each field, so that replaying it commits no old value. Only
+//! reorders that may be Argo CD's are all kept. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -105,9 +105,20 @@ impl BranchState {
             }
             Decision::Ignore => {}
         }
-        let withheld = change
+        let mut withheld = change
             .withheld
             .map(|cause| entries::withheld_removal(now, delivery, &cause));
+        if change.is_recovered
+            && !matches!(delivery.author, model::Author::Actor(_))
+            && delivery.is_ambiguous_reorder()
+        {
+            let entry = withheld.insert(entries::withheld_order(now, delivery));
+            // The entry ends with the next apply. The Event stays.
+            self.applies.announce(Occurrence::Refused {
+                target: key.clone(),
+                refusal: entry.refusal.clone(),
+            });
+        }
         let outcome = withheld
             .as_ref()
             .map_or(Outcome::NotAnEdit, |it| Outcome::refused(&it.refusal));

@@ -57,7 +57,7 @@ super::common_tests!(ignore = "suite argocd");
 super::tests! { ignore = "suite argocd";
     tracking::a_self_heal_with_kubectls_field_manager_causes_no_commit,
     tracking::a_self_heal_of_a_lists_order_causes_no_commit,
-    tracking::an_order_restored_during_downtime_without_a_sync_is_committed,
+    tracking::an_order_restored_during_downtime_is_committed_or_reported,
     tracking::a_claim_repairs_a_rollback_with_kubectls_field_manager,
     tracking::an_object_with_a_copied_tracking_annotation_is_mirrored,
     tracking::applications_of_one_name_in_two_namespaces_keep_their_own_objects,

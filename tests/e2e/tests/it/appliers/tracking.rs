@@ -51,7 +51,7 @@ pub(super) fn a_self_heal_of_a_lists_order_causes_no_commit(suite: &'static Suit
     assert_eq!(folder.warnings().unwrap(), [""; 0]);
 }
 
-pub(super) fn an_order_restored_during_downtime_without_a_sync_is_committed(suite: &'static Suite) {
+pub(super) fn an_order_restored_during_downtime_is_committed_or_reported(suite: &'static Suite) {
     let folder = Folder::committed(suite, Options::alone());
     let [app, proxy] = ["app", "proxy"].map(|name| json!({"name": name, "image": "shop:1"}));
     let [synced, swapped] = [[&app, &proxy], [&proxy, &app]].map(|it| shop(&folder, it));
@@ -62,19 +62,29 @@ pub(super) fn an_order_restored_during_downtime_without_a_sync_is_committed(suit
         json!({"spec": {"syncPolicy": null}}),
     );
     folder.observe();
-    for wanted in [swapped, synced] {
+    let (path, first) = (DEPLOYMENT.path(&folder.name, "shop"), folder.tip());
+    for (wanted, is_reverted) in [(&swapped, false), (&synced, false), (&swapped, true)] {
         folder.wait_quiet();
+        assert_eq!(folder.warnings().unwrap(), [""; 0]);
         suite.env().stop_operator().unwrap();
-        suite.client.patch(
-            &DEPLOYMENT.path(&folder.name, "shop"),
-            json!({"spec": wanted["spec"]}),
-        );
-        suite.start_operator(true).unwrap();
+        suite.client.patch(&path, json!({"spec": wanted["spec"]}));
+        if is_reverted {
+            let sync = json!({"operation": {"sync": {"revision": first}}, "status": {"operationState": null}});
+            suite.client.patch(&folder.applier_path(), sync);
+            folder.wait("the revert", || {
+                ensure!(suite.client.get(&path)?.pointer(CONTAINERS).unwrap()[0]["name"] == "app");
+                Ok(())
+            });
+        }
+        suite.start_operator(false).unwrap();
         folder.wait("the order in Git", || {
-            ensure!(*folder.git().get("shop") == wanted);
+            ensure!(folder.git().get("shop") == wanted);
+            let is_reported = folder.warnings()?.concat().contains("RemovalWithheld");
+            ensure!(is_reported == is_reverted);
             Ok(())
         });
     }
+    suite.start_operator(true).unwrap();
 }
 
 fn shop(folder: &Folder, containers: [&Value; 2]) -> Value {

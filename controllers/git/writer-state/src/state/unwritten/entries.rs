@@ -126,6 +126,23 @@ pub(crate) fn withheld_removal(now: Now, change: &Delivery, cause: &str) -> Unwr
     )
 }
 
+/// Returns the entry for a new order that counts as Argo CD's, although a user may have set it.
+pub(crate) fn withheld_order(now: Now, change: &Delivery) -> Unwritten {
+    let message = "a list returned to its synced order around a restart, and its document is unchanged, because Argo CD may have done that";
+    let remedy = format!("reorder it in Git or, to keep the order in Git, {ACKNOWLEDGE}");
+    observed(
+        now,
+        UnwrittenKind::Fields,
+        refusal(
+            RefusalCode::RemovalWithheld,
+            Some(change.object_id()),
+            message,
+            &remedy,
+        ),
+        change,
+    )
+}
+
 pub(super) fn suspended_deletion(now: Now, change: &Delivery) -> Unwritten {
     let refusal = kept_document(
         RefusalCode::Suspended,
