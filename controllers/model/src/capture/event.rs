@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::evidence::username;
 use super::{Capture, Origin};
-use crate::fields::{FieldPath, Replaced, copy_fields};
+use crate::fields::{FieldPath, Reorder, Replaced, copy_fields};
 use crate::object::text_of;
 use crate::{Change, Delivery, DesiredObject, Operation, Writer};
 
@@ -25,6 +25,9 @@ pub(crate) struct Write {
     /// The fields that it set and that did not exist before.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     added: Vec<FieldPath>,
+    /// The changed lists of which only the order is written.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    reorders: Vec<Reorder>,
     /// The changed fields that are a controller's, unless the author is an editor.
     #[serde(skip)]
     controlled: Vec<FieldPath>,
@@ -121,6 +124,13 @@ impl DesiredObject {
                 })
             };
             write.texts = set.iter().filter_map(text).collect();
+            // The paths of a sensitive object end before list items.
+            if !after.is_sensitive() {
+                write.reorders.extend(
+                    set.iter()
+                        .filter_map(|it| Reorder::of(it, [&old, &new], &owners)),
+                );
+            }
             set.retain(|it| it.get(&old).is_none());
             write.added = set;
         } else {
@@ -143,6 +153,43 @@ impl DesiredObject {
             .iter()
             .flat_map(|it| &it.added)
             .any(|it| field.starts_with(it))
+    }
+
+    /// Returns whether a changed field stands only for the order of a list.
+    pub fn reorders(&self, field: &FieldPath) -> bool {
+        self.reorder_of(field).is_some()
+    }
+
+    /// Returns whether this edit gave a list the order that `document` has, and it had another before.
+    pub fn restores_order(&self, field: &FieldPath, document: &Value) -> bool {
+        let is_in_order = |list: Option<&Value>| {
+            let (list, items) = (list?.as_array()?, field.get(document)?.as_array()?);
+            Some(self.reorder_of(field)?.positions(list, items).is_sorted())
+        };
+        let old = self.replaced.iter().find(|it| it.field == *field);
+        is_in_order(old.and_then(|it| it.value.as_ref())) == Some(false)
+            && is_in_order(field.get(&self.value().into())) == Some(true)
+    }
+
+    fn reorder_of(&self, field: &FieldPath) -> Option<&Reorder> {
+        self.write
+            .as_ref()?
+            .reorders
+            .iter()
+            .find(|it| it.list == *field)
+    }
+
+    /// Makes the changes of this edit in `target`, with the values that `source` has.
+    pub fn copy_changes(&self, target: &mut Value, source: &Value) {
+        let Some(fields) = self.changed_fields() else {
+            return target.clone_from(source);
+        };
+        for field in fields.iter().filter(|it| !self.reorders(it)) {
+            copy_fields(target, source, std::slice::from_ref(field));
+        }
+        for reorder in fields.iter().filter_map(|it| self.reorder_of(it)) {
+            reorder.apply(target, source);
+        }
     }
 
     /// Takes the replaced texts of an edit that no watch saw from the document that the object last matched.
@@ -176,6 +223,7 @@ impl DesiredObject {
         part.replaced.retain(is_part);
         if let Some(write) = &mut part.write {
             write.texts.retain(is_part);
+            write.reorders.retain(|it| fields.contains(&it.list));
         }
         part.restricted_to(Some(fields))
     }
@@ -184,11 +232,7 @@ impl DesiredObject {
     #[must_use]
     pub fn on_top_of(&self, created: &Self) -> Self {
         let mut value = Value::Object(created.value());
-        copy_fields(
-            &mut value,
-            &self.value().into(),
-            self.changed_fields().unwrap_or_default(),
-        );
+        self.copy_changes(&mut value, &self.value().into());
         let mut object = self.following(created);
         object.content = value.as_object().map(text_of).unwrap_or_default();
         object
@@ -206,25 +250,34 @@ impl DesiredObject {
         .finish()
     }
 
-    /// Returns whether this edit has values in an earlier one's fields that neither has set, as after an unseen apply.
-    /// Committing the two together would lose the earlier one.
-    pub fn undoes(&self, first: &Self) -> bool {
+    /// Returns the fields of an earlier edit that would be lost if the two were committed together: this one has values
+    /// there that neither has set, as after an unseen apply.
+    pub fn conflicts_with<'a>(&self, first: &'a Self) -> Vec<&'a FieldPath> {
         let (Some(earlier), Some(later)) = (first.changed_fields(), self.changed_fields()) else {
-            return false;
+            return Vec::new();
         };
         let [edited, actual] = [first, self].map(Self::value_with_withheld);
         let mut expected = edited.clone();
-        copy_fields(&mut expected, &actual, later);
-        earlier.iter().any(|field| {
+        self.copy_changes(&mut expected, &actual);
+        let is_conflict = |field: &&FieldPath| {
+            let field = *field;
+            // The list that a reorder replaces is compared with Git, which must have the earlier edit by then.
+            let is_moved = later
+                .iter()
+                .any(|it| field.starts_with(it) && self.reorders(it));
             let is_restored = field.get(&edited).is_none()
                 && later.iter().any(|it| it != field && it.starts_with(field));
             // Texts are merged by line, so it matters which one this edit started from.
             let has_other_text = self.replaced_texts().any(|(at, text)| {
                 at.starts_with(field) && at.get(&edited).and_then(Value::as_str) != Some(text)
             });
-            (field.get(&expected) != field.get(&actual) || is_restored || has_other_text)
+            (field.get(&expected) != field.get(&actual)
+                || is_restored
+                || has_other_text
+                || is_moved)
                 && !self.keeps(field)
-        })
+        };
+        earlier.iter().filter(is_conflict).collect()
     }
 
     /// Returns this change with what is known about an earlier one that is committed together with it.
@@ -235,11 +288,19 @@ impl DesiredObject {
             return object;
         }
         let is_firsts = |field: &FieldPath| {
-            first
-                .changed_fields()
-                .is_none_or(|all| all.iter().any(|it| field.starts_with(it)))
+            first.changed_fields().is_none_or(|all| {
+                all.iter()
+                    .any(|it| field.starts_with(it) && !first.reorders(it))
+            })
         };
         if let Some(write) = &mut object.write {
+            write.reorders.retain(|it| !is_firsts(&it.list));
+            let earlier = first.write.iter().flat_map(|it| &it.reorders);
+            write.reorders.extend(
+                earlier
+                    .filter(|it| self.changed.iter().all(|own| !own.contains(&it.list)))
+                    .cloned(),
+            );
             write.added.retain(|it| !is_firsts(it));
             write
                 .added
@@ -265,26 +326,6 @@ impl DesiredObject {
         copy_fields(&mut value, &Value::Object(first.value()), &taken);
         object.content = value.as_object().map(text_of).unwrap_or_default();
         object.finish()
-    }
-}
-
-impl Delivery {
-    /// Returns whether it only changes the order of lists, and may be Argo CD's.
-    pub fn is_ambiguous_reorder(&self) -> bool {
-        let (Change::Upsert { object, .. }, Writer::UnknownMigration) = (&self.change, self.writer)
-        else {
-            return false;
-        };
-        let value = Value::Object(object.value());
-        object.changed.iter().flatten().all(|field| {
-            let old = object.replaced.iter().find(|it| it.field == *field);
-            match (old.and_then(|it| it.value.as_ref()), field.get(&value)) {
-                (Some(Value::Array(old)), Some(Value::Array(new))) => {
-                    old.len() == new.len() && old.iter().all(|it| new.contains(it))
-                }
-                _ => false,
-            }
-        })
     }
 }
 

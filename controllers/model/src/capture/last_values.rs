@@ -33,7 +33,9 @@ pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
             });
         }
         match (object.changed_fields(), earlier.clone().next_back()) {
-            (Some(changed), _) => fields.extend_from_slice(changed),
+            (Some(changed), _) => {
+                fields.extend(changed.iter().filter(|it| !object.reorders(it)).cloned());
+            }
             (None, Some(before)) => {
                 fields.extend(diff_by_name(&before.value().into(), &object.value().into()));
             }

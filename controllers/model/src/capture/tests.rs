@@ -371,31 +371,74 @@ fn a_later_edit_undoes_an_earlier_one_only_after_a_revert() {
             })
         });
         let first = as_edit(&applied, &edited);
-        assert!(as_edit(&applied, &reverted).undoes(&first), "{case:?}");
-        assert!(!as_edit(&edited, &continued).undoes(&first), "{case:?}");
+        assert!(
+            !as_edit(&applied, &reverted)
+                .conflicts_with(&first)
+                .is_empty(),
+            "{case:?}"
+        );
+        assert!(
+            as_edit(&edited, &continued)
+                .conflicts_with(&first)
+                .is_empty(),
+            "{case:?}"
+        );
     }
+}
+
+/// Returns a list with one item for each word, whose first letter is the item's name.
+fn keyed_items(words: &str) -> Value {
+    words
+        .split(' ')
+        .map(|it| json!({"name": it[..1], "value": it[1..]}))
+        .collect()
+}
+
+fn synced(words: &str) -> DesiredObject {
+    let mut live = live(&[("argocd-controller", "items", keyed_items(words))]);
+    live.value["metadata"]["managedFields"][0]["fieldsV1"]["f:spec"]["f:items"] =
+        json!({r#"k:{"name":"a"}"#: {}});
+    state(&live)
 }
 
 #[test]
 fn a_new_order_may_be_argo_cds() {
-    let [before, after] = [["a", "b"], ["b", "a"]].map(|names| {
-        let mut live = live(&[(
-            "argocd-controller",
-            "items",
-            json!(names.map(|it| json!({"name": it}))),
-        )]);
-        live.value["metadata"]["managedFields"][0]["fieldsV1"]["f:spec"]["f:items"] =
-            json!({r#"k:{"name":"a"}"#: {}});
-        state(&live)
-    });
-    let (writer, object) = classify_change(Some(&before), &after).unwrap();
-    let change = Change::Upsert {
-        object: Arc::new(object),
+    let (writer, _) = classify_change(Some(&synced("a b")), &synced("b a")).unwrap();
+    assert_eq!(writer, Writer::UnknownMigration);
+}
+
+#[test]
+fn a_reorder_keeps_the_items_of_the_document() {
+    for (live, document, expected) in [
+        ("c b a", "a1 b c", "c b a1"),
+        ("c b a", "a c", "c a"),
+        ("c b a", "a d b c", "c d b a"),
+        ("c2 d a", "a1 b c", "c2 d a1"),
+        ("c b a", "a b $", "c b a"),
+    ] {
+        let edit = as_edit(&synced("a b c"), &synced(live));
+        let mut value = json!({"spec": {"items": keyed_items(document)}});
+        edit.copy_changes(&mut value, &edit.value().into());
+        assert_eq!(value["spec"]["items"], keyed_items(expected), "{document}");
+    }
+}
+
+#[test]
+fn a_reorder_does_not_replace_an_edit_of_an_item() {
+    let first = as_edit(&synced("a b"), &synced("a1 b"));
+    let reorder = as_edit(&synced("a1 b"), &synced("b a1"));
+    assert_eq!(reorder.conflicts_with(&first).len(), 1);
+    let back = as_edit(&synced("b a1"), &synced("a1 b"));
+    assert_eq!(back.conflicts_with(&reorder).len(), 1);
+    let last = as_edit(&synced("b a1"), &synced("b2 a1"));
+    assert!(
+        last.following(&reorder)
+            .reorders(&FieldPath::of_keys(&["spec", "items"]))
+    );
+
+    let [first, reorder] = [first, reorder].map(|it| Change::Upsert {
+        object: Arc::new(it),
         operation: Operation::Update,
-    };
-    let sent = Delivery {
-        writer,
-        ..delivery(change, "")
-    };
-    assert!(sent.is_ambiguous_reorder());
+    });
+    assert_eq!(super::last_values(&[&first, &reorder])[0], Some(first));
 }

@@ -130,7 +130,7 @@ impl Walk {
 }
 
 /// Returns the key fields of a list, from any item that a manager owns.
-fn key_names(sets: &[&Value]) -> Vec<String> {
+pub(super) fn key_names(sets: &[&Value]) -> Vec<String> {
     let mut members = sets
         .iter()
         .filter_map(|set| set.as_object())
@@ -144,7 +144,7 @@ fn key_names(sets: &[&Value]) -> Vec<String> {
 }
 
 /// Returns the key of each item, or `None` unless the keys tell the items apart.
-fn keys_of(items: &[Value], names: &[String]) -> Option<Vec<ItemKey>> {
+pub(super) fn keys_of(items: &[Value], names: &[String]) -> Option<Vec<ItemKey>> {
     let keys: Vec<ItemKey> = items
         .iter()
         .map(|item| ItemKey::of(item, names))

@@ -5,6 +5,7 @@
 mod diff;
 mod masked;
 mod merge;
+mod order;
 mod ownership;
 mod replaced;
 #[cfg(test)]
@@ -23,6 +24,7 @@ use crate::sanitize::copies::SensitiveValues;
 pub use diff::{Difference, diff, diff_by_name};
 pub use masked::{MaskedValue, masked_values};
 pub use merge::{copies_other_fields, copy_fields, may_replace, put};
+pub(crate) use order::Reorder;
 pub use ownership::Ownership;
 pub(crate) use ownership::{APPLIERS, HELM};
 pub use replaced::{Replaced, as_edit, replaced_values};

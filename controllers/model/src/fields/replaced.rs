@@ -25,7 +25,7 @@ impl Replaced {
 }
 
 /// Returns the applier's values that `after` has changed or removed. `before` must carry its ownership. A list whose
-/// items were reordered is written whole, so it counts as one value.
+/// items were reordered counts as one value.
 ///
 /// Of a sensitive object only labels count, because its other values cannot be compared with an encrypted document.
 pub fn replaced_values(before: &DesiredObject, after: &DesiredObject) -> Vec<Replaced> {

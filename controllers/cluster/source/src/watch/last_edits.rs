@@ -1,5 +1,5 @@
-//! Reduces a range of changes to the last edit of each field, so that replaying it commits no old value. Only
-//! reorders that may be Argo CD's are all kept. Pure.
+//! Reduces a range of changes to the last edit of each field, so that replaying it commits no old value. A
+//! write that may be Argo CD's revert replaces no edit, and the edits up to a reorder are all kept. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,12 +39,17 @@ impl LastEdits {
         }
         let source = (admitted.writer, capture.unlisted(&admitted));
         let edits = self.0.entry(delivery.object_id().clone()).or_default();
-        edits.retain_mut(|earlier| {
+        // A reorder is checked against the list that the edits before it have committed.
+        let reorder = edits
+            .iter()
+            .rposition(|it| has_reorder(&it.delivery.change));
+        let mut open = edits.split_off(reorder.map_or(0, |at| at + 1));
+        open.retain_mut(|earlier| {
             earlier.source != source
-                // The later one may be Argo CD's revert of the earlier one.
-                || admitted.is_ambiguous_reorder()
+                || admitted.writer == Writer::UnknownMigration
                 || hand_over(&mut earlier.delivery.change, &mut delivery.change)
         });
+        edits.append(&mut open);
         // A creation that includes later edits may have several authors.
         let query = query.filter(|_| delivery.change.operation() == admitted.change.operation());
         edits.push(Edit {
@@ -67,6 +72,17 @@ impl LastEdits {
     }
 }
 
+fn has_reorder(change: &Change) -> bool {
+    let Change::Upsert { object, .. } = change else {
+        return false;
+    };
+    object
+        .changed_fields()
+        .unwrap_or_default()
+        .iter()
+        .any(|it| object.reorders(it))
+}
+
 /// Moves the fields that a later edit overlaps to that edit. Returns whether the earlier one has any left.
 fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
     let is_created = earlier.operation() == Operation::Create;
@@ -83,11 +99,15 @@ fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
         *object = Arc::new(object.on_top_of(first));
         return false;
     };
-    let is_independent = |field: &FieldPath| object.undoes(&first.only(vec![field.clone()]));
+    let overlaps = |field: &FieldPath| own.iter().any(|it| it.overlaps(field));
+    let conflicts = match fields.iter().any(overlaps) {
+        true => object.conflicts_with(first),
+        false => Vec::new(),
+    };
     let (moved, left): (Vec<_>, Vec<_>) = fields
         .iter()
         .cloned()
-        .partition(|field| own.iter().any(|it| it.overlaps(field)) && !is_independent(field));
+        .partition(|field| overlaps(field) && !conflicts.contains(&field));
     if !moved.is_empty() {
         let part = first.only(moved.clone());
         let replaced = [part.replaced(), object.replaced()].concat();

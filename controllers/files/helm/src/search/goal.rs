@@ -80,7 +80,7 @@ pub(super) fn goals<'a>(
     let (rendered, defaults) = (&manifest.value, &request.policy.defaults);
     let live = wanted_whole(rendered, object, defaults);
     let mut target = rendered.clone();
-    copy_fields(&mut target, &live, changed);
+    object.copy_changes(&mut target, &live);
     let unedited: Vec<_> = added_by_applier()
         .into_iter()
         .filter(|it| !changed.contains(it))

@@ -7,7 +7,6 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use model::fields::copy_fields;
 use model::sanitize::{
     SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
 };
@@ -28,11 +27,11 @@ use kustomize::fidelity::{keep_rendered, keep_tokens};
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.
 pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {
     let whole = wanted_whole(document, desired, defaults);
-    let Some(fields) = desired.changed_fields().filter(|_| document.is_object()) else {
+    if desired.changed_fields().is_none() || !document.is_object() {
         return whole;
-    };
+    }
     let mut value = as_stored(document, desired.served());
-    copy_fields(&mut value, &whole, fields);
+    desired.copy_changes(&mut value, &whole);
     super::lines::merge(document, &mut value, desired);
     value
 }

@@ -5,24 +5,27 @@ use model::{Change, Delivery, DesiredObject, ReadError, ResourceId, Writer};
 use serde_json::Value;
 
 /// Returns whether applying the folder has the effect of a removal, or of a write that may be Argo CD's.
+/// Returns `None` if that depends on encrypted values.
 ///
 /// # Errors
 /// Fails if file content cannot be read.
 pub fn explains_removal(
     folder: &mut RenderedFolder<'_>,
     delivery: &Delivery,
-) -> Result<bool, ReadError> {
+) -> Result<Option<bool>, ReadError> {
     let rendered = folder.value(delivery.object_id())?;
     Ok(match (&delivery.change, rendered) {
         (Change::Upsert { object, .. }, Some(rendered))
             if delivery.writer == Writer::UnknownMigration =>
         {
             let live = folder.matching(&rendered, object);
-            // Encrypted values cannot be compared here, and the applier's is the likelier write during a sync.
-            rendered.get("sops").is_some() || sets_rendered(object, &live, &rendered)
+            rendered
+                .get("sops")
+                .is_none()
+                .then(|| sets_rendered(object, &live, &rendered))
         }
-        (Change::Remove { id, .. }, _) if folder.supersedes(id) => true,
-        (_, rendered) => rendered.is_none_or(|rendered| explains(&rendered, delivery)),
+        (Change::Remove { id, .. }, _) if folder.supersedes(id) => Some(true),
+        (_, rendered) => Some(rendered.is_none_or(|rendered| explains(&rendered, delivery))),
     })
 }
 
@@ -33,20 +36,8 @@ pub(crate) fn sets_rendered(object: &DesiredObject, live: &Value, rendered: &Val
         .unwrap_or_default()
         .iter()
         .all(|field| {
-            let is_in_order = |list: Option<&Value>| {
-                let items = field.get(rendered)?.as_array()?;
-                let names = list?.as_array()?.iter().filter_map(|it| it.get("name"));
-                Some(
-                    names
-                        .filter_map(|name| items.iter().position(|it| it["name"] == *name))
-                        .is_sorted(),
-                )
-            };
-            let old = object.replaced().iter().find(|it| it.field == *field);
             // An apply leaves in the items what others have added.
-            field.get(live) == field.get(rendered)
-                || [old.and_then(|it| it.value.as_ref()), field.get(live)].map(is_in_order)
-                    == [Some(false), Some(true)]
+            field.get(live) == field.get(rendered) || object.restores_order(field, rendered)
         })
 }
 

@@ -1,6 +1,6 @@
 //! Carries out the decisions of [`applies`](super::applies) about shared folders.
 
-use model::{Change, CommitId, Delivery, Now, TargetKey};
+use model::{Change, CommitId, Delivery, Now, TargetKey, Writer};
 use status_store::IntakeState;
 
 use super::applies::{BranchFacts, Classified, Decision, Released, Requests};
@@ -108,11 +108,12 @@ impl BranchState {
         let mut withheld = change
             .withheld
             .map(|cause| entries::withheld_removal(now, delivery, &cause));
-        if change.is_recovered
-            && !matches!(delivery.author, model::Author::Actor(_))
-            && delivery.is_ambiguous_reorder()
+        let is_overwrite = matches!(decision, Decision::Withhold { is_overwrite: true });
+        if delivery.writer == Writer::UnknownMigration
+            && !delivery.author.is_argo_cd()
+            && (change.differs_from_tip || is_overwrite)
         {
-            let entry = withheld.insert(entries::withheld_order(now, delivery));
+            let entry = withheld.insert(entries::withheld_revert(now, delivery));
             // The entry ends with the next apply. The Event stays.
             self.applies.announce(Occurrence::Refused {
                 target: key.clone(),

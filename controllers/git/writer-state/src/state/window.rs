@@ -126,7 +126,7 @@ impl OpenWindow {
         else {
             return false;
         };
-        object.undoes(first)
+        !object.conflicts_with(first).is_empty()
     }
 
     pub(super) fn last_change_at(&self) -> Millis {

@@ -3,10 +3,12 @@
 use anyhow::ensure;
 use serde_json::json;
 
-use super::client::USER;
+use super::client::{DEPLOYMENT, USER};
 use super::folder::{Folder, Options};
 use super::lifecycle::held_by;
 use super::suite::Suite;
+use super::tracking::shop;
+use super::tree::PATH;
 
 /// Only the revert closes the commit window.
 pub(super) fn edits_reverted_before_their_commit_stay_in_git_and_return(suite: &'static Suite) {
@@ -26,6 +28,35 @@ pub(super) fn edits_reverted_after_their_commit_stay_in_git_and_return(suite: &'
     folder.correct_drift(true);
     wait_reverted(&folder, &edited);
     assert_edits_return(&folder);
+}
+
+pub(super) fn a_reorder_keeps_a_reverted_edit_of_an_item(suite: &'static Suite) {
+    let folder = Folder::committed(suite, Options::default());
+    let [app, proxy] = ["app", "proxy"].map(|name| json!({"name": name, "image": "shop:1"}));
+    let newer = json!({"name": "app", "image": "shop:2"});
+    folder.push_files(&[("apps/shop.yaml", shop(&folder, [&app, &proxy]))]);
+    folder.apply(PATH, &[]);
+    folder.observe();
+    let path = DEPLOYMENT.path(&folder.name, "shop");
+    let edit = |containers| {
+        suite
+            .client
+            .patch(&path, json!({"spec": shop(&folder, containers)["spec"]}));
+    };
+    edit([&newer, &proxy]);
+    folder.wait("the revert", || {
+        ensure!(
+            !suite.client.get(&path)?["spec"]
+                .to_string()
+                .contains("shop:2")
+        );
+        Ok(())
+    });
+    edit([&proxy, &app]);
+    folder.wait("both edits in Git", || {
+        ensure!(*folder.git().get("shop") == shop(&folder, [&proxy, &newer]));
+        Ok(())
+    });
 }
 
 /// Stops drift correction, changes a value of one object and adds a key to another. Undoing the second records no field

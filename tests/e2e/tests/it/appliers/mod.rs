@@ -189,6 +189,7 @@ macro_rules! common_tests {
             super::super::tests! { $ignored;
                 drift::edits_reverted_before_their_commit_stay_in_git_and_return,
                 drift::edits_reverted_after_their_commit_stay_in_git_and_return,
+                drift::a_reorder_keeps_a_reverted_edit_of_an_item,
                 removals::a_deleted_object_loses_its_document_although_the_applier_restores_it,
                 backups::a_mirror_into_another_repository_gets_every_write_of_the_applier,
                 transformations::fields_that_the_applier_supplies_are_refused_and_others_written,

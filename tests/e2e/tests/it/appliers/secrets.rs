@@ -19,30 +19,11 @@ const FIRST_PASSWORD: &str = "heliotrope-password-8e02";
 const NEXT_PASSWORD: &str = "cornflower-password-55d9";
 
 pub(super) fn edits_of_a_secret_on_both_sides_survive_and_leak_nowhere(suite: &'static Suite) {
-    let recipients = json!({"extractFromSecret": true, "generateWhenMissing": true});
-    let age = json!({"enabled": true, "recipients": recipients});
-    let encryption = json!({"secretRef": {"name": "age"}, "age": age});
-    let folder = Folder::claimed(suite, Options::default().target("encryption", encryption));
+    let folder = Folder::claimed(suite, encrypted());
     let (client, name) = (&suite.client, &folder.name);
     let key = share_key_with_flux(&folder);
-    let selector = json!({"matchLabels": {"mirrored": "true"}});
-    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "objectSelector": selector}]);
-    let rule = json!({"gitTargetRef": {"name": name}, "rules": rules});
-    folder.create(WATCH_RULE, "secrets", rule);
-    let rule = WATCH_RULE.path(name, "secrets");
-    folder.wait_condition(&rule, "Ready", "True", "");
-
-    let secret = json!({
-        "metadata": {"labels": {"mirrored": "true"}},
-        "stringData": {"user": FIRST_USER, "password": FIRST_PASSWORD},
-    });
-    client.create(SECRET, name, "database", secret);
+    let file = mirror_secret(&folder);
     let path = SECRET.path(name, "database");
-    let file = folder.wait("the encrypted file", || {
-        let mut files = folder.repository.files("main")?;
-        files.retain(|file| file.ends_with("database.sops.yaml"));
-        files.pop().context("no such file")
-    });
 
     // Flux takes the Secret over, which is no edit.
     folder.push_value("web", "color", "green");
@@ -84,6 +65,79 @@ pub(super) fn edits_of_a_secret_on_both_sides_survive_and_leak_nowhere(suite: &'
     scanner.check("the claim", claims.as_bytes());
     scanner.check_objects(folder.repository.path());
     scanner.check_folder(suite.env().logs());
+}
+
+pub(super) fn a_reverted_edit_that_a_write_without_the_key_undoes_is_reported(
+    suite: &'static Suite,
+) {
+    let folder = Folder::unclaimed(suite, encrypted());
+    share_key_with_flux(&folder);
+    let text = folder
+        .repository
+        .file("main", &mirror_secret(&folder))
+        .unwrap();
+    let recipient = text
+        .split_whitespace()
+        .find(|it| it.starts_with("age1"))
+        .unwrap();
+    let recipients =
+        json!({"publicKeys": [recipient], "extractFromSecret": null, "generateWhenMissing": null});
+    let encryption = json!({"secretRef": null, "age": {"recipients": recipients}});
+    let (client, path) = (&suite.client, SECRET.path(&folder.name, "database"));
+    client.patch(
+        &folder.target_path(),
+        json!({"spec": {"encryption": encryption}}),
+    );
+    folder.wait_quiet();
+    folder.fetch_and_apply();
+
+    client.patch(&path, json!({"stringData": {"password": NEXT_PASSWORD}}));
+    folder.wait("the revert", || {
+        ensure!(client.get(&path)?["data"]["password"] == STANDARD.encode(FIRST_PASSWORD));
+        Ok(())
+    });
+    client.patch(&path, json!({"stringData": {"user": NEXT_USER}}));
+    folder.wait_quiet();
+    folder.fetch_and_apply();
+    folder.wait("the report", || {
+        let unwritten = folder.target()["status"]["unwritten"].to_string();
+        ensure!(
+            unwritten.contains("NotApplied") && unwritten.contains("database"),
+            "{unwritten}"
+        );
+        Ok(())
+    });
+}
+
+fn encrypted() -> Options {
+    let recipients = json!({"extractFromSecret": true, "generateWhenMissing": true});
+    let age = json!({"enabled": true, "recipients": recipients});
+    Options::default().target(
+        "encryption",
+        json!({"secretRef": {"name": "age"}, "age": age}),
+    )
+}
+
+/// Creates the Secret `database`, and returns its file.
+fn mirror_secret(folder: &Folder) -> String {
+    let (client, name) = (&folder.suite.client, &folder.name);
+    let selector = json!({"matchLabels": {"mirrored": "true"}});
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "objectSelector": selector}]);
+    let rule = json!({"gitTargetRef": {"name": name}, "rules": rules});
+    folder.create(WATCH_RULE, "secrets", rule);
+    let rule = WATCH_RULE.path(name, "secrets");
+    folder.wait_condition(&rule, "Ready", "True", "");
+
+    let secret = json!({
+        "metadata": {"labels": {"mirrored": "true"}},
+        "stringData": {"user": FIRST_USER, "password": FIRST_PASSWORD},
+    });
+    client.create(SECRET, name, "database", secret);
+    folder.wait("the encrypted file", || {
+        let mut files = folder.repository.files("main")?;
+        files.retain(|file| file.ends_with("database.sops.yaml"));
+        files.pop().context("no such file")
+    })
 }
 
 /// Lets the Kustomization decrypt with the key that the operator made, and returns that key.

@@ -56,6 +56,7 @@ pub(super) fn start(controllers: Controllers) -> Suite {
 super::common_tests!(ignore = "suite flux");
 super::tests! { ignore = "suite flux";
     secrets::edits_of_a_secret_on_both_sides_survive_and_leak_nowhere,
+    secrets::a_reverted_edit_that_a_write_without_the_key_undoes_is_reported,
     flux_builds::previews_and_reviews_account_for_the_appliers_patches,
     flux_builds::a_folder_builds_without_its_last_document,
     pull::pull_writes_the_same_bytes_into_an_overlay_as_the_operator,

@@ -48,7 +48,8 @@ pub(super) fn a_self_heal_of_a_lists_order_causes_no_commit(suite: &'static Suit
     folder.wait_quiet();
     assert_eq!(*folder.git().get("shop"), edited);
     assert_eq!(folder.our_commits(), [USER]);
-    assert_eq!(folder.warnings().unwrap(), [""; 0]);
+    // This Argo CD has no service account, so it could be a user.
+    folder.wait_warning("RemovalWithheld", &["Argo CD"]);
 }
 
 pub(super) fn an_order_restored_during_downtime_is_committed_or_reported(suite: &'static Suite) {
@@ -57,10 +58,10 @@ pub(super) fn an_order_restored_during_downtime_is_committed_or_reported(suite: 
     let [synced, swapped] = [[&app, &proxy], [&proxy, &app]].map(|it| shop(&folder, it));
     folder.push_files(&[("apps/shop.yaml", synced.clone())]);
     folder.apply(PATH, &[]);
+    // A sync in the last minute could explain a restored order.
     suite.client.patch(
         &folder.applier_path(),
-        json!({"spec": {"syncPolicy": null}}),
-    );
+        json!({"spec": {"syncPolicy": null}, "status": {"operationState": {"finishedAt": "2020-01-01T00:00:00Z"}}}), );
     folder.observe();
     let (path, first) = (DEPLOYMENT.path(&folder.name, "shop"), folder.tip());
     for (wanted, is_reverted) in [(&swapped, false), (&synced, false), (&swapped, true)] {
@@ -87,7 +88,7 @@ pub(super) fn an_order_restored_during_downtime_is_committed_or_reported(suite: 
     suite.start_operator(true).unwrap();
 }
 
-fn shop(folder: &Folder, containers: [&Value; 2]) -> Value {
+pub(super) fn shop(folder: &Folder, containers: [&Value; 2]) -> Value {
     let mut shop = deployment(folder, "shop", "shop:1", &[]);
     *shop.pointer_mut(CONTAINERS).unwrap() = json!(containers);
     shop

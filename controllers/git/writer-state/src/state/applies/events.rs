@@ -34,6 +34,8 @@ pub(in crate::state) struct Classified {
     pub(in crate::state) withheld: Option<String>,
     /// Whether a snapshot has left its object out while it waited.
     pub(in crate::state) is_overtaken: bool,
+    /// Whether an applied commit explains it, and the tip does not.
+    pub(in crate::state) differs_from_tip: bool,
     pub(super) writer: Writer,
 }
 
@@ -88,6 +90,7 @@ impl Applies {
             writer: delivery.writer,
             withheld: None,
             is_overtaken: false,
+            differs_from_tip: false,
             accepted,
             is_recovered,
         })

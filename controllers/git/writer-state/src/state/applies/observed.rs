@@ -23,6 +23,8 @@ use crate::state::{Targets, WriteQueue};
 
 /// How many closed windows of one applier are kept for late events.
 const MAX_WINDOWS: usize = 8;
+/// How far Argo CD's clock is assumed to be behind at most.
+const CLOCK_SKEW: Millis = 60_000;
 
 /// The appliers of one target, and the objects and fields that are not written because of them.
 #[derive(Debug, Clone, Default)]
@@ -219,17 +221,18 @@ impl Observed {
             return;
         }
         let checkpoint = delivery.recovered.as_ref().and_then(|it| it.at);
-        // The applier's times have whole seconds.
-        let is_since_checkpoint = |ended: Millis| checkpoint.map(|it| ended / 1000 >= it / 1000);
+
         evidence.follows_last_sync = delivery.writer == Writer::UnknownMigration
             && !is_running
             && !appliers.is_empty()
             && appliers.iter().all(|(_, seen)| {
-                seen.reading.synced_at.and_then(is_since_checkpoint) == Some(false)
+                let times = seen.reading.synced_at.zip(checkpoint);
+                times.is_some_and(|(ended, checkpoint)| ended + CLOCK_SKEW < checkpoint)
             });
         for (_, seen) in appliers {
+            // The applier's times have whole seconds.
             if let Some((ended, commit)) = &seen.reading.last_full_sync
-                && is_since_checkpoint(*ended) == Some(true)
+                && checkpoint.is_some_and(|it| ended / 1000 >= it / 1000)
                 && !seen.reading.attempt.commits.contains(commit)
             {
                 evidence
@@ -248,6 +251,10 @@ impl Observed {
                     .facts
                     .get_or_insert_default()
                     .add(seen.running.clone());
+                // The running sync may have replaced the record of a self-heal.
+                if delivery.writer == Writer::UnknownMigration {
+                    evidence.since.extend(seen.ended.commits.iter().cloned());
+                }
                 continue;
             }
             let current = OperationFacts {

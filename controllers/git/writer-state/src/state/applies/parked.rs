@@ -176,6 +176,7 @@ impl Applies {
                     accepted,
                     is_recovered: parked.is_recovered,
                     is_overtaken: parked.is_overtaken,
+                    differs_from_tip: parked.answer == Some(RemovalAnswer::Applied),
                     withheld,
                     writer,
                 })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::fields::Replaced;
+use model::fields::{Replaced, cut_secrets};
 use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, ResourceId};
 use serde_json::Value;
 use status_store::Unwritten;
@@ -28,6 +28,10 @@ pub(super) struct RoundTrips {
 struct Trip {
     /// The field, with the applier's value that the edit replaced.
     edited: Replaced,
+    /// The new value, for a sensitive object. Its edits do not have the applier's value.
+    sensitive: Option<Replaced>,
+    /// The path to report, which has no sensitive value.
+    shown: FieldPath,
     is_removal: bool,
     author: Author,
     stage: Stage,
@@ -57,8 +61,17 @@ impl RoundTrips {
             return;
         };
         let live = object.value_with_withheld();
-        for field in object.changed_fields().unwrap_or_default() {
-            let earlier = trips.extract_if(.., |it| it.edited.field.overlaps(field));
+        let changed = object.changed_fields().unwrap_or_default();
+        for trip in &mut trips {
+            if !changed.iter().any(|it| it.overlaps(&trip.edited.field)) {
+                trip.note_other_edit(&live, write);
+            }
+        }
+        for field in changed {
+            let earlier = trips.extract_if(.., |it| match object.reorders(field) {
+                true => field.starts_with(&it.edited.field),
+                false => it.edited.field.overlaps(field),
+            });
             let earlier: Vec<_> = earlier.map(|it| it.edited).collect();
             let replaced = object
                 .replaced()
@@ -66,11 +79,20 @@ impl RoundTrips {
                 .chain(&earlier)
                 .find(|it| it.field == *field);
             let value = replaced.and_then(|it| it.value.clone());
+            let mut shown = field.clone();
+            if object.is_sensitive() {
+                cut_secrets(std::slice::from_mut(&mut shown), object.served(), &live);
+            }
             trips.push(Trip {
+                shown,
                 edited: Replaced {
                     field: field.clone(),
                     value: value.filter(|old| Some(old) != field.get(&live)),
                 },
+                sensitive: object.is_sensitive().then(|| Replaced {
+                    field: field.clone(),
+                    value: field.get(&live).cloned(),
+                }),
                 is_removal: field.get(&live).is_none(),
                 author: delivery.author.clone(),
                 stage: Stage::Accepted(write),
@@ -169,7 +191,7 @@ impl RoundTrips {
             });
             let reverted: Vec<_> = ended.filter(|it| it.is_reverted).collect();
             if let Some(last) = reverted.last() {
-                let fields = reverted.iter().map(|it| it.edited.field.to_string());
+                let fields = reverted.iter().map(|it| it.shown.to_string());
                 found.push(entries::not_applied(now, id, fields, &last.author));
             }
             !trips.is_empty()
@@ -180,6 +202,19 @@ impl RoundTrips {
 }
 
 impl Trip {
+    /// Without its private key a document is written whole, so an edit of other fields commits a revert of this one.
+    fn note_other_edit(&mut self, live: &Value, write: WriteId) {
+        let value = self.edited.field.get(live);
+        if self
+            .sensitive
+            .as_ref()
+            .is_some_and(|it| it.value.as_ref() != value)
+        {
+            self.edited.value = value.cloned();
+            (self.is_reverted, self.stage) = (true, Stage::Accepted(write));
+        }
+    }
+
     /// Any third value counts as applied, since a text may have been merged.
     fn is_undone_in(&self, live: &Value) -> bool {
         match self.edited.field.get(live) {

@@ -41,10 +41,10 @@ impl Applier {
         if !is_doubtful(delivery) {
             return Some(delivery.writer);
         }
-        // Argo CD may have a person's name, so the author decides only if the time of the sync cannot.
-        let is_persons_order =
-            parked.is_recovered && delivery.author.is_person() && delivery.is_ambiguous_reorder();
-        if parked.evidence.follows_last_sync || is_persons_order {
+        if delivery.writer == Writer::UnknownMigration && delivery.author.is_argo_cd() {
+            return Some(Writer::Applier);
+        }
+        if parked.evidence.follows_last_sync {
             return Some(Writer::User);
         }
         let recorded = OperationFacts {

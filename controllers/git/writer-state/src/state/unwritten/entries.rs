@@ -126,10 +126,12 @@ pub(crate) fn withheld_removal(now: Now, change: &Delivery, cause: &str) -> Unwr
     )
 }
 
-/// Returns the entry for a new order that counts as Argo CD's, although a user may have set it.
-pub(crate) fn withheld_order(now: Now, change: &Delivery) -> Unwritten {
-    let message = "a list returned to its synced order around a restart, and its document is unchanged, because Argo CD may have done that";
-    let remedy = format!("reorder it in Git or, to keep the order in Git, {ACKNOWLEDGE}");
+/// Returns the entry for a write that counts as Argo CD's, although a user may have made it.
+pub(crate) fn withheld_revert(now: Now, change: &Delivery) -> Unwritten {
+    let message = "a change of the object was not committed, because it may be Argo CD's return to a synced commit";
+    let remedy = format!(
+        "if it was an edit, make it in Git; otherwise wait for the next sync or {ACKNOWLEDGE}"
+    );
     observed(
         now,
         UnwrittenKind::Fields,

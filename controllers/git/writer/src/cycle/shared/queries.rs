@@ -68,11 +68,13 @@ impl<'a> Queries<'a> {
             target.prune,
             &[Arc::clone(delivery.change.served())],
         );
+        let read = |this: &mut Self, commit: &CommitId| {
+            this.history
+                .read_at(commit, &policy, |folder| explains_removal(folder, delivery))
+        };
+        // Encrypted values cannot be compared here, and the applier's is the likelier write during a sync.
         let explains = |this: &mut Self, commit: &CommitId| {
-            let explains = this
-                .history
-                .read_at(commit, &policy, |folder| explains_removal(folder, delivery))?;
-            Ok::<_, CycleError>(explains == Some(true))
+            read(this, commit).map(|it| it.is_some_and(|explains| explains != Some(false)))
         };
         let mut is_applied = false;
         for commit in &query.commits {
@@ -91,7 +93,7 @@ impl<'a> Queries<'a> {
             return Ok(RemovalAnswer::Unexplained);
         }
         let is_in_git = match self.history.tip() {
-            Some(tip) => !explains(self, &tip)?,
+            Some(tip) => read(self, &tip)?.flatten() != Some(true),
             None => false,
         };
         Ok(match (is_in_git, is_applied) {

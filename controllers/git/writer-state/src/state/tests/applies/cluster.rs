@@ -29,6 +29,8 @@ pub(super) struct Cluster {
     objects: BTreeMap<String, Object>,
     pub(super) version: u64,
     pub(super) second: u64,
+    /// Whether the field managers do not show who changed a value, as when Argo CD uses that of kubectl.
+    pub(super) is_migrating: bool,
     /// Events that the watch has not read: the state, and whether the object was deleted.
     events: VecDeque<(DesiredObject, bool)>,
     watched: BTreeMap<String, DesiredObject>,
@@ -205,6 +207,11 @@ impl Cluster {
                 .as_ref()
                 .map_or(Operation::Create, |_| Operation::Update),
             object: Arc::new(object),
+        };
+        let writer = if self.is_migrating {
+            Writer::UnknownMigration
+        } else {
+            writer
         };
         Some((change, writer, None))
     }

@@ -221,7 +221,7 @@ impl Git {
     fn answer(&self, query: &RemovalQuery) -> RemovalAnswer {
         let explains = |at: usize| {
             read(&self.0[at].0, |mut it| {
-                explains_removal(&mut it, &query.delivery)
+                explains_removal(&mut it, &query.delivery).map(Option::unwrap)
             })
         };
         let is_applied = query.commits.iter().map(index).any(|commit| {

@@ -399,3 +399,50 @@ fn a_late_first_snapshot_does_not_restore_a_removed_document() {
         (removed, 1)
     );
 }
+
+#[test]
+fn a_write_that_may_be_a_sync_is_reported_while_git_differs() {
+    for (author, reports) in [
+        ("alice", 1),
+        ("system:admin", 1),
+        ("system:serviceaccount:ci:deploy", 1),
+        (
+            "system:serviceaccount:argocd:argocd-application-controller",
+            0,
+        ),
+    ] {
+        for is_pushed in [false, true] {
+            let mut sim = start_simulation();
+            sim.cluster.edit("app", "image", Some("2".to_owned()));
+            let expected = sim.cluster.state();
+            sim.watch_all();
+            if is_pushed {
+                catch_up(&mut sim);
+            }
+            (sim.author, sim.cluster.is_migrating) = (super::super::author(author), true);
+            sim.applier.attempt.started_at = Some("again".to_owned());
+            reconcile(&mut sim);
+            assert_eq!(
+                target_view(&sim).unwritten.total(),
+                reports,
+                "{author} {is_pushed}"
+            );
+            assert_settles_at(&mut sim, &expected);
+            assert_eq!(target_view(&sim).unwritten.total(), 0);
+        }
+    }
+}
+
+#[test]
+fn a_self_heal_that_is_seen_during_the_next_sync_is_not_committed() {
+    let mut sim = start_simulation();
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    catch_up(&mut sim);
+    let tip = sim.git.tip();
+    (sim.author, sim.cluster.is_migrating) = (super::super::author("argo"), true);
+    sim.cluster
+        .apply("app", Some(&data(&[("image", "1")])), false);
+    sim.begin(tip);
+    catch_up(&mut sim);
+    assert_eq!(sim.git.tip(), tip);
+}
