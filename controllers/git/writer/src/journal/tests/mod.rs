@@ -559,12 +559,16 @@ fn the_journal_file_is_readable_only_by_its_owner() {
     assert_eq!(mode(fixture.path().parent().unwrap()), 0o700);
 }
 
-/// The operator wrote this file, with an edit's base commit, its added fields and its replaced texts. Never edit it.
+/// The operator wrote these files, with an edit's base commit, added fields, replaced texts and reorders. Never edit them.
 #[test]
 fn later_fields_of_format_1_are_read_whole() {
-    let bytes = include_bytes!("with-later-fields.journal");
+    assert_read_whole(include_bytes!("with-later-fields.journal"), 3);
+    assert_read_whole(include_bytes!("with-reorder.journal"), 1);
+}
+
+fn assert_read_whole(bytes: &[u8], changes: usize) {
     let frames = frame::read(bytes).frames;
-    assert_eq!(frames.len(), 4);
+    assert_eq!(frames.len(), 1 + changes);
     for frame in frames.into_iter().skip(1) {
         let record = &bytes[frame.record];
         let entry::Record::Accepted(read) = entry::decode(record, None) else {
