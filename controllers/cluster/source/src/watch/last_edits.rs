@@ -1,5 +1,5 @@
 //! Reduces a range of changes to the last edit of each field, so that replaying it commits no old value. A
-//! write that may be Argo CD's revert replaces no edit, and the edits up to a reorder are all kept. Pure.
+//! write that may be Argo CD's revert replaces no edit, and a list keeps its edits up to its last reorder. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +16,19 @@ struct Edit {
     query: Option<Query>,
     /// Its writer, and the entry of `spec.editors` that it lacks. These decide whether it is written.
     source: (Writer, Option<String>),
+}
+
+impl Edit {
+    fn reordered(&self) -> impl Iterator<Item = &FieldPath> {
+        let object = match &self.delivery.change {
+            Change::Upsert { object, .. } => Some(object),
+            Change::Remove { .. } => None,
+        };
+        object.into_iter().flat_map(|object| {
+            let changed = object.changed_fields().unwrap_or_default();
+            changed.iter().filter(|it| object.reorders(it))
+        })
+    }
 }
 
 impl LastEdits {
@@ -40,16 +53,19 @@ impl LastEdits {
         let source = (admitted.writer, capture.unlisted(&admitted));
         let edits = self.0.entry(delivery.object_id().clone()).or_default();
         // A reorder is checked against the list that the edits before it have committed.
-        let reorder = edits
-            .iter()
-            .rposition(|it| has_reorder(&it.delivery.change));
-        let mut open = edits.split_off(reorder.map_or(0, |at| at + 1));
-        open.retain_mut(|earlier| {
-            earlier.source != source
+        let mut reordered: Vec<_> = edits.iter().flat_map(Edit::reordered).cloned().collect();
+        edits.retain_mut(|earlier| {
+            let own = earlier.reordered().count();
+            let is_left = earlier.source != source
                 || admitted.writer == Writer::UnknownMigration
-                || hand_over(&mut earlier.delivery.change, &mut delivery.change)
+                || hand_over(
+                    &mut earlier.delivery.change,
+                    &mut delivery.change,
+                    &reordered,
+                );
+            reordered.drain(..own);
+            is_left
         });
-        edits.append(&mut open);
         // A creation that includes later edits may have several authors.
         let query = query.filter(|_| delivery.change.operation() == admitted.change.operation());
         edits.push(Edit {
@@ -72,19 +88,9 @@ impl LastEdits {
     }
 }
 
-fn has_reorder(change: &Change) -> bool {
-    let Change::Upsert { object, .. } = change else {
-        return false;
-    };
-    object
-        .changed_fields()
-        .unwrap_or_default()
-        .iter()
-        .any(|it| object.reorders(it))
-}
-
-/// Moves the fields that a later edit overlaps to that edit. Returns whether the earlier one has any left.
-fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
+/// Moves the fields that a later edit overlaps to that edit, except those of `reordered` lists. Returns whether the
+/// earlier one has any left.
+fn hand_over(earlier: &mut Change, later: &mut Change, reordered: &[FieldPath]) -> bool {
     let is_created = earlier.operation() == Operation::Create;
     let (Change::Upsert { object: first, .. }, Change::Upsert { object, operation }) =
         (earlier, later)
@@ -95,19 +101,24 @@ fn hand_over(earlier: &mut Change, later: &mut Change) -> bool {
         return false;
     };
     let Some(fields) = first.changed_fields().filter(|_| !is_created) else {
+        if !reordered.is_empty() {
+            return true;
+        }
         *operation = Operation::Create;
         *object = Arc::new(object.on_top_of(first));
         return false;
     };
-    let overlaps = |field: &FieldPath| own.iter().any(|it| it.overlaps(field));
-    let conflicts = match fields.iter().any(overlaps) {
+    let is_replaced = |field: &FieldPath| {
+        own.iter().any(|it| it.overlaps(field)) && !reordered.iter().any(|it| it.overlaps(field))
+    };
+    let conflicts = match fields.iter().any(is_replaced) {
         true => object.conflicts_with(first),
         false => Vec::new(),
     };
     let (moved, left): (Vec<_>, Vec<_>) = fields
         .iter()
         .cloned()
-        .partition(|field| overlaps(field) && !conflicts.contains(&field));
+        .partition(|field| is_replaced(field) && !conflicts.contains(&field));
     if !moved.is_empty() {
         let part = first.only(moved.clone());
         let replaced = [part.replaced(), object.replaced()].concat();

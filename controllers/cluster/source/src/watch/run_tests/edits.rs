@@ -68,6 +68,48 @@ async fn the_last_unsettled_edit_of_each_field_is_recovered() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_reorder_keeps_the_earlier_edits_of_its_list_only() {
+    let state = |version, value: &str, names: [&str; 2]| {
+        let mut object = state(version, [value, "git"]);
+        let item = |name| match name {
+            "a" => json!({"name": name, "value": value}),
+            _ => json!({"name": name}),
+        };
+        object.insert("items".into(), json!(names.map(item)));
+        object["metadata"]["managedFields"][1]["fieldsV1"]["f:items"] =
+            json!({r#"k:{"name":"a"}"#: {"f:value": {}}});
+        object
+    };
+    let history = [
+        state(11, "1", ["a", "b"]),
+        state(12, "1", ["b", "a"]),
+        state(13, "2", ["b", "a"]),
+        state(14, "3", ["b", "a"]),
+    ];
+    let answers = [
+        Answer::Stream(vec![WatchEvent::Added(history[3].clone()), end(20)]),
+        Answer::Page(Page {
+            objects: vec![state(5, "0", ["a", "b"])],
+            ..Page::default()
+        }),
+        Answer::History(history.map(WatchEvent::Modified).into()),
+    ];
+    let mut point = from(20);
+    point.checkpoint.edits = Some(Position {
+        version: 10,
+        at: 0,
+        commit: None,
+    });
+    let expected = [
+        r#"recovered .items[name="a"].value="1""#,
+        r#"recovered .items=[{"name":"b"},{"name":"a","value":"1"}]"#,
+        r#"recovered .data.x="3" .items[name="a"].value="3""#,
+        "snapshot [a] at 20",
+    ];
+    assert_eq!(start(answers, point).delivered().await, expected);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_part_of_the_history_recovers_no_edit() {
     assert_eq!(
         after_a_revert(1, &[]).await,
