@@ -119,15 +119,6 @@ impl Author {
         matches!(self, Self::Actor(identity) if !identity.username.starts_with("system:"))
     }
 
-    /// Returns whether it is the service account of Argo CD's controller. That of a remote cluster serves the UI too.
-    pub fn is_argo_cd(&self) -> bool {
-        let Self::Actor(actor) = self else {
-            return false;
-        };
-        actor.username.starts_with("system:serviceaccount:")
-            && actor.username.ends_with("-application-controller")
-    }
-
     /// Returns the value of the `author_kind` metric label.
     pub fn kind(&self) -> &'static str {
         match self {

@@ -17,6 +17,7 @@ const TOOLS: &[&str] = &[
 ];
 /// Argo CD's UI, which a removal shows only by its account, and the administrator of k3s and OpenShift.
 const TOOL_USERS: &[&str] = &["system:serviceaccount:*argocd-server", "system:admin"];
+const ARGO_CD_USERS: &[&str] = &["system:serviceaccount:*argocd-application-controller"];
 
 /// The writer of a value in a folder that people own.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,6 +103,13 @@ impl Capture {
 
     pub(super) fn lists(&self, name: &str) -> bool {
         matches_any(&self.editors, name)
+    }
+}
+
+impl Author {
+    /// Returns whether it is the service account of Argo CD's controller. That of a remote cluster serves the UI too.
+    pub fn is_argo_cd(&self) -> bool {
+        username(self).is_some_and(|it| matches_any(ARGO_CD_USERS, it))
     }
 }
 

@@ -221,7 +221,6 @@ impl Observed {
             return;
         }
         let checkpoint = delivery.recovered.as_ref().and_then(|it| it.at);
-
         evidence.follows_last_sync = delivery.writer == Writer::UnknownMigration
             && !is_running
             && !appliers.is_empty()
