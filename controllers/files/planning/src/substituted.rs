@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::plan::RenderedFolder;
 use manifests::{DecidedActions, Intent, Outcome};
-use model::fields::copy_fields;
 use model::{DesiredObject, FieldPath, Namespace, ReadError, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
@@ -147,7 +146,9 @@ fn documents(
                     .iter()
                     .any(|(of, it)| of == id && it == field)
             });
-            copy_fields(&mut after, &folder.matching(&before, object), &fields);
+            object
+                .only(fields)
+                .copy_changes(&mut after, &folder.matching(&before, object));
             after
         }
     };
