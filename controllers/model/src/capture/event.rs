@@ -265,8 +265,12 @@ impl DesiredObject {
             let is_moved = later
                 .iter()
                 .any(|it| field.starts_with(it) && self.reorders(it));
+            // An item that is added again gets its new position only if Git no longer has it.
+            let is_item = field.key().is_none();
             let is_restored = field.get(&edited).is_none()
-                && later.iter().any(|it| it != field && it.starts_with(field));
+                && later
+                    .iter()
+                    .any(|it| it.starts_with(field) && (it != field || is_item));
             // Texts are merged by line, so it matters which one this edit started from.
             let has_other_text = self.replaced_texts().any(|(at, text)| {
                 at.starts_with(field) && at.get(&edited).and_then(Value::as_str) != Some(text)

@@ -355,7 +355,7 @@ fn a_later_edit_undoes_an_earlier_one_only_after_a_revert() {
             items(&["a", "b"], 0),
             items(&["b"], 0),
             items(&["a", "b"], 1),
-            items(&["a", "b"], 1),
+            items(&["b", "c"], 0),
         ],
         [("x/a", 0), ("x/b", 0), ("x/a", 1), ("x/b", 1)].map(|(name, size)| finalizer(name, size)),
     ];
@@ -441,4 +441,26 @@ fn a_reorder_does_not_replace_an_edit_of_an_item() {
         operation: Operation::Update,
     });
     assert_eq!(super::last_values(&[&first, &reorder])[0], Some(first));
+}
+
+#[test]
+fn an_item_that_is_added_again_does_not_replace_its_removal() {
+    let removal = as_edit(&synced("a b"), &synced("b"));
+    let addition = as_edit(&synced("b"), &synced("b a"));
+    assert_eq!(addition.conflicts_with(&removal).len(), 1);
+}
+
+#[test]
+fn a_restored_order_is_recognized_by_the_merge_key() {
+    let ports = |ports: &[u8]| Value::from_iter(ports.iter().map(|it| json!({"port": it})));
+    let [swapped, restored] = [[2, 1, 3], [1, 2, 3]].map(|it| {
+        let mut live = live(&[("argocd-controller", "ports", ports(&it))]);
+        live.value["metadata"]["managedFields"][0]["fieldsV1"]["f:spec"]["f:ports"] =
+            json!({r#"k:{"port":1}"#: {}});
+        state(&live)
+    });
+    let field = FieldPath::of_keys(&["spec", "ports"]);
+    let document = json!({"spec": {"ports": ports(&[1, 2])}});
+    assert!(as_edit(&swapped, &restored).restores_order(&field, &document));
+    assert!(!as_edit(&restored, &swapped).restores_order(&field, &document));
 }
