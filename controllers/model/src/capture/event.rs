@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::evidence::username;
 use super::{Capture, Origin};
-use crate::fields::{FieldPath, Reorder, Replaced, copy_fields};
+use crate::fields::{FieldPath, Reorder, Replaced, copy_fields, remove_field};
 use crate::object::text_of;
 use crate::{Change, Delivery, DesiredObject, Operation, Writer};
 
@@ -155,6 +155,22 @@ impl DesiredObject {
             .any(|it| field.starts_with(it))
     }
 
+    /// Returns whether a changed field is a list item that was removed and is back in `live`.
+    fn adds_again(&self, field: &FieldPath, live: &Value) -> bool {
+        self.write.is_some()
+            && field.key().is_none()
+            && !self.adds(field)
+            && field.get(live).is_some()
+    }
+
+    /// Returns whether writing a changed field would move a list item of `document`.
+    pub fn moves(&self, field: &FieldPath, document: &Value) -> bool {
+        let mut written = document.clone();
+        self.only(vec![field.clone()])
+            .copy_changes(&mut written, &self.value().into());
+        field.get(document).is_some() && field.segments(document) != field.segments(&written)
+    }
+
     /// Returns whether a changed field stands only for the order of a list.
     pub fn reorders(&self, field: &FieldPath) -> bool {
         self.reorder_of(field).is_some()
@@ -184,6 +200,10 @@ impl DesiredObject {
         let Some(fields) = self.changed_fields() else {
             return target.clone_from(source);
         };
+        // An item gets its position when it is inserted.
+        for item in fields.iter().filter(|it| self.adds_again(it, source)) {
+            remove_field(target, item);
+        }
         for field in fields.iter().filter(|it| !self.reorders(it)) {
             copy_fields(target, source, std::slice::from_ref(field));
         }
@@ -265,12 +285,9 @@ impl DesiredObject {
             let is_moved = later
                 .iter()
                 .any(|it| field.starts_with(it) && self.reorders(it));
-            // An item that is added again gets its new position only if Git no longer has it.
-            let is_item = field.key().is_none();
+
             let is_restored = field.get(&edited).is_none()
-                && later
-                    .iter()
-                    .any(|it| it.starts_with(field) && (it != field || is_item));
+                && later.iter().any(|it| it != field && it.starts_with(field));
             // Texts are merged by line, so it matters which one this edit started from.
             let has_other_text = self.replaced_texts().any(|(at, text)| {
                 at.starts_with(field) && at.get(&edited).and_then(Value::as_str) != Some(text)

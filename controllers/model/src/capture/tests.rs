@@ -355,7 +355,7 @@ fn a_later_edit_undoes_an_earlier_one_only_after_a_revert() {
             items(&["a", "b"], 0),
             items(&["b"], 0),
             items(&["a", "b"], 1),
-            items(&["b", "c"], 0),
+            items(&["a", "b"], 1),
         ],
         [("x/a", 0), ("x/b", 0), ("x/a", 1), ("x/b", 1)].map(|(name, size)| finalizer(name, size)),
     ];
@@ -444,10 +444,18 @@ fn a_reorder_does_not_replace_an_edit_of_an_item() {
 }
 
 #[test]
-fn an_item_that_is_added_again_does_not_replace_its_removal() {
-    let removal = as_edit(&synced("a b"), &synced("b"));
-    let addition = as_edit(&synced("b"), &synced("b a"));
-    assert_eq!(addition.conflicts_with(&removal).len(), 1);
+fn an_item_that_is_added_again_gets_its_new_position() {
+    for (removed, live) in [("b c", "b c a"), ("b c", "a b c"), ("c", "b1 c a")] {
+        let removal = as_edit(&synced("a b c"), &synced(removed));
+        let addition = as_edit(&synced(removed), &synced(live));
+        // Only the removal has the values that show what the applier supplied.
+        assert!(addition.conflicts_with(&removal).is_empty());
+        let mut value = json!({"spec": {"items": keyed_items("a b c")}});
+        addition
+            .following(&removal)
+            .copy_changes(&mut value, &addition.value().into());
+        assert_eq!(value["spec"]["items"], keyed_items(live));
+    }
 }
 
 #[test]

@@ -90,6 +90,15 @@ pub fn put(target: &mut Value, field: &FieldPath, value: Value) {
     set(parent, last, value, None);
 }
 
+/// Removes one field, and keeps its parents even if they become empty.
+pub(crate) fn remove_field(target: &mut Value, field: &FieldPath) {
+    if let Some((last, parents)) = field.0.split_last()
+        && let Some(parent) = parents.iter().try_fold(target, get_mut)
+    {
+        remove(parent, last);
+    }
+}
+
 fn copy(parent: &mut Value, source_parent: Option<&Value>, step: &Step, rest: &[Step]) {
     let source = source_parent.and_then(|source| step.get(source));
     let Some((next, below)) = rest.split_first() else {

@@ -23,6 +23,7 @@ use crate::sanitize::copies::SensitiveValues;
 
 pub use diff::{Difference, diff, diff_by_name};
 pub use masked::{MaskedValue, masked_values};
+pub(crate) use merge::remove_field;
 pub use merge::{copies_other_fields, copy_fields, may_replace, put};
 pub(crate) use order::Reorder;
 pub use ownership::Ownership;

@@ -206,7 +206,7 @@ pub(super) fn take_out(
             let mut replaced = object.replaced().iter();
             !replaced.any(|one| {
                 one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
-            })
+            }) || object.moves(field, &rendered)
         });
         supplied.sort();
         supplied.dedup();
