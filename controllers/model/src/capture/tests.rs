@@ -414,6 +414,7 @@ fn a_reorder_keeps_the_items_of_the_document() {
         ("c b a", "a c", "c a"),
         ("c b a", "a d b c", "c d b a"),
         ("c2 d a", "a1 b c", "c2 d a1"),
+        ("c b a", "a1 c d", "c a1 d"),
         ("c b a", "a b $", "c b a"),
     ] {
         let edit = as_edit(&synced("a b c"), &synced(live));

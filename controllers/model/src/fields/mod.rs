@@ -76,6 +76,19 @@ fn key_text(item: &Value, name: &str) -> Option<String> {
     item.get(name).map(Value::to_string).or_else(default)
 }
 
+/// Returns whether a key of a document may have a `${…}` or a `<…>` that an applier replaces.
+fn has_token(key: &str) -> bool {
+    key.contains(['$', '<'])
+}
+
+/// Returns whether one of the items has a token in a key field.
+fn has_token_key<'a>(items: &[Value], names: impl IntoIterator<Item = &'a String>) -> bool {
+    names
+        .into_iter()
+        .flat_map(|name| items.iter().filter_map(move |it| it[name].as_str()))
+        .any(has_token)
+}
+
 impl Step {
     fn get<'a>(&self, value: &'a Value) -> Option<&'a Value> {
         match self {

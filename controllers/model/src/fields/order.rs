@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::diff::{key_names, keys_of};
 use super::ownership::{Ownership, child};
-use super::{FieldPath, ItemKey, copy_fields, put};
+use super::{FieldPath, ItemKey, copy_fields, has_token_key, put};
 
 /// A reordered list. What changed in its items has paths of its own.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -55,7 +55,9 @@ impl Reorder {
         positions.sort_unstable();
         positions.dedup();
         // An unmatched item on each side may be the same one, with a token in its key.
-        if positions.len() < order.len() || order.len() < items.len().min(wanted.len()) {
+        let has_other_key =
+            order.len() < items.len().min(wanted.len()) && has_token_key(items, &self.keys);
+        if positions.len() < order.len() || has_other_key {
             return None;
         }
         let mut sorted = items.clone();
