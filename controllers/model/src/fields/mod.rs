@@ -196,6 +196,23 @@ impl FieldPath {
         contains(&own, other) || contains(other, &own)
     }
 
+    /// Cuts the path before a key that may be the substituted form of one in `document`, and so may be secret.
+    pub fn cut_substituted_key(&mut self, document: &Value) {
+        let Some(at) = (0..self.0.len()).find(|at| get(document, &self.0[..=*at]).is_none()) else {
+            return;
+        };
+        let is_substituted = match (get(document, &self.0[..at]), &self.0[at]) {
+            (Some(Value::Object(map)), Step::Key(_)) => map.keys().any(|it| has_token(it)),
+            (Some(Value::Array(items)), Step::Item(key)) => {
+                has_token_key(items, key.0.iter().map(|(name, _)| name))
+            }
+            _ => false,
+        };
+        if is_substituted {
+            self.0.truncate(at);
+        }
+    }
+
     /// Cuts the path before its first list item, so that it contains no value of the object.
     #[must_use]
     pub fn without_items(mut self) -> Self {

@@ -208,6 +208,10 @@ pub(super) fn take_out(
                 one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
             }) || object.moves(field, &rendered)
         });
+        for field in &mut supplied {
+            field.cut_substituted_key(&rendered);
+            written.retain(|it| !it.overlaps(field));
+        }
         supplied.sort();
         supplied.dedup();
         let removed = Removed {

@@ -580,3 +580,18 @@ fn a_patched_item_that_is_removed_and_added_again_is_not_written() {
         }
     }
 }
+
+#[test]
+fn a_refusal_does_not_name_a_substituted_key() {
+    let item = format!("{WEB}      - {{name: 'a${{KEY}}', image: a}}\n");
+    for (document, after, parent) in [
+        (item, WEB.to_owned(), ".spec.template.spec.containers"),
+        (map("k: a\n  ${KEY}: b"), map("k: a"), ".data"),
+    ] {
+        let mut repo = substituting(shared(&document));
+        let object = edit(&repo, &document.replace("${KEY}", "hunter2"), &after);
+        let (outcome, lines) = write(&mut repo, object);
+        assert_eq!(lines, [""; 0]);
+        assert_eq!(supplied(&outcome), [parent]);
+    }
+}
