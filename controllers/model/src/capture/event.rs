@@ -156,19 +156,8 @@ impl DesiredObject {
     }
 
     /// Returns whether a changed field is a list item that was removed and is back in `live`.
-    fn adds_again(&self, field: &FieldPath, live: &Value) -> bool {
-        self.write.is_some()
-            && field.key().is_none()
-            && !self.adds(field)
-            && field.get(live).is_some()
-    }
-
-    /// Returns whether writing a changed field would move a list item of `document`.
-    pub fn moves(&self, field: &FieldPath, document: &Value) -> bool {
-        let mut written = document.clone();
-        self.only(vec![field.clone()])
-            .copy_changes(&mut written, &self.value().into());
-        field.get(document).is_some() && field.segments(document) != field.segments(&written)
+    pub fn adds_again(&self, field: &FieldPath, live: &Value) -> bool {
+        self.write.is_some() && field.is_item() && !self.adds(field) && field.get(live).is_some()
     }
 
     /// Returns whether a changed field stands only for the order of a list.

@@ -176,6 +176,10 @@ impl FieldPath {
         }
     }
 
+    pub(crate) fn is_item(&self) -> bool {
+        matches!(self.0.last(), Some(Step::Item(_)))
+    }
+
     /// Returns the field's value.
     pub fn get<'a>(&self, object: &'a Value) -> Option<&'a Value> {
         get(object, &self.0)

@@ -202,11 +202,17 @@ pub(super) fn take_out(
                 field.get(&rendered).is_none() && field.get(&live).is_some()
             }));
         }
+        // The user owns an item that is added again, so only its refusal keeps a resync from writing it.
+        // Moving the other items without it would give an order that nobody chose.
+        let is_back = |field: &FieldPath| object.adds_again(field, &live);
+        if supplied.iter().any(is_back) {
+            supplied.extend(written.extract_if(.., |it| is_back(it)));
+        }
         supplied.retain(|field| {
             let mut replaced = object.replaced().iter();
             !replaced.any(|one| {
                 one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
-            }) || object.moves(field, &rendered)
+            }) || is_back(field)
         });
         for field in &mut supplied {
             field.cut_substituted_key(&rendered);

@@ -568,7 +568,7 @@ fn an_injected_secret_is_not_written_under_another_key() {
 fn a_patched_item_that_is_removed_and_added_again_is_not_written() {
     let before = format!("{WEB}{SIDECAR}");
     let moved = WEB.replace("      - name: web", &format!("{SIDECAR}      - name: web"));
-    for (after, refusals) in [(&before, 0), (&moved, 1)] {
+    for after in [&before, &moved] {
         for mut repo in both(&before.replace("hunter2", "1")) {
             let removal = edit(&repo, &before, WEB);
             let object = edit(&repo, WEB, after)
@@ -576,7 +576,7 @@ fn a_patched_item_that_is_removed_and_added_again_is_not_written() {
                 .with_replaced(removal.replaced().to_vec());
             let (outcome, lines) = write(&mut repo, object);
             assert_eq!(lines, [""; 0]);
-            assert_eq!(outcome.supplied.len(), refusals);
+            assert_eq!(outcome.supplied.len(), 1);
         }
     }
 }
