@@ -144,7 +144,7 @@ fn documents(
                 !outcome
                     .supplied
                     .iter()
-                    .any(|(of, it)| of == id && field.starts_with(it))
+                    .any(|(of, it)| of == id && it == field)
             });
             object
                 .only(fields)

@@ -161,6 +161,8 @@ impl State {
 pub(super) struct SuppliedFields(BTreeMap<ResourceId, Removed>);
 
 struct Removed {
+    /// The refused fields, as messages show them.
+    names: Vec<String>,
     /// Empty if the edit ends with the applier's own values.
     refused: Vec<FieldPath>,
     at: Option<Location>,
@@ -214,13 +216,13 @@ pub(super) fn take_out(
                 one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
             }) || is_back(field)
         });
-        for field in &mut supplied {
-            field.cut_substituted_key(&rendered);
-            written.retain(|it| !it.overlaps(field));
-        }
+
         supplied.sort();
         supplied.dedup();
+        let mut names = Vec::from_iter(supplied.iter().map(|it| name(it.clone(), &rendered)));
+        names.dedup();
         let removed = Removed {
+            names,
             refused: supplied,
             at: folder.location(object.id()),
         };
@@ -240,7 +242,7 @@ pub(super) fn take_out(
 impl SuppliedFields {
     /// Adds the refusals to the outcome of the remaining changes.
     pub(super) fn complete(self, outcome: &mut Outcome, mode: Mode) {
-        for (id, Removed { refused, at }) in self.0 {
+        for (id, Removed { names, refused, at }) in self.0 {
             let decisions = &mut outcome.decisions;
             let index = decisions.binary_search_by(|one| one.id.cmp(&id));
             let index = index.unwrap_or_else(|index| {
@@ -253,7 +255,6 @@ impl SuppliedFields {
             }
             let fields = refused.iter().map(|field| (id.clone(), field.clone()));
             outcome.supplied.extend(fields);
-            let names: Vec<String> = refused.iter().map(name).collect();
             let refusal = refuse::supplied(&id, at, &names);
             match &mut decisions[index].decision {
                 Decision::Refused(_) => continue,
@@ -267,7 +268,8 @@ impl SuppliedFields {
     }
 }
 
-fn name(field: &FieldPath) -> String {
+fn name(mut field: FieldPath, document: &Value) -> String {
+    field.cut_substituted_key(document);
     match field.to_string() {
         text if text.is_empty() => "the content".to_owned(),
         text => text.trim_start_matches('.').to_owned(),

@@ -590,8 +590,8 @@ fn a_refusal_does_not_name_a_substituted_key() {
     ] {
         let mut repo = substituting(shared(&document));
         let object = edit(&repo, &document.replace("${KEY}", "hunter2"), &after);
-        let (outcome, lines) = write(&mut repo, object);
-        assert_eq!(lines, [""; 0]);
-        assert_eq!(supplied(&outcome), [parent]);
+        let refusal = refused(&mut repo, object);
+        assert!(!format!("{refusal:?}").contains("hunter2"));
+        assert_eq!(refusal.at.unwrap().field.unwrap(), parent[1..]);
     }
 }
