@@ -1,7 +1,7 @@
 //! What applying a commit removes from the cluster.
 
 use manifests::plan::RenderedFolder;
-use model::{Change, Delivery, DesiredObject, ReadError, ResourceId, Writer};
+use model::{Change, Delivery, DesiredObject, FieldPath, ReadError, ResourceId, Writer};
 use serde_json::Value;
 
 /// Returns whether applying the folder has the effect of a removal, or of a write that may be Argo CD's.
@@ -85,7 +85,7 @@ pub(crate) fn explains(rendered: &Value, delivery: &Delivery) -> bool {
             let rendered = manifests::plan::as_stored(rendered, object.served());
             let mut changed = object.changed_fields().unwrap_or_default().iter();
             changed.all(|field| match field.get(&live) {
-                None => field.get(&rendered).is_none(),
+                None => lacks(&rendered, field, &live),
                 // The lists of a sensitive object count as single values.
                 Some(Value::Array(items)) if object.is_sensitive() => {
                     field.get(&rendered).and_then(Value::as_array).map(Vec::len)
@@ -95,6 +95,18 @@ pub(crate) fn explains(rendered: &Value, delivery: &Delivery) -> bool {
             })
         }
     }
+}
+
+/// Returns whether a document lacks a field that `live` has lost. Where keys have tokens, the number of entries decides.
+fn lacks(rendered: &Value, field: &FieldPath, live: &Value) -> bool {
+    let mut parent = field.clone();
+    parent.cut_substituted_key(rendered);
+    let entries = |object| match parent.get(object) {
+        Some(Value::Array(items)) => items.len(),
+        Some(Value::Object(map)) => map.len(),
+        _ => 0,
+    };
+    field.get(rendered).is_none() && entries(rendered) <= entries(live)
 }
 
 /// Returns whether `new` may lack something that `old` has. Without the keys of lists, an item that moved counts too.
@@ -112,5 +124,20 @@ fn lacks_some(old: &Value, new: &Value) -> bool {
         }
         (Value::Object(_) | Value::Array(_), _) => true,
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_document_may_have_a_removed_key_as_a_token() {
+        let (rendered, field) = (json!({"${KEY}": 1, "b": 1}), FieldPath::of_keys(&["a"]));
+        assert!(!lacks(&rendered, &field, &json!({"b": 1})));
+        assert!(lacks(&rendered, &field, &json!({"other": 1, "b": 1})));
+        assert!(lacks(&json!({"b": 1}), &field, &json!({})));
     }
 }
