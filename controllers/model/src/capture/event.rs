@@ -274,7 +274,6 @@ impl DesiredObject {
             let is_moved = later
                 .iter()
                 .any(|it| field.starts_with(it) && self.reorders(it));
-
             let is_restored = field.get(&edited).is_none()
                 && later.iter().any(|it| it != field && it.starts_with(field));
             // Texts are merged by line, so it matters which one this edit started from.

@@ -216,7 +216,6 @@ pub(super) fn take_out(
                 one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
             }) || is_back(field)
         });
-
         supplied.sort();
         supplied.dedup();
         let mut names = Vec::from_iter(supplied.iter().map(|it| name(it.clone(), &rendered)));
