@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::observation::{Attempt, Observation, Reading};
-use model::{ApplierOwner, TargetKey};
+use model::{ApplierOwner, CommitId, TargetKey};
 use status_store::{BranchView, ReadRequest, Reader};
 use tokio::time::Instant;
 use writer::{BranchHandle, BranchMessage};
@@ -28,6 +28,8 @@ pub(super) struct Link {
     reported_at: Option<Instant>,
     /// The last ended attempt of each applier that it was told of.
     ended: BTreeMap<ApplierOwner, Attempt>,
+    /// Likewise, the last applied commit.
+    applied: BTreeMap<ApplierOwner, CommitId>,
 }
 
 impl Link {
@@ -75,6 +77,7 @@ impl Observer {
                 answered: 0,
                 reported_at: None,
                 ended: BTreeMap::new(),
+                applied: BTreeMap::new(),
             });
         self.link = link.filter(|link| link.request().is_some());
     }
@@ -154,6 +157,13 @@ impl Observer {
                 .insert(owner.clone(), reading.attempt.clone())
                 .as_ref()
                 != Some(&reading.attempt);
+        }
+        // The next apply may have started before the end of one was read.
+        for (owner, reading) in &readings {
+            if let Some(applied) = &reading.applied {
+                let before = link.applied.insert(owner.clone(), applied.clone());
+                has_ended |= reading.is_running && before.as_ref() != Some(applied);
+            }
         }
         let fences = match has_ended {
             true => self.host.fences(&link.target).await,

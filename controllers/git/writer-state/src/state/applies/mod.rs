@@ -16,6 +16,7 @@ mod orphans;
 mod outage;
 mod overflow;
 mod parked;
+mod past_bases;
 mod round_trips;
 mod snapshots;
 mod view;
@@ -144,6 +145,7 @@ struct Applier {
     base: Option<CommitId>,
     /// Without a claim, the base when no edit was last waiting to be published.
     backlog_base: Option<CommitId>,
+    past_bases: past_bases::PastBases,
     /// Whether the cluster may be behind for a cause that no reason names: a start, or somebody else's operation.
     is_unverified: bool,
     /// Until when the watch may still report that the last apply overwrote an edit. The base stays meanwhile.

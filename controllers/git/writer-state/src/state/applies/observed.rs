@@ -115,7 +115,8 @@ impl Observed {
         }
     }
 
-    fn take(&mut self, now: Millis, observation: Observation) {
+    /// Returns the fences of the observation.
+    fn take(&mut self, now: Millis, observation: Observation) -> Arc<BTreeMap<Collection, u128>> {
         self.answered = self.answered.max(observation.request);
         self.wanted_appliers
             .retain(|_, number| *number > observation.request);
@@ -137,6 +138,7 @@ impl Observed {
             });
             seen.take(now, reading, &fences);
         }
+        fences
     }
 
     /// Forgets what was left out or refused because its applier did not apply the folder, and now does. Returns the objects.
@@ -470,7 +472,7 @@ impl Applies {
                 .all(|seen| seen.applied.as_ref() != Some(&commit))
         });
         let returned = observed.forget_left_out(&observation);
-        observed.take(now.monotonic, observation);
+        let fences = observed.take(now.monotonic, observation);
         let collections = targets
             .get(target)
             .into_iter()
@@ -497,6 +499,9 @@ impl Applies {
             && (std::mem::take(&mut applier.is_base_assumed) || has_no_base)
         {
             (applier.base, applier.is_unverified) = (Some(applied), true);
+        }
+        if let Some(base) = applier.base.as_ref().filter(|_| applier.is_unclaimed) {
+            applier.past_bases.record(now.monotonic, base, &fences);
         }
         let appliers = self
             .appliers

@@ -12,45 +12,52 @@ use crate::state::{Draft, DraftKind, Targets, WriteQueue};
 
 /// How long the base waits for the snapshots that find leftovers.
 const LEFTOVER_WAIT: Millis = 120_000;
-/// How long after a start a first snapshot may still be on its way.
-const FIRST_SNAPSHOT_WAIT: Millis = 900_000;
+/// How long a snapshot may be on its way.
+const SNAPSHOT_DELAY: Millis = 900_000;
 
 impl Applies {
     /// Returns how a snapshot is compared with Git, if its folder is shared.
     pub(in crate::state) fn snapshot_base(&mut self, snapshot: &Snapshot) -> Option<SnapshotBase> {
-        let applier = self.of_target(&snapshot.target)?;
+        let applier = self.get(&snapshot.target)?;
         let key = (snapshot.target.clone(), snapshot.collection.clone());
         let version = snapshot.resource_version.parse::<u128>().ok();
         // A snapshot from before the end of an apply does not show what that applied.
-        let predated = applier.windows.iter().find(|window| {
+        let window = applier.windows.iter().find(|window| {
             window
                 .fences
                 .get(&key)
                 .zip(version)
                 .is_some_and(|(fence, version)| version < *fence)
         });
+        let past = applier.past_bases.of(snapshot);
+        let past = past.filter(|it| applier.base.as_ref() != Some(it));
+        let earlier = past.or(window.and_then(|it| it.base.as_ref()));
+        let predates_apply = past.is_some() || window.is_some();
         let is_awaited = applier
             .next_base
             .as_ref()
             .is_some_and(|next| next.unlisted.contains(&key));
         let mut base = SnapshotBase {
-            commit: predated
-                .and_then(|window| window.base.clone())
+            commit: earlier
+                .cloned()
                 .or_else(|| applier.base_of(&snapshot.collection)),
-            finds_leftovers: is_awaited && predated.is_none(),
+            finds_leftovers: is_awaited && !predates_apply,
             next: applier.next_base.as_ref().map(|next| next.commit.clone()),
             leftovers: applier.leftovers.iter().cloned().collect(),
             ..SnapshotBase::default()
         };
         let mut passed = applier.passed_bases.iter();
-        if let Some((_, commit)) = passed.find(|(of, _)| is_listed_in(of, snapshot)) {
+        if let Some((_, commit)) = passed.find(|(of, _)| is_listed_in(of, snapshot))
+            && earlier.is_none_or(|it| self.tips.position(commit) <= self.tips.position(it))
+        {
             let current = base.commit.replace(commit.clone());
             (base.next, base.finds_leftovers) = (base.next.or(current), true);
         }
         if let Some(observed) = applier.observed.get(&snapshot.target) {
             observed.limit(snapshot, !applier.is_unclaimed, &mut base);
         }
-        if predated.is_some() {
+        let applier = self.of_target(&snapshot.target)?;
+        if predates_apply {
             applier.owed.insert(key);
         }
         let edits = applier.edits.iter();
@@ -258,8 +265,12 @@ impl Applier {
         requests: &mut Requests,
     ) {
         // A type that is watched only later is compared with the base of that time.
-        if branch.now.monotonic > self.known_since + FIRST_SNAPSHOT_WAIT {
+        if branch.now.monotonic > self.known_since + SNAPSHOT_DELAY {
             self.passed_bases.clear();
+        }
+        if self.parked.is_empty() {
+            self.past_bases
+                .forget_before(branch.now.monotonic.saturating_sub(SNAPSHOT_DELAY));
         }
         let is_known = |next: &mut NextBase| {
             next.unlisted

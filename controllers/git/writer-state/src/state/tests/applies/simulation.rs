@@ -305,6 +305,12 @@ impl Simulation {
 
     /// Delivers a snapshot.
     pub(super) fn list(&mut self) {
+        let snapshot = self.snapshot();
+        self.send(snapshot);
+    }
+
+    /// Lists the objects, for a delivery that may come later.
+    pub(super) fn snapshot(&mut self) -> BranchMessage {
         let snapshot = Snapshot {
             target: target("a"),
             collection: collection(),
@@ -314,7 +320,7 @@ impl Simulation {
             resource_version: self.cluster.version.to_string(),
             gap: None,
         };
-        self.send(BranchMessage::Snapshot(Box::new(snapshot)));
+        BranchMessage::Snapshot(Box::new(snapshot))
     }
 
     pub(super) fn end_cycle(&mut self) {

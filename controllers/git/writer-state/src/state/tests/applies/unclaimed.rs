@@ -446,3 +446,46 @@ fn a_self_heal_that_is_seen_during_the_next_sync_is_not_committed() {
     catch_up(&mut sim);
     assert_eq!(sim.git.tip(), tip);
 }
+
+#[test]
+fn a_snapshot_from_before_an_apply_does_not_undo_the_applied_commit() {
+    for (restarts, removes) in [(false, false), (true, false), (false, true), (true, true)] {
+        let mut sim = start_simulation();
+        sim.cluster.edit("app", "image", Some("2".to_owned()));
+        catch_up(&mut sim);
+        if restarts {
+            sim.record_status();
+            sim.start_without_watch();
+        }
+        sim.cluster.edit("unseen", "key", Some("x".to_owned()));
+        let late = sim.snapshot();
+        let pushed = data(&[("image", "pushed")]);
+        for (name, data) in [
+            ("app", Some(&pushed)),
+            ("other", (!removes).then_some(&pushed)),
+        ] {
+            sim.git.push(name, data);
+            sim.begin(sim.git.tip());
+            while sim.operation.is_some() {
+                sim.apply();
+            }
+            for _ in 0..3 {
+                sim.observe_now();
+                sim.advance(1_000);
+                sim.end_cycle();
+            }
+        }
+        let (expected, tip) = (sim.cluster.state(), sim.git.tip());
+        sim.send(late);
+        catch_up(&mut sim);
+        assert_eq!(
+            sim.git.objects(sim.git.tip()),
+            expected,
+            "{restarts} {removes}"
+        );
+        assert_settles_at(&mut sim, &expected);
+        assert_eq!(sim.git.tip(), tip + 1);
+        assert_eq!(sim.shared_view().leftovers, []);
+        assert!(target_view(&sim).resync_needed.is_empty());
+    }
+}
