@@ -489,6 +489,36 @@ fn a_patch_is_merged_as_kustomize_merges_it() -> Result<()> {
 }
 
 #[test]
+fn ports_with_and_without_a_protocol_are_deleted_as_in_kustomize() -> Result<()> {
+    let ports = ["80", "80, protocol: TCP", "80, protocol: UDP", "81"];
+    let services = |endings: &[&str]| {
+        let items = endings
+            .iter()
+            .flat_map(|end| ports.map(|port| format!("{{port: {port}, {end}}}")));
+        let items = Vec::from_iter(items);
+        let pairs = items
+            .iter()
+            .flat_map(|one| items.iter().map(move |other| format!("{one}, {other}")));
+        Vec::from_iter(pairs.chain(items.clone()).map(|list| {
+            format!(
+                "apiVersion: v1\nkind: Service\nmetadata: {{name: it}}\nspec: {{ports: [{list}]}}\n"
+            )
+        }))
+    };
+    let kustomization = "resources: [base.yaml]\npatches: [{path: patch.yaml}]\n";
+    let mut folders = Vec::new();
+    for base in services(&["name: old"]) {
+        for patch in services(&["name: new", "$patch: delete"]) {
+            folders.push(archive::files(&format!(
+                "== kustomization.yaml\n{kustomization}== base.yaml\n{base}== patch.yaml\n{patch}"
+            )));
+        }
+    }
+    let effort = Effort::from_environment()?;
+    compare("ports", &folders, ".", effort, Accepted::Exactly(&[])).map(|_| ())
+}
+
+#[test]
 fn a_generator_generates_what_kustomize_generates() -> Result<()> {
     let effort = Effort::from_environment()?;
     let mut rng = effort.rng();

@@ -4,10 +4,12 @@
 //! protocol) are surprising: such an element of the base replaces the one of the patch. They are reproduced exactly,
 //! because appliers apply what kustomize outputs.
 
+use std::borrow::Cow;
+
 use super::directive::DIRECTIVE;
 use super::shape::{Fields, Shape};
 use super::text::text;
-use super::{MergeError, MergeProblem, Merger, PatchLayer, is_empty};
+use super::{MergeError, MergeProblem, Merger, PatchLayer, is_delete, is_empty};
 use crate::node::{Content, Node};
 
 /// The key values of an element as strings, in key order.
@@ -42,16 +44,17 @@ impl Merger<'_> {
         let used = used_keys(&looked_for, keys);
         let names: Vec<&str> = used.iter().map(|&at| keys[at].as_str()).collect();
         let mut merged = Vec::new();
+        let mut patch = Cow::Borrowed(patch);
         for texts in looked_for {
             let wanted = Wanted {
                 keys: &names,
                 texts: used.iter().map(|&at| texts[at].clone()).collect(),
             };
             let found = wanted.find(&base);
-            let patched = wanted.find(patch).map(|at| &patch[at]);
+            let patched = wanted.find(&patch);
             let over = match (over, patched) {
                 (PatchLayer::Itself, _) => PatchLayer::Itself,
-                (_, Some(patched)) => PatchLayer::Patch(patched),
+                (_, Some(at)) => PatchLayer::Patch(&patch[at]),
                 (_, None) => PatchLayer::Nothing,
             };
             let before = found.map(|at| base[at].clone());
@@ -59,6 +62,12 @@ impl Merger<'_> {
             let result = self.walk(before, over, element.map(Shape::Object))?;
             let Some(result) = result.filter(|result| !is_empty(result)) else {
                 wanted.remove(&mut base);
+                // Kustomize consumes the directive, so an element that is found again is added.
+                if let Some(at) = patched.filter(|at| is_delete(&patch[*at]))
+                    && let Some(fields) = patch.to_mut()[at].fields_mut()
+                {
+                    fields.remove(DIRECTIVE);
+                }
                 continue;
             };
             if let Some(at) = found.filter(|_| !replaces) {
@@ -167,8 +176,10 @@ fn distinct<'n>(elements: impl Iterator<Item = &'n Node>, keys: &[String]) -> Ve
 /// Unifies key values that differ only in a key that one of them lacks.
 fn unify(found: &mut [Texts]) {
     for one in 0..found.len() {
+        // The last match wins, as when a port without a protocol meets both TCP and UDP.
+        let original = found[one].clone();
         for other in 0..found.len() {
-            if let Some(joined) = joined(&found[one], &found[other]) {
+            if let Some(joined) = joined(&original, &found[other]) {
                 found[one].clone_from(&joined);
                 found[other] = joined;
             }
