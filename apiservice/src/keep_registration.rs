@@ -6,7 +6,7 @@ use futures::TryStreamExt;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
-use kube::api::{DeleteParams, Patch, PatchParams, WatchEvent, WatchParams};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, WatchEvent, WatchParams};
 use kube::{Api, ResourceExt};
 use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
@@ -344,19 +344,34 @@ impl RegistrationKeeper {
 
     async fn wait_for_change(&self, version: &str) -> Result<(), kube::Error> {
         let selector = format!("metadata.name={}", self.plan.api.object_name());
+        // The version of an object that rarely changes is soon too old to watch from.
+        let list = self
+            .api
+            .list(&ListParams::default().fields(&selector))
+            .await?;
+        if list
+            .items
+            .first()
+            .and_then(ResourceExt::resource_version)
+            .as_deref()
+            != Some(version)
+        {
+            return Ok(());
+        }
+        let since = list.metadata.resource_version.unwrap_or_default();
         let params = WatchParams::default()
             .fields(&selector)
             .timeout(WATCH_SECONDS);
-        let mut events = std::pin::pin!(self.api.watch(&params, version).await?);
+        let mut events = std::pin::pin!(self.api.watch(&params, &since).await?);
         while let Some(event) = events.try_next().await? {
             match event {
                 WatchEvent::Bookmark(_) => {}
-                // What exactly changed is seen by reading the object again; that is also right when
-                // the version was too old to watch from.
-                WatchEvent::Added(_)
-                | WatchEvent::Modified(_)
-                | WatchEvent::Deleted(_)
-                | WatchEvent::Error(_) => return Ok(()),
+                // What exactly changed is seen by reading the object again.
+                WatchEvent::Added(_) | WatchEvent::Modified(_) | WatchEvent::Deleted(_) => break,
+                WatchEvent::Error(_) => {
+                    tokio::time::sleep(RETRY).await;
+                    break;
+                }
             }
         }
         Ok(())
