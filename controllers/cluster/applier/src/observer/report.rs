@@ -158,11 +158,11 @@ impl Observer {
                 .as_ref()
                 != Some(&reading.attempt);
         }
-        // The next apply may have started before the end of one was read.
+        // A commit can count as applied without a sync, or while the next one runs.
         for (owner, reading) in &readings {
             if let Some(applied) = &reading.applied {
                 let before = link.applied.insert(owner.clone(), applied.clone());
-                has_ended |= reading.is_running && before.as_ref() != Some(applied);
+                has_ended |= before.as_ref() != Some(applied);
             }
         }
         let fences = match has_ended {
