@@ -22,6 +22,8 @@ pub(super) const WAIT: Millis = 5_000;
 const START_WAIT: Millis = 30_000;
 /// How long a snapshot waits for the observer. Later edits wait behind it.
 const SNAPSHOT_WAIT: Millis = 10_000;
+/// Why a removal under an editor's name is not written. An applier may have such a name too.
+const MAY_BE_PRUNED: &str = "the apply of an older commit may have caused that";
 
 /// A change or snapshot that has stopped waiting.
 #[expect(clippy::large_enum_variant, reason = "nearly all are changes")]
@@ -163,7 +165,12 @@ impl Applies {
             Item::Change(accepted) => {
                 let delivery = &accepted.delivery;
                 let is_unexplained = parked.answer == Some(RemovalAnswer::Unexplained);
-                let withheld = parked.evidence.objection.filter(|_| is_unexplained);
+                let differs_from_tip = parked.answer == Some(RemovalAnswer::Applied);
+                let may_be_edit = differs_from_tip
+                    && parked.evidence.is_editors
+                    && delivery.writer != Writer::UnknownMigration;
+                let objection = parked.evidence.objection.filter(|_| is_unexplained);
+                let withheld = objection.or_else(|| may_be_edit.then(|| MAY_BE_PRUNED.to_owned()));
                 if let Some(cause) = withheld.clone() {
                     self.occurrences.push(Occurrence::RemovalWithheld {
                         target: delivery.target.clone(),
@@ -176,7 +183,7 @@ impl Applies {
                     accepted,
                     is_recovered: parked.is_recovered,
                     is_overtaken: parked.is_overtaken,
-                    differs_from_tip: parked.answer == Some(RemovalAnswer::Applied),
+                    differs_from_tip,
                     withheld,
                     writer,
                 })

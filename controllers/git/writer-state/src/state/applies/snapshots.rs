@@ -31,15 +31,14 @@ impl Applies {
         });
         let past = applier.past_bases.of(snapshot);
         let past = past.filter(|it| applier.base.as_ref() != Some(it));
-        let earlier = past.or(window.and_then(|it| it.base.as_ref()));
         let predates_apply = past.is_some() || window.is_some();
         let is_awaited = applier
             .next_base
             .as_ref()
             .is_some_and(|next| next.unlisted.contains(&key));
         let mut base = SnapshotBase {
-            commit: earlier
-                .cloned()
+            commit: window
+                .and_then(|window| window.base.clone())
                 .or_else(|| applier.base_of(&snapshot.collection)),
             finds_leftovers: is_awaited && !predates_apply,
             next: applier.next_base.as_ref().map(|next| next.commit.clone()),
@@ -47,11 +46,13 @@ impl Applies {
             ..SnapshotBase::default()
         };
         let mut passed = applier.passed_bases.iter();
-        if let Some((_, commit)) = passed.find(|(of, _)| is_listed_in(of, snapshot))
-            && earlier.is_none_or(|it| self.tips.position(commit) <= self.tips.position(it))
-        {
-            let current = base.commit.replace(commit.clone());
-            (base.next, base.finds_leftovers) = (base.next.or(current), true);
+        let passed = passed.find_map(|(of, commit)| is_listed_in(of, snapshot).then_some(commit));
+        if passed.is_some() {
+            (base.next, base.finds_leftovers) = (base.next.or(base.commit.clone()), true);
+        }
+        let earlier = past.into_iter().chain(passed);
+        if let Some(oldest) = earlier.min_by_key(|it| self.tips.position(it)) {
+            base.commit = Some(oldest.clone());
         }
         if let Some(observed) = applier.observed.get(&snapshot.target) {
             observed.limit(snapshot, !applier.is_unclaimed, &mut base);

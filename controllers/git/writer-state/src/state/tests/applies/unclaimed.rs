@@ -489,3 +489,52 @@ fn a_snapshot_from_before_an_apply_does_not_undo_the_applied_commit() {
         assert!(target_view(&sim).resync_needed.is_empty());
     }
 }
+
+#[test]
+fn a_first_snapshot_from_before_an_apply_finds_its_leftovers() {
+    let mut sim = start_simulation();
+    sim.cluster.edit("mistake", "key", Some("x".to_owned()));
+    catch_up(&mut sim);
+    sim.record_status();
+    sim.git.push("mistake", None);
+    sim.git.push("app", Some(&data(&[("image", "2")])));
+    let tip = sim.git.tip();
+    sim.start_without_watch();
+    let late = sim.snapshot();
+    sim.settle();
+    sim.send(late);
+    catch_up(&mut sim);
+    sim.record_status();
+    sim.start();
+    sim.settle();
+    assert_eq!((sim.git.tip(), sim.shared_view().leftovers.len()), (tip, 1));
+}
+
+#[test]
+fn an_editors_deletion_that_an_apply_could_explain_is_reported() {
+    for (author, reports) in [
+        ("alice", 1),
+        ("system:serviceaccount:flux-system:kustomize-controller", 0),
+    ] {
+        let mut sim = start_simulation();
+        sim.reconcile();
+        sim.observe_now();
+        // The next apply starts before the applier is read at rest.
+        let added = data(&[("image", "1")]);
+        sim.git.push("added", Some(&added));
+        let tip = sim.git.tip();
+        sim.begin(tip);
+        sim.cluster.apply("added", Some(&added), true);
+        catch_up(&mut sim);
+        sim.author = super::super::author(author);
+        sim.cluster.delete("added");
+        catch_up(&mut sim);
+        sim.settle();
+        assert_eq!(
+            (sim.git.tip(), sim.withheld.len()),
+            (tip, reports),
+            "{author}"
+        );
+        assert_eq!(target_view(&sim).unwritten.total(), 0);
+    }
+}
