@@ -50,7 +50,7 @@ rules:
 - apiGroups: [apiregistration.k8s.io]
   resources: [apiservices]
   resourceNames: [v1.example.test]
-  verbs: [get, watch, patch, delete]
+  verbs: [get, list, watch, patch, delete]
 - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: [widget-server], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
