@@ -169,6 +169,8 @@ pub enum RemovalAnswer {
     Unexplained,
     /// It is chart output, and its release still has what was removed.
     EditOfRelease,
+    /// It is chart output, and an upgrade or uninstall has this effect. People run those too.
+    AppliedByRelease,
     /// It is chart output, and the revisions of its release do not tell.
     UnreadRelease,
 }

@@ -287,10 +287,12 @@ impl Cycle<'_> {
         let is_during_apply = is_plain || !query.since.is_empty();
         Ok(Some(match (remover(self, None)?, &delivery.change) {
             (None, _) => return Ok(None),
-            (Some(Remover::Applier), _) => RemovalAnswer::Applied,
+            (Some(Remover::Applier), _) => RemovalAnswer::AppliedByRelease,
             _ if delivery.author.is_person() && !is_plain => RemovalAnswer::EditOfRelease,
             // As after an uninstall and a new install.
-            (_, Change::Remove { .. }) if self.is_undone(delivery) => RemovalAnswer::Applied,
+            (_, Change::Remove { .. }) if self.is_undone(delivery) => {
+                RemovalAnswer::AppliedByRelease
+            }
             (Some(Remover::Unknown), _) => RemovalAnswer::UnreadRelease,
             // One revision may have removed what the next has put back.
             (_, Change::Upsert { object, .. })
@@ -299,7 +301,7 @@ impl Cycle<'_> {
             {
                 match remover(self, object.applied_at().or(Some("")))? {
                     Some(Remover::User) => RemovalAnswer::EditOfRelease,
-                    Some(Remover::Applier) if is_during_apply => RemovalAnswer::Applied,
+                    Some(Remover::Applier) if is_during_apply => RemovalAnswer::AppliedByRelease,
                     _ => RemovalAnswer::UnreadRelease,
                 }
             }

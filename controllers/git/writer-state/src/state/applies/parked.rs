@@ -165,8 +165,11 @@ impl Applies {
             Item::Change(accepted) => {
                 let delivery = &accepted.delivery;
                 let is_unexplained = parked.answer == Some(RemovalAnswer::Unexplained);
-                let differs_from_tip = parked.answer == Some(RemovalAnswer::Applied);
-                let may_be_edit = differs_from_tip
+                let differs_from_tip = matches!(
+                    parked.answer,
+                    Some(RemovalAnswer::Applied | RemovalAnswer::AppliedByRelease)
+                );
+                let may_be_edit = parked.answer == Some(RemovalAnswer::Applied)
                     && parked.evidence.is_editors
                     && delivery.writer != Writer::UnknownMigration;
                 let objection = parked.evidence.objection.filter(|_| is_unexplained);

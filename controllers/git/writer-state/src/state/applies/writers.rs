@@ -142,9 +142,10 @@ impl Applier {
             }
             RemovalAnswer::Unexplained if !is_withheld => Writer::User,
             RemovalAnswer::NotInGit if !is_withheld && is_supplied => Writer::User,
-            RemovalAnswer::Unexplained | RemovalAnswer::NotInGit | RemovalAnswer::Applied => {
-                Writer::Applier
-            }
+            RemovalAnswer::Unexplained
+            | RemovalAnswer::NotInGit
+            | RemovalAnswer::Applied
+            | RemovalAnswer::AppliedByRelease => Writer::Applier,
         })
     }
 
