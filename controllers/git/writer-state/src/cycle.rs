@@ -125,6 +125,21 @@ pub struct CycleOutcome {
     pub cycle_error: Option<CycleError>,
 }
 
+impl CycleOutcome {
+    /// Returns the verdicts on the drafts of one target.
+    pub fn verdicts_of(
+        &self,
+        target: &TargetKey,
+        request: &CycleRequest,
+    ) -> impl Iterator<Item = &Verdict> {
+        let drafts = request.drafts.iter().zip(&self.drafts);
+        drafts.filter_map(move |(draft, decided)| match &decided.result {
+            DraftResult::Classified(verdict) if draft.target_key() == target => Some(&**verdict),
+            _ => None,
+        })
+    }
+}
+
 /// Why commits were fetched from the remote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FetchReason {

@@ -145,6 +145,11 @@ impl Cycle<'_> {
                     .filter(|it| !reviews.is_empty() && it.applier().is_some());
                 live.recovered
                     .extend(output.map(|it| (it.id().clone(), reviews.clone())));
+                // The state machine learns of these only after this cycle.
+                for verdict in self.outcome.verdicts_of(target, &self.request) {
+                    let unwritten = verdict.refused.keys().chain(verdict.details.omitted.keys());
+                    live.reported.extend(unwritten.cloned());
+                }
                 // The status keeps these across a restart.
                 let refused = draft
                     .iter()

@@ -1,10 +1,11 @@
 //! Edits of a chart's output through `plan`, with real Helm. `case` describes the format of the cases.
-//! `operator` and `limits` run the operator instead.
+//! `operator`, `removals` and `limits` run the operator instead.
 
 mod case;
 pub(crate) mod limits;
 mod operator;
 mod property;
+mod removals;
 
 #[test]
 fn a_new_image_changes_one_line_of_each_carrier() {

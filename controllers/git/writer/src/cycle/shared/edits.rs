@@ -14,7 +14,7 @@ use status_store::Leftover;
 use writer_state::applier::SharedFolder;
 
 use crate::cycle::history::History;
-use crate::cycle::{CycleError, CycleOutcome, CycleRequest, DraftResult};
+use crate::cycle::{CycleError, CycleOutcome, CycleRequest};
 
 /// How many commits are read if none is known to be applied.
 const RECENT_COMMITS: usize = 50;
@@ -39,14 +39,9 @@ impl<'a> SharedEdits<'a> {
         so_far: &CycleOutcome,
     ) -> Self {
         let mut folder = request.shared.get(target).cloned().unwrap_or_default();
-        for decided in &so_far.drafts {
-            let mut drafts = request.drafts.iter();
-            if let DraftResult::Classified(verdict) = &decided.result
-                && drafts.any(|it| it.id == decided.id && it.target_key() == target)
-            {
-                let fields = &verdict.findings.refused_fields;
-                folder.refused_fields.extend_from_slice(fields);
-            }
+        for verdict in so_far.verdicts_of(target, request) {
+            let fields = &verdict.findings.refused_fields;
+            folder.refused_fields.extend_from_slice(fields);
         }
         Self { folder, policy }
     }
