@@ -410,8 +410,12 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .first()
             .filter(|_| release.rewriter_of(object).is_none())
         {
+            let named = (!object.is_sensitive()).then(|| field.clone());
+            self.differences
+                .missing
+                .insert(object.id().clone(), named.unwrap_or_default());
             let message = format!(
-                "its release has {} and the object lacks it, but no removal was recorded",
+                "its release has {} and the object lacks it",
                 shown(object, field)
             );
             self.omit(
@@ -420,7 +424,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                     RefusalCode::MissingField,
                     object.id(),
                     &message,
-                    "upgrade the release, or remove the field in its values",
+                    "upgrade the release, or remove the field in its values or its chart",
                 ),
             );
         }

@@ -117,7 +117,9 @@ impl Cycle<'_> {
         retained.extend(findings.unswept.iter().cloned());
         let mut refused = refused(&outcome);
         refused.extend(unmerged);
-        if target.coordination.is_some() && !refused.is_empty() {
+        if target.coordination.is_some()
+            && !(refused.is_empty() && outcome.differences.missing.is_empty())
+        {
             findings
                 .refused_fields
                 .extend(SharedEdits::refused_fields(&mut intents, &outcome));

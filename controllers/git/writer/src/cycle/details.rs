@@ -21,8 +21,9 @@ pub(super) fn details(
     kept: &BTreeSet<ResourceId>,
 ) -> Details {
     let differences = std::mem::take(&mut outcome.differences);
-    // The commit message has yet to be rendered.
+    // The commit message and the refused fields are derived from these later.
     outcome.differences.changes = differences.changes;
+    outcome.differences.missing = differences.missing;
     let mut details = Details {
         fields: differences.fields,
         omitted: differences.omitted,

@@ -74,9 +74,23 @@ fn an_upgrade_is_not_reported_and_a_refused_removal_during_downtime_is() -> Resu
         r#"patch configmap settings -p {"data":{"fixed":null}}"#,
     )?;
     env.start_operator()?;
+    wait_in_sync(&env, "False")?;
+    // Now only the status tells of the removal.
+    env.stop_operator()?;
+    env.start_operator()?;
     env.wait_synced(TARGET)?;
     wait_refusal(&env.admin, "settings", &["data.fixed"])?;
+
+    kubectl(
+        &env.admin,
+        r#"patch configmap settings -p {"data":{"fixed":"always"}}"#,
+    )?;
+    wait_in_sync(&env, "True")
+}
+
+fn wait_in_sync(env: &TestEnv, status: &str) -> Result<()> {
+    env.wait_synced(TARGET)?;
     env.conditions(TEAM, &format!("gittarget/{TARGET}"))
-        .wait("InSync", |it| it.status == "False")?;
-    Ok(())
+        .wait("InSync", |it| it.status == status)
+        .map(drop)
 }

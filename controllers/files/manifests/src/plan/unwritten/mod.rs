@@ -27,6 +27,8 @@ pub struct Differences {
     pub opaque: BTreeMap<ResourceId, OpaqueValues>,
     /// The objects whose doubted fields equal their documents after all.
     pub agreeing: BTreeSet<ResourceId>,
+    /// For chart output, the first field that its release has and the object lacks. Empty for a sensitive object.
+    pub missing: BTreeMap<ResourceId, model::FieldPath>,
 }
 
 /// The values of one object that cannot be compared with Git.

@@ -99,18 +99,23 @@ impl<'a> SharedEdits<'a> {
                 .filter_map(|it| Some((it.object.clone()?, model::FieldPath::default()))),
         );
         // A removal from chart output leaves no editor behind.
-        for object in upserts(intents).filter(|it| helm::carrier::installed_as(it).is_some()) {
-            if matches!(
-                refusal_code(object, outcome),
-                Some(RefusalCode::HelmValues | RefusalCode::SuppliedByApplier)
-            ) {
+        fields.extend(outcome.differences.missing.clone());
+        for object in upserts(intents) {
+            let is_refused_output = match refusal_code(object, outcome) {
+                Some(RefusalCode::HelmValues) => true,
+                Some(RefusalCode::SuppliedByApplier) => {
+                    !object.is_sensitive() && helm::carrier::installed_as(object).is_some()
+                }
+                _ => false,
+            };
+            if is_refused_output {
                 let live = object.value_with_withheld();
-                let removed = object
-                    .changed_fields()
-                    .unwrap_or_default()
-                    .iter()
-                    .filter(|it| it.get(&live).is_none() && !object.is_sensitive());
-                fields.extend(removed.map(|it| (object.id().clone(), it.clone())));
+                let changed = object.changed_fields().unwrap_or_default().iter();
+                for removed in changed.filter(|it| it.get(&live).is_none()) {
+                    // The keys of a sensitive object may be secret too.
+                    let named = (!object.is_sensitive()).then(|| removed.clone());
+                    fields.push((object.id().clone(), named.unwrap_or_default()));
+                }
             }
         }
         for object in upserts(intents)
