@@ -96,6 +96,47 @@ pub(super) fn a_target_that_ignores_values_writes_none(suite: &'static Suite) {
     folder.assert_no_commits();
 }
 
+pub(super) fn a_refused_removal_outlasts_restarts_and_allows_a_new_value(suite: &'static Suite) {
+    let folder = Folder::committed(suite, Options::alone().editing_values());
+    let template = json!({
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"},
+        "data": {"kept": "always", "mode": "{{ .Values.mode | default `slow` }}"},
+    });
+    folder.push_files(&[(&format!("{SERVER}/templates/settings.yaml"), template)]);
+    folder.install(&Release {
+        values: json!({"replicaCount": 2, "mode": "fast"}),
+        corrects_drift: false,
+        ..Release::default()
+    });
+    let patch = r#"{"data":{"mode":null}}"#;
+    let remove = [
+        "patch",
+        "configmap",
+        "settings",
+        "-p",
+        patch,
+        "-n",
+        &folder.name,
+    ];
+    suite.client.kubectl.run(&remove).unwrap();
+    folder.wait_warning("", &["data.mode"]);
+    for _ in 0..2 {
+        folder.wait_quiet();
+        suite.env().stop_operator().unwrap();
+        folder.start_operator(true);
+    }
+    folder.wait_quiet();
+    folder.wait("the report of the missing field", || {
+        let refusals = suite.client.get(&REFUSAL.collection(&folder.name))?;
+        ensure!(refusals.to_string().contains("data.mode"), "{refusals}");
+        Ok(())
+    });
+
+    folder.edit("settings", "mode", "safe");
+    folder.wait_value("mode", &json!("safe"));
+    folder.assert_only_commits(&[USER]);
+}
+
 pub(super) fn three_variables_survive_a_lost_push_and_a_restart(suite: &'static Suite) {
     let folder = Folder::committed(suite, Options::alone().editing_values());
     folder.install(&Release::default());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Outcome, Policy, has_token_at};
 use model::fields::Replaced;
-use model::{DesiredObject, ReadError, RefusalCode, ResourceId, TargetKey};
+use model::{ApplierOwner, DesiredObject, ReadError, RefusalCode, ResourceId, TargetKey};
 use status_store::Leftover;
 use writer_state::applier::SharedFolder;
 
@@ -47,17 +47,42 @@ impl<'a> SharedEdits<'a> {
     }
 
     /// Has the edits of fields that were refused before refused again.
-    pub(in crate::cycle) fn recall_refusals(&self, intents: &mut [Intent]) {
+    pub(in crate::cycle) fn recall_refusals(
+        &self,
+        history: &mut History<'_>,
+        intents: &mut [Intent],
+    ) -> Result<(), CycleError> {
         let known = &self.folder.refused_fields;
-        if !known.is_empty() {
-            // Chart output was refused before its values could be edited.
-            let is_output = |it: &DesiredObject| {
-                self.policy.edits_helm_values && helm::carrier::installed_as(it).is_some()
-            };
-            upserts(intents)
-                .filter(|it| !is_output(it))
-                .for_each(|object| recall_refused_fields(object, known));
+        for object in upserts(intents).filter(|_| !known.is_empty()) {
+            if let Some(recalled) = with_refused_fields(object, known)
+                && !self.is_editable_output(history, object)?
+            {
+                *object = Arc::new(recalled);
+            }
         }
+        Ok(())
+    }
+
+    /// Returns whether edits of an object become Helm values. A render decides about each of those afresh.
+    fn is_editable_output(
+        &self,
+        history: &mut History<'_>,
+        object: &DesiredObject,
+    ) -> Result<bool, CycleError> {
+        if !self.policy.edits_helm_values {
+            return Ok(false);
+        }
+        if helm::carrier::installed_as(object).is_some() {
+            return Ok(true);
+        }
+        // Argo CD adds none of Helm's annotations.
+        let (Some(ApplierOwner::ArgoCd { .. }), Some(tip)) =
+            (object.applier(), history.root().cloned())
+        else {
+            return Ok(false);
+        };
+        let has_document = history.read_at(&tip, self.policy, |it| Ok(it.contains(object.id())))?;
+        Ok(has_document == Some(false))
     }
 
     /// Clears the refused edits that an earlier commit explains. Returns whether to plan again.
@@ -112,7 +137,7 @@ impl<'a> SharedEdits<'a> {
                 let live = object.value_with_withheld();
                 let changed = object.changed_fields().unwrap_or_default().iter();
                 for removed in changed.filter(|it| it.get(&live).is_none()) {
-                    // The keys of a sensitive object may be secret too.
+                    // The status names no key of a sensitive object.
                     let named = (!object.is_sensitive()).then(|| removed.clone());
                     fields.push((object.id().clone(), named.unwrap_or_default()));
                 }
@@ -235,7 +260,7 @@ fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<DesiredObjec
 }
 
 /// The user owns a refused field afterwards, so the next edit or snapshot does not show that it is not Git's.
-fn recall_refused_fields(object: &mut Arc<DesiredObject>, known: &[Leftover]) {
+fn with_refused_fields(object: &DesiredObject, known: &[Leftover]) -> Option<DesiredObject> {
     let name = object.id().to_string();
     let changed = object.changed_fields().unwrap_or_default().iter();
     let recalled = changed
@@ -250,9 +275,7 @@ fn recall_refused_fields(object: &mut Arc<DesiredObject>, known: &[Leftover]) {
             value: None,
         });
     let replaced: Vec<_> = object.replaced().iter().cloned().chain(recalled).collect();
-    if replaced.len() > object.replaced().len() {
-        *object = Arc::new(DesiredObject::clone(object).with_replaced(replaced));
-    }
+    (replaced.len() > object.replaced().len()).then(|| object.clone().with_replaced(replaced))
 }
 
 fn refusal_code(object: &DesiredObject, outcome: &Outcome) -> Option<RefusalCode> {
