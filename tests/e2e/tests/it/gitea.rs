@@ -151,12 +151,17 @@ fn check_protected_branch(gitea: &Gitea, mirror: &Mirror<'_>) {
     // Another change does not shorten the backoff.
     mirror.set_color("violet");
     let pushes = || u64::try_from(gitea.pushes(REPOSITORY) - before).unwrap();
-    wait::until("another attempt", wait::GENEROUS, || {
-        (pushes() >= 2).then_some(())
+    // An attempt pushes both commits, the first alone, and the last value. If that third push landed, red would get no commit.
+    let per_attempt = 3;
+    wait::until("the end of another attempt", wait::GENEROUS, || {
+        (pushes() > per_attempt).then_some(())
     })
     .unwrap();
     let (made, seconds) = (pushes(), start.elapsed().as_secs());
-    assert!(made <= 2 + seconds / 9, "{made} pushes in {seconds} s");
+    assert!(
+        made <= 1 + per_attempt * (seconds / 9),
+        "{made} pushes in {seconds} s"
+    );
     gitea.unprotect_branch(REPOSITORY, "main").unwrap();
     mirror.wait_color("violet");
     mirror.env.wait_ready("demo").unwrap();
