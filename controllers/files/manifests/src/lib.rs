@@ -19,7 +19,7 @@ pub mod preview;
 pub mod redacted_diff;
 
 pub use folder::{Folder, TypeCatalog};
-pub use kustomize::fidelity::{has_reference, has_token_at};
+pub use kustomize::fidelity::has_token_at;
 pub use merge::merge_fields;
 pub use placement::Placement;
 pub use plan::{

@@ -1,7 +1,5 @@
 //! Keeps an object that an applier manages from getting a second document in a shared folder.
 
-use std::sync::Arc;
-
 use model::{DesiredObject, FieldPath, Filler};
 
 use super::omission::Omission;
@@ -34,21 +32,6 @@ impl Planner<'_, '_> {
             refusal.at = Some(at);
         }
         Some(Decision::refused(refusal))
-    }
-
-    /// Returns a written object as a replay needs it. It has passed the rules of a shared folder, so a document or field
-    /// that Git loses meanwhile is restored.
-    pub(super) fn for_replay(&self, object: &Arc<DesiredObject>) -> Arc<DesiredObject> {
-        if self.policy.sharing.is_none() {
-            return Arc::clone(object);
-        }
-        let object = DesiredObject::clone(object);
-        Arc::new(
-            object
-                .with_applier(None)
-                .without_creator()
-                .with_replaced(Vec::new()),
-        )
     }
 }
 

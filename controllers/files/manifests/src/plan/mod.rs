@@ -15,7 +15,7 @@
 //! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
 //! takes from elsewhere, and `placeholder` keeps its directories in place. `unwritten` records what differs.
 //! `environments` handles objects of several builds, `undocumented` new objects in a folder that people own, and `lines`
-//! merges multi-line texts.
+//! merges multi-line texts. `restore` decides whether a removed document may return.
 
 mod absent;
 mod added_metadata;
@@ -48,6 +48,7 @@ mod planner;
 mod policy;
 mod readers;
 mod refuse;
+mod restore;
 mod scaling;
 mod sections;
 mod sensitive;
@@ -180,6 +181,7 @@ pub fn plan(
     annotations::report(&mut outcome, &desired_changes);
     if let Some(folder) = accepted {
         let mut rendered = RenderedFolder::of(folder, tree, policy);
+        restore::prepare_replay(&mut outcome, &mut rendered)?;
         lines::note_conflicts(&mut outcome, &desired_changes, &mut rendered)?;
         unwritten::complete(&mut outcome, (intents, &desired_changes), tree, rendered)?;
     }

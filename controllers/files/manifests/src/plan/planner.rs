@@ -474,7 +474,7 @@ impl<'a, 's> Planner<'a, 's> {
                     Decision::Edited { .. } | Decision::Created { .. },
                     Some(DesiredChange::Upsert(object)),
                 ) => {
-                    decided.upserts.push(self.for_replay(object));
+                    decided.upserts.push(object.clone());
                 }
                 (Decision::Removed { .. }, Some(DesiredChange::Remove(cause))) => {
                     decided.removals.push(DecidedRemoval {

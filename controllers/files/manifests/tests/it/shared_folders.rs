@@ -230,6 +230,27 @@ fn a_replay_restores_a_document_that_git_removed_meanwhile() {
 }
 
 #[test]
+fn a_replay_restores_no_document_with_a_value_that_git_never_had() {
+    let [before, after] = ["a", "b"].map(|k| map(&format!("k: {k}\n  pw: hunter2")));
+    for in_git in ["", "pw: unpatched", "pw: ${PW}", "pw: vault:kv/x#password"] {
+        let mut repo = shared(&map(&format!("k: a\n  {in_git}")));
+        repo.policy.kustomize.keep_substitutions = in_git.contains('$');
+        let object = edit(&repo, &before, &after);
+        let mut unchanged = repo.clone();
+        let replay = [Intent::Replay(write(&mut repo, object).0.decided)];
+        assert!(matches!(
+            decision(&unchanged.apply(&replay)),
+            Decision::Edited { .. }
+        ));
+        repo.remove("apps/a.yaml");
+        let outcome = repo.apply(&replay);
+        let codes = Vec::from_iter(outcome.refusals().map(|it| it.code));
+        assert_eq!(codes, [RefusalCode::AppliedElsewhere], "{in_git}");
+        assert!(outcome.edits.is_empty());
+    }
+}
+
+#[test]
 fn an_overridden_field_is_refused_and_the_rest_of_the_edit_is_written() {
     for mut repo in both(WEB) {
         let before = WEB.replace("web:1", "web:hunter2");

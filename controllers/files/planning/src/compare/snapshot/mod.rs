@@ -210,9 +210,7 @@ impl<'s> Reduction<'s> {
                 Some(Write::Whole) => objects.push(Arc::new(object.restricted_to(None))),
                 Some(Write::Restore(fields)) if !fields.is_empty() => {
                     objects.push(Arc::new(
-                        object
-                            .restricted_to(Some(vec![FieldPath::default()]))
-                            .without_creator(),
+                        object.restricted_to(Some(fields)).without_creator(),
                     ));
                 }
                 Some(Write::Nothing | Write::Fields(_) | Write::Restore(_)) | None => {

@@ -159,21 +159,30 @@ impl<'a> SharedEdits<'a> {
             .collect()
     }
 
-    /// Returns whether a removed document had a reference to a secret, whose value the object has in its place.
-    fn had_reference(
+    /// Returns whether the object has a value that is neither edited nor in any known version of its removed document.
+    fn has_foreign_values(
         &self,
         history: &mut History<'_>,
         object: &DesiredObject,
     ) -> Result<bool, CycleError> {
         let Self { folder, policy } = self;
-        let (live, recent) = (object.value().into(), self.recent_commits(history)?);
+        let recalled = with_refused_fields(object, &folder.refused_fields);
+        let object = recalled.as_ref().unwrap_or(object);
+        let recent = self.recent_commits(history)?;
+        let mut foreign: Option<Vec<model::FieldPath>> = None;
         for commit in folder.applied.iter().chain(&folder.earlier).chain(&recent) {
-            let document = history.read_at(commit, policy, |earlier| earlier.value(object.id()))?;
-            if let Some(document) = document.flatten() {
-                return Ok(manifests::has_reference(&document, &live));
+            let read = history.read_at(commit, policy, |it| it.foreign_fields(object))?;
+            if let Some(fields) = read.flatten() {
+                let open = foreign.get_or_insert_with(|| fields.clone());
+                open.retain(|it| {
+                    it.parent().is_none() || fields.iter().any(|field| field.overlaps(it))
+                });
+                if open.is_empty() {
+                    return Ok(false);
+                }
             }
         }
-        Ok(false)
+        Ok(foreign.is_some())
     }
 
     fn clear(
@@ -202,7 +211,7 @@ impl<'a> SharedEdits<'a> {
                         .read_at(commit, policy, |applied| Ok(applied.contains(object.id())))?
                         == Some(true);
             }
-            if is_removed && !self.had_reference(history, object)? {
+            if is_removed && !self.has_foreign_values(history, object)? {
                 **object = object.clone().with_applier(None).without_creator();
             }
         }

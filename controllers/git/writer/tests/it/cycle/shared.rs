@@ -231,17 +231,18 @@ fn an_applied_object_gets_back_only_a_document_that_the_applied_commit_has() {
 }
 
 #[test]
-fn a_removed_document_with_a_reference_does_not_return_with_the_secret() {
-    let mut fixture = Fixture::with_document();
-    let with_reference = document("x", "vault:kv/x#password", "");
-    let applied = fixture.server(|server| server.commit(X, &with_reference));
-    fixture.server(|server| server.remove(X));
-    let folder = SharedFolder {
-        applied: vec![applied],
-        ..SharedFolder::default()
-    };
-    let refusal = edit_value(&mut fixture, ["hunter2", "hunter3"], &folder);
-    assert_eq!(refusal.unwrap(), "AppliedElsewhere");
+fn a_removed_document_does_not_return_with_the_appliers_value() {
+    for in_git in ["vault:kv/x#password", "unpatched"] {
+        let mut fixture = Fixture::with_document();
+        let applied = fixture.server(|server| server.commit(X, &document("x", in_git, "")));
+        fixture.server(|server| server.remove(X));
+        let folder = SharedFolder {
+            applied: vec![applied],
+            ..SharedFolder::default()
+        };
+        let refusal = edit_value(&mut fixture, ["hunter2", "hunter3"], &folder);
+        assert_eq!(refusal.unwrap(), "AppliedElsewhere");
+    }
 }
 
 #[test]
