@@ -32,7 +32,7 @@ pub(crate) fn revealing_writes(
     else {
         return Ok(found);
     };
-    // The decided objects of a shared folder have lost their marks.
+    // The decided objects of a shared folder may have lost their marks.
     let given = DecidedActions::capturing(intents).upserts;
     let marks = BTreeMap::from_iter(given.iter().filter_map(|it| Some((it.id(), it.applier()?))));
     let own = Vec::from_iter(sharing.iter().flat_map(|it| &it.builds).map(|it| &it.owner));

@@ -147,6 +147,8 @@ pub(crate) fn applied_elsewhere(object: &DesiredObject, owner: &ApplierOwner) ->
     };
     let remedy = if object.changed_fields() == Some(&[model::FieldPath::default()]) {
         "if it is a copy of an applied object, create it without that applier's labels and annotations; otherwise change it where the applier gets it from"
+    } else if object.other_applier().is_none() {
+        "change it where that applier gets it from, or undo the change in the cluster; if a commit has removed its document, restore and change it in Git"
     } else {
         "change it where that applier gets it from, or undo the change in the cluster"
     };

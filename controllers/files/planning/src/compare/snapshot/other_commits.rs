@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use manifests::plan::{RenderedFolder, merge_lines};
+use model::fields::Ownership;
 use model::{DesiredObject, FieldPath, ReadError, ResourceId};
 use serde_json::Value;
 
-use super::{Reduction, leftover};
+use super::{Reduction, Write, leftover};
 use crate::doubts::{Doubt, Reason};
 
 /// A multi-line text that would be written.
@@ -123,6 +124,13 @@ impl Reduction<'_> {
             }
             self.skip(object.id(), &field);
             if !changes.any(|[before, _]| before[at] == InCommit::LiveValue) {
+                // The value may include the applier's, with which the next edit would restore the document.
+                if object.applier().is_some()
+                    && matches!(self.writes.get(object.id()), Some(Write::Restore(_)))
+                {
+                    let refused = leftover(object.id(), &field, &Ownership::default());
+                    self.findings.refused_fields.push(refused);
+                }
                 self.doubt(object, field, Reason::Conflict);
                 continue;
             }

@@ -52,7 +52,11 @@ fn live(data: &Value) -> DesiredObject {
     sanitize(&live).unwrap().with_ownership(&ownership)
 }
 
-fn publish_snapshot(fixture: &mut Fixture, objects: Vec<DesiredObject>, base: Option<CommitId>) {
+fn publish_snapshot(
+    fixture: &mut Fixture,
+    objects: Vec<DesiredObject>,
+    base: Option<CommitId>,
+) -> DraftResult {
     let apps = shared();
     let window = draft(1, &apps, remove("x"));
     let snapshot = Snapshot {
@@ -78,12 +82,9 @@ fn publish_snapshot(fixture: &mut Fixture, objects: Vec<DesiredObject>, base: Op
         }),
         ..Draft::clone(&window)
     };
-    assert_eq!(
-        fixture
-            .run(request(&[&apps], vec![Arc::new(draft)]))
-            .cycle_error,
-        None
-    );
+    let mut outcome = fixture.run(request(&[&apps], vec![Arc::new(draft)]));
+    assert_eq!(outcome.cycle_error, None);
+    outcome.drafts.remove(0).result
 }
 
 #[test]
@@ -243,6 +244,21 @@ fn a_removed_document_does_not_return_with_the_appliers_value() {
         let refusal = edit_value(&mut fixture, ["hunter2", "hunter3"], &folder);
         assert_eq!(refusal.unwrap(), "AppliedElsewhere");
     }
+}
+
+#[test]
+fn a_snapshot_remembers_the_edited_fields_of_a_removed_document_as_refused() {
+    let mut fixture = Fixture::with_document();
+    let base = fixture.server(|server| server.commit(X, &document("x", "1", "")));
+    fixture.server(|server| server.remove(X));
+    let objects = vec![live(&json!({"value": "1", "mine": "patched, then edited"}))];
+    let DraftResult::Classified(verdict) = publish_snapshot(&mut fixture, objects, Some(base))
+    else {
+        unreachable!("the folder is refused");
+    };
+    let fields = verdict.findings.refused_fields.iter().map(|it| &it.field);
+    assert_eq!(Vec::from_iter(fields), [".data.mine"]);
+    assert!(!fixture.server(|server| server.has_file(X)));
 }
 
 #[test]
