@@ -242,12 +242,19 @@ impl Observed {
                     .attempted
                     .push(commit.clone());
             }
-            let window = seen.window_of(
+            let (windows, is_fenced) = seen.windows_of(
                 &delivery.collection,
                 delivery.change.resource_version(),
                 arrived,
             );
-            if seen.reading.is_running && window.is_none() {
+            for window in &windows {
+                evidence
+                    .facts
+                    .get_or_insert_default()
+                    .add(window.facts.clone());
+                evidence.since.extend(window.since.iter().cloned());
+            }
+            if seen.reading.is_running && !is_fenced {
                 evidence
                     .facts
                     .get_or_insert_default()
@@ -270,16 +277,9 @@ impl Observed {
                 Writer::UnknownMigration => false,
                 _ => true,
             };
-            let Some(facts) = window
-                .map(|window| window.facts.clone())
-                .or(may_be_correction.then_some(current))
-            else {
-                continue;
-            };
-            evidence.facts.get_or_insert_default().add(facts);
-            evidence
-                .since
-                .extend(window.into_iter().flat_map(|window| window.since.clone()));
+            if windows.is_empty() && may_be_correction {
+                evidence.facts.get_or_insert_default().add(current);
+            }
         }
     }
 
@@ -383,19 +383,28 @@ impl Seen {
             .chain(&self.running.attempted)
     }
 
-    fn window_of(
+    /// Returns the windows that a change may have happened in, and whether a fence rules out every later apply.
+    /// The first window after a start has no fence if no watch runs yet.
+    fn windows_of(
         &self,
         collection: &Collection,
         version: &str,
         arrived: Millis,
-    ) -> Option<&Window> {
+    ) -> (Vec<&Window>, bool) {
         let version = version.parse::<u128>().ok();
-        self.windows
-            .iter()
-            .find(|window| match window.fences.get(collection).zip(version) {
-                Some((fence, version)) => version <= *fence,
-                None => arrived <= window.closed_at + UNFENCED,
-            })
+        let mut found = Vec::new();
+        for window in &self.windows {
+            match window.fences.get(collection).zip(version) {
+                Some((fence, version)) if version <= *fence => {
+                    found.push(window);
+                    return (found, true);
+                }
+                Some(_) => found.clear(),
+                None if arrived <= window.closed_at + UNFENCED => found.push(window),
+                None => {}
+            }
+        }
+        (found, false)
     }
 
     /// Returns why the removal may be this applier's, whatever its commits contain.

@@ -538,3 +538,41 @@ fn an_editors_deletion_that_an_apply_could_explain_is_reported() {
         assert_eq!(target_view(&sim).unwritten.total(), 0);
     }
 }
+
+/// Restarts, and reports the last apply before a watch runs, so without a fence.
+fn restart_unfenced(sim: &mut Simulation) {
+    sim.record_status();
+    sim.start_without_watch();
+    sim.applier.attempt.started_at = Some("earlier".to_owned());
+    sim.observed = Some(sim.applier.attempt.clone());
+    sim.observe_now();
+    sim.list();
+    catch_up(sim);
+}
+
+#[test]
+fn a_rollback_soon_after_a_start_removes_nothing_from_git() {
+    let mut sim = start_simulation();
+    let first = sim.git.tip();
+    sim.git.push("new", Some(&data(&[("image", "1")])));
+    sim.settle();
+    restart_unfenced(&mut sim);
+    sim.author = super::super::author("remote-applier");
+    sim.begin(first);
+    sim.cluster.delete("new");
+    catch_up(&mut sim);
+    assert_eq!(sim.git.tip(), first + 1);
+}
+
+#[test]
+fn a_later_fence_ends_a_window_that_has_none() {
+    let mut sim = start_simulation();
+    reconcile(&mut sim);
+    restart_unfenced(&mut sim);
+    sim.git.push("new", Some(&data(&[("image", "1")])));
+    sim.artifact = sim.git.tip();
+    reconcile(&mut sim);
+    sim.cluster.delete("new");
+    catch_up(&mut sim);
+    assert!(!sim.git.objects(sim.git.tip()).contains_key("new"));
+}
