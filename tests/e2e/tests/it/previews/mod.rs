@@ -44,6 +44,21 @@ fn wait_served(env: &TestEnv) -> Result<()> {
         let wait = "wait branchstatus/main --for=condition=Ready --timeout=5s";
         run(&env.admin, wait).map(drop)
     })
+    .with_context(|| {
+        let service = get(&env.admin, "apiservice v1alpha1.views.configbutler.ai");
+        let status = service.map(|it| it["status"].to_string());
+        let files = std::fs::read_dir(env.logs())
+            .into_iter()
+            .flatten()
+            .flatten();
+        let logs = files
+            .filter(|it| it.file_name().to_string_lossy().starts_with("operator-"))
+            .filter_map(|it| std::fs::read_to_string(it.path()).ok());
+        format!(
+            "the APIService has {status:?}, and the operator logged:\n{}",
+            String::from_iter(logs)
+        )
+    })
 }
 
 /// Runs kubectl in the team's namespace; the arguments are separated by spaces.
