@@ -572,7 +572,8 @@ impl Applies {
             applier.forget_edits_before(unpublished);
             // Without an applier whose commits are known, the cluster matches the tip once a snapshot has been written.
             let mut states = applier.targets.iter().filter_map(|key| targets.get(key));
-            if applier.base.is_none() && states.any(|target| !target.collections.is_empty()) {
+            let has_snapshot = states.any(|target| !target.collections.is_empty());
+            if applier.base.is_none() && has_snapshot {
                 (applier.base, applier.is_base_assumed) = (tip.clone(), true);
             }
             if (is_idle && applier.parked.is_empty()) || applier.backlog_base.is_none() {
@@ -581,7 +582,8 @@ impl Applies {
             applier.is_unverified &= tip.is_none() || applier.base != *tip;
             if applier.by_hand.is_some() {
                 applier.follow_objects(branch, targets);
-            } else if applier.is_git_ahead() || branch.is_proposed {
+            } else if has_snapshot && (applier.is_git_ahead() || branch.is_proposed) {
+                // A snapshot proves that discovery has ended. Without types, a commit seems to remove nothing.
                 applier.follow_applied(branch.now, &self.tips, targets);
             }
         }

@@ -379,6 +379,16 @@ fn a_waiting_edit_keeps_the_base_that_it_was_made_on() {
     assert_eq!(folder.backlog_base, Some(first));
 }
 
+fn list_another_collection(sim: &mut Simulation) {
+    let mut message = sim.snapshot();
+    if let BranchMessage::Snapshot(snapshot) = &mut message {
+        snapshot.collection.scope = model::Scope::Cluster;
+        snapshot.objects.clear();
+    }
+    sim.send(message);
+    catch_up(sim);
+}
+
 #[test]
 fn a_late_first_snapshot_does_not_restore_a_removed_document() {
     let mut sim = start_simulation();
@@ -389,6 +399,13 @@ fn a_late_first_snapshot_does_not_restore_a_removed_document() {
     let removed = sim.git.tip();
     sim.start_without_watch();
     sim.settle();
+    assert_eq!(
+        sim.shared_view().base_commit,
+        sim.status.base_commit,
+        "no type is known yet"
+    );
+    list_another_collection(&mut sim);
+    assert_eq!(sim.shared_view().base_commit, Some(git::id(removed)));
     assert_eq!(sim.shared_view().leftovers, []);
     for _ in 0..2 {
         sim.list();
@@ -502,6 +519,7 @@ fn a_first_snapshot_from_before_an_apply_finds_its_leftovers() {
     sim.start_without_watch();
     let late = sim.snapshot();
     sim.settle();
+    list_another_collection(&mut sim);
     sim.send(late);
     catch_up(&mut sim);
     sim.record_status();
