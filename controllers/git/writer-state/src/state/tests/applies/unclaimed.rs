@@ -594,3 +594,42 @@ fn a_later_fence_ends_a_window_that_has_none() {
     catch_up(&mut sim);
     assert!(!sim.git.objects(sim.git.tip()).contains_key("new"));
 }
+
+#[test]
+fn a_reverted_field_is_a_leftover_however_late_its_snapshot_comes() {
+    for is_suspended in [false, true] {
+        let mut sim = Simulation::shared(
+            &[("app".to_owned(), data(&[("image", "1")]))].into(),
+            false,
+            false,
+        );
+        let suspend = |sim: &mut Simulation, suspended| {
+            let mut config = (*sim
+                .state
+                .targets
+                .config(&super::super::target("a"))
+                .unwrap())
+            .clone();
+            config.suspended = suspended;
+            sim.send(BranchMessage::ConfigureTarget(config.into()));
+        };
+        sim.cluster.edit("app", "mistake", Some("x".to_owned()));
+        catch_up(&mut sim);
+        sim.record_status();
+        sim.git.push("app", Some(&data(&[("image", "1")])));
+        let reverted = sim.git.tip();
+        sim.start_without_watch();
+        sim.settle();
+        suspend(&mut sim, is_suspended);
+        sim.list();
+        for _ in 0..3 {
+            catch_up(&mut sim);
+            sim.advance(600_000);
+        }
+        suspend(&mut sim, false);
+        sim.list();
+        sim.settle();
+        let found = (sim.git.tip(), sim.shared_view().leftovers.len());
+        assert_eq!(found, (reverted, 1), "{is_suspended}");
+    }
+}
