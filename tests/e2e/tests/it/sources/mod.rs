@@ -124,11 +124,6 @@ fn a_wildcard_follows_a_crd_and_leaves_out_what_the_cluster_generates() {
         text.contains("example.com/v1\n")
     });
     assert_eq!(files_with(&env, "widgets/w"), [WIDGET]);
-    run(&env.admin, "delete crd widgets.example.com");
-    wait::until("the deletes to reach Git", wait::GENEROUS, || {
-        files_with(&env, "widgets").is_empty().then_some(())
-    })
-    .unwrap();
     assert_eq!(files_with(&env, "default"), [""; 0]);
     assert_eq!(files_with(&env, "configbutler.ai"), [""; 0]);
 
@@ -142,6 +137,26 @@ fn a_wildcard_follows_a_crd_and_leaves_out_what_the_cluster_generates() {
     expect_file(&env, account, |text| !text.contains("edited"));
     let scrape = Scrape::of(env.metrics_port).unwrap();
     assert!(scrape.sum("watch_plan_passes_total", &["discovery"]) >= 2.0);
+}
+
+/// The CRD is never updated here: an update closes its watches a second later, and a closed watch sees no deletes.
+#[test]
+fn deleting_a_watched_crd_removes_the_documents_of_its_objects() {
+    let env = TestEnv::start(EnvOptions {
+        idle_timeout: "0s".to_owned(),
+        ..EnvOptions::default()
+    })
+    .unwrap();
+    define_widgets(&env, &[("v1", true)]);
+    watch(&env, json!([{"apiGroups": ["*"], "resources": ["*"]}]));
+    write_widget(&env, "v1", "listed", "small");
+    write_widget(&env, "v1", "watched", "large");
+
+    run(&env.admin, "delete crd widgets.example.com");
+    wait::until("the deletes to reach Git", wait::GENEROUS, || {
+        files_with(&env, "widgets").is_empty().then_some(())
+    })
+    .unwrap_or_else(|error| panic!("{error}\n{}", env.explain("demo")));
 }
 
 #[test]
