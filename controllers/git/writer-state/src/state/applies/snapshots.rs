@@ -46,8 +46,7 @@ impl Applies {
             ..SnapshotBase::default()
         };
         let mut passed = applier.passed_bases.iter();
-        let passed =
-            passed.find_map(|(of, commit)| is_listed_in(of, &key.0, &key.1).then_some(commit));
+        let passed = passed.find_map(|(of, commit)| is_listed_in(of, snapshot).then_some(commit));
         if passed.is_some() {
             (base.next, base.finds_leftovers) = (base.next.or(base.commit.clone()), true);
         }
@@ -196,7 +195,7 @@ impl Applies {
             if skipped.is_empty() && draft.base.as_ref().is_some_and(|it| it.finds_leftovers) {
                 applier
                     .passed_bases
-                    .retain(|of, _| !is_listed_in(of, target, collection));
+                    .retain(|of, _| !is_listed_in(of, snapshot));
             }
             applier.note_compared(collection, draft.base.as_ref(), &verdict.findings);
             if verdict.findings.was_stale && applier.by_hand.is_none() && applier.is_git_ahead() {
@@ -268,32 +267,17 @@ impl Applier {
     ) {
         // A type that is watched only later is compared with the base of that time.
         if branch.now.monotonic > self.known_since + SNAPSHOT_DELAY {
-            self.passed_bases.retain(|of, _| {
-                let target = targets.get(&of.0);
-                target.is_some_and(|it| it.collections.keys().any(|it| is_listed_in(of, &of.0, it)))
-            });
+            self.passed_bases.clear();
         }
         if self.parked.is_empty() {
             self.past_bases
                 .forget_before(branch.now.monotonic.saturating_sub(SNAPSHOT_DELAY));
         }
         let is_known = |next: &mut NextBase| {
-            let is_late = next.queries.is_empty() && next.give_up_at <= branch.now.monotonic;
-            let passed = next.unlisted.extract_if(.., |(target, collection)| {
-                is_late || !targets.mirrors(target, collection)
-            });
-            for (target, collection) in passed {
-                let namespace = match collection.scope {
-                    Scope::Namespace(namespace) => Some(namespace),
-                    Scope::Cluster | Scope::AllNamespaces => None,
-                };
-                if let Some(base) = self.base.clone() {
-                    self.passed_bases
-                        .entry((target, collection.type_id, namespace))
-                        .or_insert(base);
-                }
-            }
-            next.queries.is_empty() && next.unlisted.is_empty()
+            next.unlisted
+                .retain(|(target, collection)| targets.mirrors(target, collection));
+            next.queries.is_empty()
+                && (next.unlisted.is_empty() || next.give_up_at <= branch.now.monotonic)
         };
         if let Some(next) = self.next_base.take_if(is_known) {
             self.base = Some(next.commit);
@@ -406,12 +390,12 @@ impl Applier {
 
 fn is_listed_in(
     (target, type_id, namespace): &(TargetKey, TypeId, Option<Namespace>),
-    listing_target: &TargetKey,
-    collection: &Collection,
+    snapshot: &Snapshot,
 ) -> bool {
-    target == listing_target
+    let collection = &snapshot.collection;
+    *target == snapshot.target
         && *type_id == collection.type_id
-        && (collection.scope == Scope::AllNamespaces || collection.scope.covers(namespace.as_ref()))
+        && collection.scope.covers(namespace.as_ref())
 }
 
 /// Returns whether an object in its display form is of the collection's type and scope.
