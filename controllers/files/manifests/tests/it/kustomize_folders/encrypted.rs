@@ -6,6 +6,9 @@ use sops::NewIdentity;
 use crate::kustomize_folders::{ROOT, config, folder};
 use crate::support::{TestRepo, changed_lines, decision, id};
 
+/// Long enough not to occur in ciphertext by chance.
+const VALUE: &str = "Y29ycmVjdCBob3JzZQ==";
+
 fn secret(value: &str) -> String {
     format!(
         "apiVersion: v1\nkind: Secret\nmetadata:\n  name: login\n  namespace: demo\ntype: Opaque\ndata:\n  p: {value}\n"
@@ -31,7 +34,7 @@ fn an_encrypted_file_is_listed_edited_and_removed() {
         let mut repo = encrypted(root);
         let start = repo.clone();
         let outcome = repo.apply(&[
-            repo.upsert(&secret("YQ==")),
+            repo.upsert(&secret(VALUE)),
             repo.upsert(&config("new", "x")),
         ]);
         assert_eq!(outcome.refusals().count(), 0, "{:?}", outcome.decisions);
@@ -40,8 +43,8 @@ fn an_encrypted_file_is_listed_edited_and_removed() {
             .into_iter()
             .find(|path| path.ends_with("login.sops.yaml"))
             .unwrap();
-        assert!(!repo.text(&path).contains("YQ=="));
-        assert_eq!(repo.mirror(&secret("YQ==")), Vec::<String>::new());
+        assert!(!repo.text(&path).contains(VALUE));
+        assert_eq!(repo.mirror(&secret(VALUE)), Vec::<String>::new());
         assert!(!repo.mirror(&secret("Yg==")).is_empty());
         repo.apply(&[
             remove_secret(),
@@ -59,14 +62,13 @@ fn a_secret_in_a_base_is_left_out_unless_it_can_be_compared() {
     const BASE: &str = "base/login.yaml";
     let root = "namespace: demo\nresources:\n- web.yaml\n- all.yaml\n";
     let mut repo = encrypted(root);
-    repo.mirror(&secret("YQ=="));
+    repo.mirror(&secret(VALUE));
     let text = repo.text(OWN).to_owned();
     repo.remove(OWN);
     repo.put(BASE, &text);
     repo.put("base/kustomization.yaml", "resources: [login.yaml]\n");
     repo.put(ROOT, &format!("{root}- ../base\n"));
-    let decide =
-        |mut repo: TestRepo| decision(&repo.apply(&[repo.upsert(&secret("YQ=="))])).clone();
+    let decide = |mut repo: TestRepo| decision(&repo.apply(&[repo.upsert(&secret(VALUE))])).clone();
     assert_eq!(decide(repo.clone()), Decision::NoChange);
     repo.refused(&secret("Yg=="));
 
@@ -96,16 +98,16 @@ fn a_secret_in_a_base_is_left_out_unless_it_can_be_compared() {
 
 #[test]
 fn a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
-    let plain = secret("YQ==").replace("  namespace: demo\n", "");
+    let plain = secret(VALUE).replace("  namespace: demo\n", "");
     let mut repo =
         encrypted("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n- login.yaml # secret\n");
     repo.put("apps/login.yaml", &plain);
-    let outcome = repo.apply(&[repo.upsert(&secret("YQ=="))]);
+    let outcome = repo.apply(&[repo.upsert(&secret(VALUE))]);
     assert_eq!(outcome.refusals().count(), 0);
     assert!(
         repo.paths()
             .iter()
-            .all(|path| !repo.text(path).contains("YQ=="))
+            .all(|path| !repo.text(path).contains(VALUE))
     );
     assert!(repo.text(ROOT).ends_with("\n- login.sops.yaml # secret\n"));
     assert_eq!(repo.find("apps/login.yaml"), None);
@@ -136,7 +138,7 @@ fn a_plain_secret_that_is_listed_is_replaced_with_its_entry() {
 fn without_a_key_a_secret_is_refused_and_other_objects_are_written() {
     let mut repo = folder("namespace: demo\nresources:\n- web.yaml\n- all.yaml\n");
     let outcome = repo.apply(&[
-        repo.upsert(&secret("YQ==")),
+        repo.upsert(&secret(VALUE)),
         repo.upsert(&config("new", "x")),
     ]);
     assert_eq!(outcome.refusals().count(), 1);
@@ -155,7 +157,7 @@ fn a_created_kustomization_lists_encrypted_files_but_not_sops_yaml() {
     );
     repo.policy.placement = read.unwrap();
     let outcome = repo.apply(&[
-        repo.upsert(&secret("YQ==")),
+        repo.upsert(&secret(VALUE)),
         repo.upsert(&config("new", "x")),
     ]);
     assert_eq!(outcome.refusals().count(), 0, "{:?}", outcome.decisions);
