@@ -153,7 +153,7 @@ fn run_protocol(
         wanted,
         |pack, progress, interrupt| {
             let mut pack = pack.take(*remaining);
-            let written = store.write_pack(&mut pack, progress, interrupt);
+            let written = store.write_fetched(&mut pack, progress, interrupt);
             *remaining = pack.limit();
             written.map(|()| true)
         },

@@ -1,9 +1,9 @@
 //! The local object store of one branch: a bare repository used only as a cache.
 //!
 //! `objects` reads objects and buffers new ones. `tree`, `tree_edit`, `merge` and `commit` build them, and `pack`,
-//! `repack` and `delta` encode them for sending. `history` and `divergence` walk commits, `diff` compares trees, and
-//! `pack_stats` decides when to replace the store. It contains no credential or remote URL, and no outside
-//! configuration is read.
+//! `repack` and `delta` encode them for sending. `thin` completes fetched packs, `history` and `divergence` walk
+//! commits, `diff` compares trees, and `pack_stats` decides when to replace the store. It contains no credential or
+//! remote URL, and no outside configuration is read.
 
 mod commit;
 mod delta;
@@ -15,6 +15,7 @@ mod objects;
 mod pack;
 mod pack_stats;
 mod repack;
+mod thin;
 mod tree;
 mod tree_edit;
 
@@ -27,7 +28,7 @@ use std::sync::atomic::AtomicBool;
 use gix::ObjectId;
 use gix::error::{Class, ResourceExhaustionKind};
 use gix::odb::store::init::Slots;
-use gix::progress::DynNestedProgress;
+use gix::progress::{Discard, DynNestedProgress};
 use gix::refs::transaction::PreviousValue;
 use model::{CommitId, Content, ContentId, Contents, FolderPath, ReadError, RepoPath};
 
@@ -248,7 +249,9 @@ impl Store {
     pub fn take_pack(&mut self, pack: &Pack) -> Result<(), StoreError> {
         let bytes = pack.encode(Receiver::HasBases)?;
         let never = AtomicBool::new(false);
-        let written = self.write_pack(&mut bytes.as_slice(), &mut gix::progress::Discard, &never);
+        // gix completes our own packs correctly, because they have no offset deltas.
+        let bases = Some(self.repository.objects.clone());
+        let written = self.write_pack(&mut bytes.as_slice(), bases, &mut Discard, &never);
         written.map_err(|error| self.write_error("storing a pack", &error))
     }
 
@@ -315,9 +318,25 @@ impl Store {
     }
 
     /// Writes a pack that a server sends, with its index.
-    pub(crate) fn write_pack(
+    pub(crate) fn write_fetched(
         &self,
         pack: &mut dyn BufRead,
+        progress: &mut dyn DynNestedProgress,
+        interrupt: &AtomicBool,
+    ) -> gix::Result<()> {
+        // An empty store has no bases to add, so the first and largest pack is not copied.
+        if self.pack_stats.get().is_empty() {
+            return self.write_pack(pack, None, progress, interrupt);
+        }
+        let mut complete = thin::complete(pack, &self.repository, &packs_of(self.dir()))?;
+        self.write_pack(&mut complete, None, progress, interrupt)
+    }
+
+    /// Writes a pack with its index. Without `bases`, it must be self-contained.
+    fn write_pack(
+        &self,
+        pack: &mut dyn BufRead,
+        bases: Option<gix::OdbHandle>,
         progress: &mut dyn DynNestedProgress,
         interrupt: &AtomicBool,
     ) -> gix::Result<()> {
@@ -326,7 +345,7 @@ impl Store {
             Some(&packs_of(self.dir())),
             progress,
             interrupt,
-            Some(self.repository.objects.clone()),
+            bases,
             self.repository.object_hash(),
             gix_pack::bundle::write::Options {
                 thread_limit: Some(1),

@@ -38,6 +38,11 @@ impl PackStats {
         self.largest = self.largest.max(bytes);
     }
 
+    /// Returns whether the store has no pack.
+    pub(super) fn is_empty(self) -> bool {
+        self.packs == 0
+    }
+
     /// Returns whether the store should be replaced.
     pub(super) fn is_much(self) -> bool {
         let large = SMALL.max(self.largest.saturating_mul(MAX_GROWTH_FACTOR));

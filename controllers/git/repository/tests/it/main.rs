@@ -26,3 +26,4 @@ mod ssh_faults;
 mod ssh_host_keys;
 mod store;
 mod support;
+mod thin_packs;
