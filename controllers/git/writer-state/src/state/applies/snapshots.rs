@@ -198,7 +198,15 @@ impl Applies {
                     .retain(|of, _| !is_listed_in(of, snapshot));
             }
             applier.note_compared(collection, draft.base.as_ref(), &verdict.findings);
-            if verdict.findings.was_stale && applier.by_hand.is_none() && applier.is_git_ahead() {
+            // The old base hides an edit that restores one of its values. A search for leftovers needs that base.
+            let is_outdated = draft.base.as_ref().is_some_and(|base| {
+                let next = applier.next_base.as_ref().map(|next| &next.commit);
+                !base.finds_leftovers && base.commit.as_ref() != next.or(applier.base.as_ref())
+            });
+            if verdict.findings.was_stale
+                && applier.by_hand.is_none()
+                && (applier.is_git_ahead() || is_outdated)
+            {
                 applier.owed.insert(key.clone());
             }
             if let Some(next) = applier
