@@ -12,8 +12,8 @@ use super::fields::RenderedFolder;
 use super::outcome::Outcome;
 
 impl RenderedFolder<'_> {
-    /// Returns the fields whose live values come neither from this commit nor from the edit, or the root if a token has
-    /// been substituted. Returns `None` if the folder lacks the object.
+    /// Returns the fields whose live values come neither from this commit nor from the edit, or the root if a value has
+    /// been substituted or decrypted. Returns `None` if the folder lacks the object.
     ///
     /// # Errors
     /// Fails if file content cannot be read.
@@ -25,7 +25,9 @@ impl RenderedFolder<'_> {
             return Ok(None);
         };
         let live = self.literal(&rendered, object);
-        if has_reference(&rendered, &object.value().into())
+        // Only a sensitive object would be encrypted again.
+        if (rendered.get("sops").is_some() && !object.is_sensitive())
+            || has_reference(&rendered, &object.value().into())
             || (self.policy.is_substituted() && !divergences(&rendered, &live).is_empty())
         {
             return Ok(Some(vec![FieldPath::default()]));

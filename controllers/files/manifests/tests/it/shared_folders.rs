@@ -251,6 +251,17 @@ fn a_replay_restores_no_document_with_a_value_that_git_never_had() {
 }
 
 #[test]
+fn an_encrypted_document_may_not_return_in_plain_text() {
+    let metadata = "sops:\n  mac: ENC[AES256_GCM,data:YQ==,type:str]\n  version: 3.13.1\n";
+    let repo = shared(&(map("k: ENC[AES256_GCM,data:Yg==,type:str]") + metadata));
+    let object = edit(&repo, &map("k: hunter2"), &map("k: hunter3"));
+    let mut folder = Folder::new(repo.policy.folder.clone());
+    let rendered = RenderedFolder::read(&mut folder, repo.files.tree(), &repo.policy);
+    let foreign = rendered.unwrap().unwrap().foreign_fields(&object).unwrap();
+    assert_eq!(foreign, Some(vec![FieldPath::default()]));
+}
+
+#[test]
 fn an_overridden_field_is_refused_and_the_rest_of_the_edit_is_written() {
     for mut repo in both(WEB) {
         let before = WEB.replace("web:1", "web:hunter2");
