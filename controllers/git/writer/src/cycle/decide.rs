@@ -183,7 +183,7 @@ impl Cycle<'_> {
         };
         if policy.sharing.is_some() {
             let edits = SharedEdits::new(key, policy, &self.request, &self.outcome);
-            edits.recall_refusals(&mut self.history(), intents)?;
+            edits.recall_refusals(intents);
             let planned = self.plan(task, intents)?;
             if !edits.clear_refusals(&mut self.history(), intents, &planned.0)? {
                 return Ok(planned);

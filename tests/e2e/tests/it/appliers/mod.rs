@@ -212,7 +212,7 @@ macro_rules! common_tests {
                 releases::an_edit_is_committed_and_upgrades_rollbacks_and_uninstalls_are_not,
                 releases::a_target_that_ignores_values_writes_none,
                 // The rest run alone.
-                releases::a_refused_removal_outlasts_restarts_and_allows_a_new_value,
+                releases::a_refused_removal_outlasts_restarts_and_a_new_value_needs_a_stored_release,
                 releases::three_variables_survive_a_lost_push_and_a_restart,
                 releases::an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_not_return,
                 releases::a_reverted_edit_waits_for_its_chart_and_keeps_its_author,

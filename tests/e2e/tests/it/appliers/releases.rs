@@ -96,7 +96,9 @@ pub(super) fn a_target_that_ignores_values_writes_none(suite: &'static Suite) {
     folder.assert_no_commits();
 }
 
-pub(super) fn a_refused_removal_outlasts_restarts_and_allows_a_new_value(suite: &'static Suite) {
+pub(super) fn a_refused_removal_outlasts_restarts_and_a_new_value_needs_a_stored_release(
+    suite: &'static Suite,
+) {
     let folder = Folder::committed(suite, Options::alone().editing_values());
     let template = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"},
@@ -126,15 +128,23 @@ pub(super) fn a_refused_removal_outlasts_restarts_and_allows_a_new_value(suite: 
         folder.start_operator(true);
     }
     folder.wait_quiet();
-    folder.wait("the report of the missing field", || {
-        let refusals = suite.client.get(&REFUSAL.collection(&folder.name))?;
-        ensure!(refusals.to_string().contains("data.mode"), "{refusals}");
-        Ok(())
-    });
+    let wait_refusal = |text: &str| {
+        folder.wait(format!("a refusal with {text}"), || {
+            let refusals = suite.client.get(&REFUSAL.collection(&folder.name))?;
+            ensure!(refusals.to_string().contains(text), "{refusals}");
+            Ok(())
+        });
+    };
+    wait_refusal("data.mode");
 
     folder.edit("settings", "mode", "safe");
-    folder.wait_value("mode", &json!("safe"));
-    folder.assert_only_commits(&[USER]);
+    if suite.applier.kinds().tool == "Flux" {
+        folder.wait_value("mode", &json!("safe"));
+        folder.assert_only_commits(&[USER]);
+    } else {
+        wait_refusal("SuppliedByApplier");
+        folder.assert_no_commits();
+    }
 }
 
 pub(super) fn three_variables_survive_a_lost_push_and_a_restart(suite: &'static Suite) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Outcome, Policy, has_token_at};
 use model::fields::Replaced;
-use model::{ApplierOwner, DesiredObject, ReadError, RefusalCode, ResourceId, TargetKey};
+use model::{DesiredObject, ReadError, RefusalCode, ResourceId, TargetKey};
 use status_store::Leftover;
 use writer_state::applier::SharedFolder;
 
@@ -47,42 +47,16 @@ impl<'a> SharedEdits<'a> {
     }
 
     /// Has the edits of fields that were refused before refused again.
-    pub(in crate::cycle) fn recall_refusals(
-        &self,
-        history: &mut History<'_>,
-        intents: &mut [Intent],
-    ) -> Result<(), CycleError> {
+    pub(in crate::cycle) fn recall_refusals(&self, intents: &mut [Intent]) {
         let known = &self.folder.refused_fields;
         for object in upserts(intents).filter(|_| !known.is_empty()) {
-            if let Some(recalled) = with_refused_fields(object, known)
-                && !self.is_editable_output(history, object)?
-            {
+            // Helm's stored release shows what supplied a field, so its output is checked afresh. Argo CD stores none.
+            let is_checked =
+                self.policy.edits_helm_values && helm::carrier::installed_as(object).is_some();
+            if !is_checked && let Some(recalled) = with_refused_fields(object, known) {
                 *object = Arc::new(recalled);
             }
         }
-        Ok(())
-    }
-
-    /// Returns whether edits of an object become Helm values. A render decides about each of those afresh.
-    fn is_editable_output(
-        &self,
-        history: &mut History<'_>,
-        object: &DesiredObject,
-    ) -> Result<bool, CycleError> {
-        if !self.policy.edits_helm_values {
-            return Ok(false);
-        }
-        if helm::carrier::installed_as(object).is_some() {
-            return Ok(true);
-        }
-        // Argo CD adds none of Helm's annotations.
-        let (Some(ApplierOwner::ArgoCd { .. }), Some(tip)) =
-            (object.applier(), history.root().cloned())
-        else {
-            return Ok(false);
-        };
-        let has_document = history.read_at(&tip, self.policy, |it| Ok(it.contains(object.id())))?;
-        Ok(has_document == Some(false))
     }
 
     /// Clears the refused edits that an earlier commit explains. Returns whether to plan again.
@@ -129,7 +103,8 @@ impl<'a> SharedEdits<'a> {
             let is_refused_output = match refusal_code(object, outcome) {
                 Some(RefusalCode::HelmValues) => true,
                 Some(RefusalCode::SuppliedByApplier) => {
-                    !object.is_sensitive() && helm::carrier::installed_as(object).is_some()
+                    let is_listed = outcome.supplied.iter().any(|(id, _)| id == object.id());
+                    !object.is_sensitive() && !is_listed
                 }
                 _ => false,
             };
