@@ -192,20 +192,21 @@ impl Applies {
             applier
                 .leftovers
                 .extend(verdict.findings.leftovers.iter().cloned());
+            let mut was_passed = false;
             if skipped.is_empty() && draft.base.as_ref().is_some_and(|it| it.finds_leftovers) {
-                applier
-                    .passed_bases
-                    .retain(|of, _| !is_listed_in(of, snapshot));
+                let passed = &mut applier.passed_bases;
+                let used = passed.extract_if(.., |of, _| is_listed_in(of, snapshot));
+                was_passed = used.count() > 0;
             }
             applier.note_compared(collection, draft.base.as_ref(), &verdict.findings);
-            // The old base hides an edit that restores one of its values. A search for leftovers needs that base.
+            // The old base hides an edit that restores one of its values. A running watch has seen such an edit.
             let is_outdated = draft.base.as_ref().is_some_and(|base| {
                 let next = applier.next_base.as_ref().map(|next| &next.commit);
                 !base.finds_leftovers && base.commit.as_ref() != next.or(applier.base.as_ref())
             });
             if verdict.findings.was_stale
                 && applier.by_hand.is_none()
-                && (applier.is_git_ahead() || is_outdated)
+                && (applier.is_git_ahead() || is_outdated || was_passed)
             {
                 applier.owed.insert(key.clone());
             }

@@ -596,23 +596,33 @@ fn a_later_fence_ends_a_window_that_has_none() {
 }
 
 #[test]
-fn a_rollback_is_written_if_the_base_moves_after_the_first_snapshot() {
+fn a_rollback_is_written_although_the_first_snapshot_has_an_old_base() {
     let app = |image| data(&[("image", image)]);
-    let mut sim = Simulation::shared(&[("app".to_owned(), app("1"))].into(), false, false);
-    catch_up(&mut sim);
-    sim.record_status();
-    sim.git.push("app", Some(&app("2")));
-    sim.artifact = sim.git.tip();
-    reconcile(&mut sim);
-    sim.cluster.edit("app", "image", Some("1".to_owned()));
-    sim.start_without_watch();
-    let first = sim.snapshot();
-    sim.send(BranchMessage::PushNotice);
-    catch_up(&mut sim);
-    sim.send(first);
-    catch_up(&mut sim);
-    assert!(!target_view(&sim).resync_needed.is_empty());
-    sim.list();
-    catch_up(&mut sim);
-    assert_eq!(sim.git.objects(sim.git.tip())["app"], app("1"));
+    for is_listed_late in [false, true] {
+        let objects = ["app", "other"].map(|name| (name.to_owned(), app("1")));
+        let mut sim = Simulation::shared(&objects.into(), false, false);
+        catch_up(&mut sim);
+        sim.record_status();
+        sim.git.push("app", Some(&app("2")));
+        if is_listed_late {
+            sim.git.push("other", None);
+        }
+        sim.artifact = sim.git.tip();
+        reconcile(&mut sim);
+        sim.cluster.edit("app", "image", Some("1".to_owned()));
+        sim.start_without_watch();
+        let first = sim.snapshot();
+        sim.send(BranchMessage::PushNotice);
+        catch_up(&mut sim);
+        if is_listed_late {
+            list_another_collection(&mut sim);
+        }
+        sim.send(first);
+        catch_up(&mut sim);
+        let is_repeated = !target_view(&sim).resync_needed.is_empty();
+        assert!(is_repeated, "{is_listed_late}");
+        sim.list();
+        catch_up(&mut sim);
+        assert_eq!(sim.git.objects(sim.git.tip())["app"], app("1"));
+    }
 }
