@@ -131,6 +131,16 @@ pub(crate) fn plan(
                 }
             }
         }
+        // Only a stored release would show the next edit that its old value was a hidden one.
+        if !settings.stored_values.contains_key(&group.name)
+            && group.release.has_hidden_values(None)
+        {
+            let refusals = work.refusals.iter();
+            let supplied = refusals.filter(|it| it.code == RefusalCode::SuppliedByApplier);
+            let objects =
+                supplied.filter_map(|it| Some((it.object.clone()?, model::FieldPath::default())));
+            outcome.differences.remembered.extend(objects);
+        }
         work.decide(outcome);
         if planner.live.is_some() {
             let landed = work.edits.iter().filter(|it| work.landed.contains(it.id()));

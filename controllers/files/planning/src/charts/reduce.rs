@@ -24,6 +24,8 @@ pub(super) struct Reducer<'a, 'p> {
     policy: &'a Policy,
     differences: &'a mut Differences,
     has_hidden_values: bool,
+    /// Whether Helm has stored the release. Argo CD's is rendered again, without its hidden values.
+    is_stored: bool,
 }
 
 /// Whether an object may have an edit, as far as it shows without a manifest.
@@ -89,6 +91,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
             policy,
             differences,
             has_hidden_values: false,
+            is_stored: false,
         }
     }
 
@@ -115,6 +118,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
         self.has_hidden_values = group
             .release
             .has_hidden_values(settings.stored_values.get(&group.name));
+        self.is_stored = settings.stored_values.contains_key(&group.name);
         let mut rendered = None;
         let may_differ = group
             .release
@@ -412,7 +416,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
         {
             let named = (!object.is_sensitive()).then(|| field.clone());
             self.differences
-                .missing
+                .remembered
                 .insert(object.id().clone(), named.unwrap_or_default());
             let message = format!(
                 "its release has {} and the object lacks it",
@@ -477,9 +481,11 @@ impl<'a, 'p> Reducer<'a, 'p> {
             Some(fields) => edit.only(fields),
             None => edit,
         });
-        let may_copy_secret = object.changed_fields().is_none()
-            && work.applied.is_empty()
-            && release.has_hidden_values(None);
+        let has_no_old_values =
+            object.changed_fields().is_none() && release.has_hidden_values(None);
+        let may_copy_secret = has_no_old_values && work.applied.is_empty();
+        // An editor's value may repeat a hidden one, and nobody reviews what the operator writes.
+        let is_unchecked = has_no_old_values && !self.is_stored && self.planner.live.is_some();
         if may_copy_secret {
             distrust_lists(&mut edit);
         }
@@ -497,7 +503,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 &format!("{rewriter} may change it after Helm has rendered it"),
                 BY_HAND,
             )
-        } else if may_copy_secret && edit.changed_fields().is_none() {
+        } else if is_unchecked || (may_copy_secret && edit.changed_fields().is_none()) {
             let message =
                 "some values of its release are not read, and nothing tells them from an edit";
             refusal(

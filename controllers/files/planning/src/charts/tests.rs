@@ -98,6 +98,17 @@ fn outcome_with(
     deployed: Option<Deployed>,
     live: Option<&Live<'_>>,
 ) -> (usize, Option<RefusalCode>, bool) {
+    let (outcome, is_loaded) = planned(file, intent, deployed, live);
+    let refusal = outcome.refusals().next().map(|it| it.code);
+    (outcome.edits.len(), refusal, is_loaded)
+}
+
+fn planned(
+    file: &str,
+    intent: Intent,
+    deployed: Option<Deployed>,
+    live: Option<&Live<'_>>,
+) -> (Outcome, bool) {
     let files =
         FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.as_bytes().to_vec())]);
     let mut policy = Policy::new(
@@ -125,11 +136,7 @@ fn outcome_with(
         ..Planner::new(&mut folder, files.tree())
     };
     let outcome = planner.plan(&[intent], &policy).unwrap().outcome;
-    (
-        outcome.edits.len(),
-        outcome.refusals().next().map(|it| it.code),
-        program.is_loaded,
-    )
+    (outcome, program.is_loaded)
 }
 
 #[test]
@@ -264,6 +271,22 @@ fn a_snapshot_does_not_undo_a_revert() {
         .0
     };
     assert_eq!((after("4"), after("5")), (1, 0));
+}
+
+#[test]
+fn a_snapshot_writes_nothing_beside_hidden_values_without_a_stored_release() {
+    let file = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: web}}]\n");
+    let (listed, live) = (scaled_by("kubectl"), Live::new(&Before("2")));
+    let rendered = Some(Deployed::Known {
+        current: deployment(&json!({"replicas": 2})).to_string(),
+        older: Vec::new(),
+    });
+    let whole = [(listed.id().clone(), model::FieldPath::default())];
+    let (outcome, _) = planned(&file, Intent::Upsert(listed), rendered, Some(&live));
+    let codes = Vec::from_iter(outcome.refusals().map(|it| it.code));
+    assert_eq!(codes, [RefusalCode::SuppliedByApplier]);
+    assert!(outcome.edits.is_empty());
+    assert_eq!(outcome.differences.remembered, whole.into());
 }
 
 #[test]

@@ -118,7 +118,7 @@ impl Cycle<'_> {
         let mut refused = refused(&outcome);
         refused.extend(unmerged);
         if target.coordination.is_some()
-            && !(refused.is_empty() && outcome.differences.missing.is_empty())
+            && !(refused.is_empty() && outcome.differences.remembered.is_empty())
         {
             findings
                 .refused_fields

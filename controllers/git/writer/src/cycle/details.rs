@@ -23,7 +23,7 @@ pub(super) fn details(
     let differences = std::mem::take(&mut outcome.differences);
     // The commit message and the refused fields are derived from these later.
     outcome.differences.changes = differences.changes;
-    outcome.differences.missing = differences.missing;
+    outcome.differences.remembered = differences.remembered;
     let mut details = Details {
         fields: differences.fields,
         omitted: differences.omitted,

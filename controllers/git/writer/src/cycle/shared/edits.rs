@@ -98,7 +98,7 @@ impl<'a> SharedEdits<'a> {
                 .filter_map(|it| Some((it.object.clone()?, model::FieldPath::default()))),
         );
         // A removal from chart output leaves no editor behind.
-        fields.extend(outcome.differences.missing.clone());
+        fields.extend(outcome.differences.remembered.clone());
         for object in upserts(intents) {
             let is_refused_output = match refusal_code(object, outcome) {
                 Some(RefusalCode::HelmValues) => true,
