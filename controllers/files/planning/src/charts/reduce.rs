@@ -476,16 +476,23 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 false => fields.retain(|it| *it != replicas()),
             }
         }
+        let has_no_old_values =
+            object.changed_fields().is_none() && release.has_hidden_values(None);
+        // An editor's value may repeat a hidden one, and nobody reviews what the operator writes.
+        let live = self.planner.live;
+        let is_unchecked = has_no_old_values && !self.is_stored && live.is_some();
+        if is_unchecked
+            && live.is_some_and(|it| !it.reported.contains(id))
+            && let Some(fields) = &mut fields
+        {
+            fields.retain(|it| !self.is_in_git(object, it, work));
+        }
         let mut edit = Arc::new(match fields {
             Some(fields) if fields.is_empty() => return,
             Some(fields) => edit.only(fields),
             None => edit,
         });
-        let has_no_old_values =
-            object.changed_fields().is_none() && release.has_hidden_values(None);
         let may_copy_secret = has_no_old_values && work.applied.is_empty();
-        // An editor's value may repeat a hidden one, and nobody reviews what the operator writes.
-        let is_unchecked = has_no_old_values && !self.is_stored && self.planner.live.is_some();
         if may_copy_secret {
             distrust_lists(&mut edit);
         }

@@ -282,7 +282,10 @@ fn a_snapshot_writes_nothing_beside_hidden_values_without_a_stored_release() {
         older: Vec::new(),
     });
     let whole = [(listed.id().clone(), model::FieldPath::default())];
-    let (outcome, _) = planned(&file, Intent::Upsert(listed), rendered, Some(&live));
+    let (intent, written) = (Intent::Upsert(listed), file.replace(": 2", ": 5"));
+    let in_git = outcome_with(&written, intent.clone(), rendered.clone(), Some(&live));
+    assert_eq!(in_git, (0, None, true));
+    let (outcome, _) = planned(&file, intent, rendered, Some(&live));
     let codes = Vec::from_iter(outcome.refusals().map(|it| it.code));
     assert_eq!(codes, [RefusalCode::SuppliedByApplier]);
     assert!(outcome.edits.is_empty());
