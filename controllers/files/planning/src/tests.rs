@@ -79,7 +79,7 @@ fn mirror(
 
 /// A cluster without autoscalers, which records its questions.
 #[derive(Default)]
-struct Answers {
+pub(crate) struct Answers {
     /// Without it, conversions fail.
     converted: Option<DesiredObject>,
     asked: Vec<String>,

@@ -141,13 +141,17 @@ impl Release {
         self.owner.is_none() && self.file.is_some()
     }
 
+    /// Whether it names a source of values that is not read, such as a Secret or a URL.
+    pub fn has_unread_source(&self) -> bool {
+        let is_unread = |it: &Layer| matches!(it.place, Place::Hidden(_));
+        !self.hidden_paths.is_empty() || self.layers.iter().any(is_unread)
+    }
+
     /// Whether some of its values cannot be read, and so may be secret. `stored` are those that were deployed.
     pub fn has_hidden_values(&self, stored: Option<&Value>) -> bool {
-        let is_hidden = |it: &Layer| {
-            matches!(it.place, Place::Hidden(_)) || it.value.to_string().contains("${")
-        };
-        !self.hidden_paths.is_empty()
-            || self.layers.iter().any(is_hidden)
+        let has_variable = |it: &Layer| it.value.to_string().contains("${");
+        self.has_unread_source()
+            || self.layers.iter().any(has_variable)
             || (self.owner.is_none()
                 && stored.is_some_and(|it| has_other_values(it, &self.values(None).merged())))
     }

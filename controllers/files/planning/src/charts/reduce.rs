@@ -478,14 +478,16 @@ impl<'a, 'p> Reducer<'a, 'p> {
         }
         let has_no_old_values =
             object.changed_fields().is_none() && release.has_hidden_values(None);
+        // A watched edit carries only an applier's old values.
+        let may_replace_unread = object.applier().is_none() && release.has_unread_source();
         // An editor's value may repeat a hidden one, and nobody reviews what the operator writes.
-        let live = self.planner.live;
-        let is_unchecked = has_no_old_values && !self.is_stored && live.is_some();
-        if is_unchecked
+        let live = self.planner.live.filter(|_| !self.is_stored);
+        let is_unchecked = live.is_some() && (has_no_old_values || may_replace_unread);
+        if has_no_old_values
             && live.is_some_and(|it| !it.reported.contains(id))
             && let Some(fields) = &mut fields
         {
-            fields.retain(|it| !self.is_in_git(object, it, work));
+            fields.retain(|it| !self.is_in_git(&edit, it, work));
         }
         let mut edit = Arc::new(match fields {
             Some(fields) if fields.is_empty() => return,

@@ -9,6 +9,7 @@ use model::{FileTree, FilesInMemory, FolderPath, LiveObject, Sensitivity};
 use serde_json::json;
 
 use super::*;
+use crate::tests::Answers;
 
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\nspec:\n  values:\n    replicas: 2\n";
 
@@ -62,12 +63,17 @@ impl Program for Echo {
 
 /// Returns the listed Deployment with five replicas, which this manager has set.
 fn scaled_by(manager: &str) -> Arc<DesiredObject> {
+    scaled_with_owner(manager, "f:replicas")
+}
+
+/// Returns that Deployment, of whose spec the manager owns only this field.
+fn scaled_with_owner(manager: &str, field: &str) -> Arc<DesiredObject> {
     let mut value = deployment(&json!({"replicas": 5}));
     value["metadata"]["annotations"] =
         json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     value["metadata"]["managedFields"] = json!([
         {"manager": "helm", "fieldsV1": {"f:metadata": {"f:annotations": {}}}},
-        {"manager": manager, "fieldsV1": {"f:spec": {"f:replicas": {}}}},
+        {"manager": manager, "fieldsV1": {"f:spec": {field: {}}}},
     ]);
     let served = built_in_types(&Sensitivity::default())
         .into_iter()
@@ -127,7 +133,9 @@ fn planned(
     };
     program.deployed.clone_from(&deployed);
     settings.deployed.extend(deployed.map(|it| (name, it)));
+    let mut cluster = Answers::default();
     let planner = Planner {
+        cluster: Some(&mut cluster),
         helm: Some(Helm {
             program: &mut program,
             settings: &settings,
@@ -290,6 +298,35 @@ fn a_snapshot_writes_nothing_beside_hidden_values_without_a_stored_release() {
     assert_eq!(codes, [RefusalCode::SuppliedByApplier]);
     assert!(outcome.edits.is_empty());
     assert_eq!(outcome.differences.remembered, whole.into());
+}
+
+#[test]
+fn an_unowned_count_beside_hidden_values_is_refused() {
+    let file = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: web}}]\n");
+    let listed = scaled_with_owner("helm", "f:template");
+    assert!(listed.has_unowned_replicas());
+    let live = Live::new(&Before("2"));
+    assert_eq!(
+        outcome_with(&file, Intent::Upsert(listed), None, Some(&live)),
+        (0, Some(RefusalCode::SuppliedByApplier), true)
+    );
+}
+
+#[test]
+fn without_an_applier_a_watched_edit_beside_an_unread_source_is_refused() {
+    let edit = scaled_by("kubectl").only(vec![model::FieldPath::of_keys(&["spec", "replicas"])]);
+    assert_eq!(edit.applier(), None);
+    let (edit, live) = (Intent::Upsert(edit.into()), Live::new(&Before("2")));
+    let beside = |line: &str| {
+        let (files, refusal, _) =
+            outcome_with(&format!("{RELEASE}{line}"), edit.clone(), None, Some(&live));
+        (files, refusal)
+    };
+    assert_eq!(
+        beside("  valuesFrom: [{kind: Secret, name: web}]\n"),
+        (0, Some(RefusalCode::SuppliedByApplier))
+    );
+    assert_eq!(beside("    script: echo ${HOME}\n"), (1, None));
 }
 
 #[test]
