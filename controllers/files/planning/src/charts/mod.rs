@@ -131,10 +131,7 @@ pub(crate) fn plan(
                 }
             }
         }
-        // Only a stored release would show the next edit that its old value was a hidden one.
-        if !settings.stored_values.contains_key(&group.name)
-            && group.release.has_hidden_values(None)
-        {
+        if group.relies_on_refusals(&settings) {
             let refusals = work.refusals.iter();
             let supplied = refusals.filter(|it| it.code == RefusalCode::SuppliedByApplier);
             let objects =

@@ -120,6 +120,10 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .has_hidden_values(settings.stored_values.get(&group.name));
         self.is_stored = settings.stored_values.contains_key(&group.name);
         let mut rendered = None;
+        let tree = self.planner.tree;
+        let render = |program: &mut dyn Program| {
+            manifests(&group.release.render_as(program, tree, &group.name)?)
+        };
         let may_differ = group
             .release
             .may_differ_from(settings.stored_values.get(&group.name));
@@ -191,30 +195,45 @@ impl<'a, 'p> Reducer<'a, 'p> {
                         &message,
                         "get access to the deployed release, or make the change in Git",
                     ));
+                    if self.planner.live.is_some()
+                        && group.relies_on_refusals(settings)
+                        && !object.is_sensitive()
+                    {
+                        let all = rendered.get_or_insert_with(|| render(self.program));
+                        self.remember_unchecked(object, all.iter().flatten().find(is_its));
+                    }
                     continue;
                 }
-                (None, None) => {
-                    let render = || {
-                        manifests(&group.release.render_as(
-                            self.program,
-                            self.planner.tree,
-                            &group.name,
-                        )?)
-                    };
-                    match rendered.get_or_insert_with(render) {
-                        Ok(all) => {
-                            Some(self.edited_fields(object, &owners, all.iter().find(is_its), work))
-                        }
-                        Err(failure) => {
-                            work.refusals.push(failed(id, failure));
-                            work.report.output.clone_from(&failure.output);
-                            continue;
-                        }
+                (None, None) => match rendered.get_or_insert_with(|| render(self.program)) {
+                    Ok(all) => {
+                        Some(self.edited_fields(object, &owners, all.iter().find(is_its), work))
                     }
-                }
+                    Err(failure) => {
+                        work.refusals.push(failed(id, failure));
+                        work.report.output.clone_from(&failure.output);
+                        continue;
+                    }
+                },
             };
             self.add_edit(object, fields, work);
         }
+    }
+
+    /// Remembers the editors' fields that differ from Git, so that their next edit is refused. They may repeat a hidden value.
+    fn remember_unchecked(&mut self, object: &DesiredObject, in_git: Option<&Manifest>) {
+        let owners = object.ownership().with_helm();
+        let mut fields = vec![FieldPath::default()];
+        if let Some(manifest) = in_git {
+            let old = as_stored(&manifest.value, object.served());
+            let live = wanted_whole(&old, object, &self.policy.defaults);
+            fields = diff(&old, &live, &[&owners]).all();
+            fields.retain(|it| {
+                owners.other_owner(it).is_some()
+                    && self.origin(object, &owners, it) == Origin::Editor
+            });
+        }
+        let entries = fields.into_iter().map(|it| (object.id().clone(), it));
+        self.differences.remembered.extend(entries);
     }
 
     /// Takes out the removals that the newest revision explains. Client-side, Helm also removes what only an editor owns.
@@ -417,7 +436,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
             let named = (!object.is_sensitive()).then(|| field.clone());
             self.differences
                 .remembered
-                .insert(object.id().clone(), named.unwrap_or_default());
+                .insert((object.id().clone(), named.unwrap_or_default()));
             let message = format!(
                 "its release has {} and the object lacks it",
                 shown(object, field)
@@ -467,6 +486,11 @@ impl<'a, 'p> Reducer<'a, 'p> {
     ) {
         let (id, release) = (object.id(), &work.group.release);
         let mut edit = object.clone();
+        if self.is_stored && self.planner.live.is_some() {
+            // The stored release shows what supplied a field, so an earlier refusal does not count.
+            let known = object.replaced().iter().filter(|it| it.value.is_some());
+            edit = edit.with_replaced(known.cloned().collect());
+        }
         if let Some(fields) = fields
             .as_mut()
             .filter(|it| object.has_unowned_replicas() && it.contains(&replicas()))
@@ -483,8 +507,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
         // An editor's value may repeat a hidden one, and nobody reviews what the operator writes.
         let live = self.planner.live.filter(|_| !self.is_stored);
         let is_unchecked = live.is_some() && (has_no_old_values || may_replace_unread);
-        if has_no_old_values
-            && live.is_some_and(|it| !it.reported.contains(id))
+        let is_reported = has_no_old_values && live.is_some_and(|it| it.reported.contains(id));
+        if is_unchecked
+            && !is_reported
             && let Some(fields) = &mut fields
         {
             fields.retain(|it| !self.is_in_git(&edit, it, work));

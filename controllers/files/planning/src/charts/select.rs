@@ -35,6 +35,16 @@ pub(super) struct Group {
     pub(super) objects: Vec<Arc<DesiredObject>>,
 }
 
+impl Group {
+    /// Whether only a remembered refusal shows that an editor has taken over a hidden value. A stored release would.
+    pub(super) fn relies_on_refusals(&self, settings: &Settings) -> bool {
+        // Plain Helm may have had `--set`.
+        let is_plain = self.release.owner.is_none() && !self.release.is_inflated();
+        !settings.stored_values.contains_key(&self.name)
+            && (is_plain || self.release.has_hidden_values(None))
+    }
+}
+
 enum Selection {
     /// It is planned like any object.
     Other,

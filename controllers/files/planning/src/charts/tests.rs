@@ -327,6 +327,24 @@ fn without_an_applier_a_watched_edit_beside_an_unread_source_is_refused() {
         (0, Some(RefusalCode::SuppliedByApplier))
     );
     assert_eq!(beside("    script: echo ${HOME}\n"), (1, None));
+    let deployed = RELEASE.replace(": 2", ": 5") + "  valuesFrom: [{kind: Secret, name: web}]\n";
+    let (files, refusal, _) = outcome_with(&deployed, edit.clone(), None, Some(&live));
+    assert_eq!((files, refusal), (0, None), "a commit was applied");
+}
+
+#[test]
+fn a_snapshot_of_an_unreadable_release_remembers_what_may_repeat_a_hidden_value() {
+    let remembered = |file: &str| {
+        let (listed, live) = (scaled_by("kubectl"), Live::new(&Before("2")));
+        let unreadable = Some(Deployed::Unreadable(String::new()));
+        let (outcome, _) = planned(file, Intent::Upsert(listed), unreadable, Some(&live));
+        let entries = outcome.differences.remembered.iter();
+        Vec::from_iter(entries.map(|it| it.1.to_string()))
+    };
+    let hidden = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: web}}]\n");
+    assert_eq!(remembered(&hidden), [".spec.replicas"]);
+    assert_eq!(remembered(&hidden.replace(": 2", ": 5")), [""; 0]);
+    assert_eq!(remembered(RELEASE), [""; 0]);
 }
 
 #[test]

@@ -177,6 +177,51 @@ fn an_edit_in_an_open_window_becomes_a_value_when_its_target_is_deleted() -> Res
     wait_count(&env, "3")
 }
 
+#[test]
+fn without_the_stored_release_no_later_edit_commits_a_hidden_value() -> Result<()> {
+    let mut env = prepare()?;
+    let (clone, names) = (env.git.clone(REPOSITORY)?, ["web-0", "web-1"]);
+    releases::write_charts(&clone)?;
+    for name in names {
+        clone.write(&releases::values_file(name), VALUES)?;
+        let mut upgrade = releases::upgrade(&clone, name, SERVER);
+        upgrade.push("--set=image.tag=hidden".to_owned());
+        Helm::new()?.run(Some(env.control_plane.admin()), &upgrade)?;
+    }
+    clone.commit("Add the releases")?;
+    clone.push()?;
+    kubectl(&env.admin, "delete secrets -l owner=helm")?;
+    let entries = names.map(|it| releases::entry(it, SERVER));
+    env.admin
+        .apply_all(&releases::target(&entries, &["deployments"]))?;
+    env.start_operator()?;
+    env.wait_synced(TARGET)?;
+
+    let is_refused = |env: &TestEnv, count: &str| -> Result<()> {
+        let edit = format!("set image deployment/web-1 main=server:hidden-{count}");
+        kubectl(&env.admin, &edit)?;
+        // Once this later edit of the other release is written, that one is decided.
+        kubectl(
+            &env.admin,
+            &format!("scale deployment web-0 --replicas={count}"),
+        )?;
+        wait_count(env, count)?;
+        let values = env
+            .repository
+            .file("main", &releases::values_file("web-1"))?;
+        ensure!(values == VALUES, "{values}");
+        Ok(())
+    };
+    is_refused(&env, "3")?;
+    wait_refusal(&env.admin, "web-1", &["SuppliedByApplier"])?;
+    is_refused(&env, "4")?;
+    env.stop_operator()?;
+    env.start_operator()?;
+    env.wait_synced(TARGET)?;
+    wait_refusal(&env.admin, "web-1", &["GitMayBeAhead"])?;
+    is_refused(&env, "5")
+}
+
 /// Returns the usual mirror in an installation that may run Helm. The operator does not run yet.
 pub(super) fn prepare() -> Result<TestEnv> {
     let options = EnvOptions {

@@ -27,9 +27,9 @@ pub struct Differences {
     pub opaque: BTreeMap<ResourceId, OpaqueValues>,
     /// The objects whose doubted fields equal their documents after all.
     pub agreeing: BTreeSet<ResourceId>,
-    /// For chart output, a refused field that no field manager will point to: the first that the object lacks. It is
-    /// the root for a sensitive object, and for one whose editor has taken over a hidden value.
-    pub remembered: BTreeMap<ResourceId, model::FieldPath>,
+    /// For chart output, refused fields that no field manager will point to: the first that an object lacks, and those
+    /// in which an editor may have taken over a hidden value. The root stands for all fields.
+    pub remembered: BTreeSet<(ResourceId, model::FieldPath)>,
 }
 
 /// The values of one object that cannot be compared with Git.

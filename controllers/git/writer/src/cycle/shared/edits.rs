@@ -50,10 +50,7 @@ impl<'a> SharedEdits<'a> {
     pub(in crate::cycle) fn recall_refusals(&self, intents: &mut [Intent]) {
         let known = &self.folder.refused_fields;
         for object in upserts(intents).filter(|_| !known.is_empty()) {
-            // Helm's stored release shows what supplied a field, so its output is checked afresh. Argo CD stores none.
-            let is_checked =
-                self.policy.edits_helm_values && helm::carrier::installed_as(object).is_some();
-            if !is_checked && let Some(recalled) = with_refused_fields(object, known) {
+            if let Some(recalled) = with_refused_fields(object, known) {
                 *object = Arc::new(recalled);
             }
         }
