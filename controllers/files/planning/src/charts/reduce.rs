@@ -466,8 +466,8 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .flatten()
             .filter(|it| it.is(object, &group.name.namespace));
         own.any(|it| {
-            field.get(&it.value)
-                == field.get(&wanted_whole(&it.value, object, &self.policy.defaults))
+            let stored = as_stored(&it.value, object.served());
+            field.get(&stored) == field.get(&wanted_whole(&stored, object, &self.policy.defaults))
         })
     }
 

@@ -17,7 +17,11 @@ fn deployment(spec: &Value) -> Value {
     json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec})
 }
 
-/// A chart whose values are the spec of a Deployment.
+fn secret() -> Value {
+    json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "web", "namespace": "shop"}})
+}
+
+/// A chart whose values are the spec of a Deployment. It also has a Secret with one key.
 #[derive(Default)]
 struct Echo {
     is_loaded: bool,
@@ -53,8 +57,10 @@ impl Program for Echo {
         let printed = request
             .prints_values
             .then(|| format!("---\neffectiveValues: {values}\n"));
+        let mut secret = secret();
+        secret["stringData"] = json!({"password": "open"});
         Ok(format!(
-            "---\n{}\n{}",
+            "---\n{}\n---\n{secret}\n{}",
             deployment(&values),
             printed.unwrap_or_default()
         ))
@@ -69,15 +75,20 @@ fn scaled_by(manager: &str) -> Arc<DesiredObject> {
 /// Returns that Deployment, of whose spec the manager owns only this field.
 fn scaled_with_owner(manager: &str, field: &str) -> Arc<DesiredObject> {
     let mut value = deployment(&json!({"replicas": 5}));
-    value["metadata"]["annotations"] =
-        json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     value["metadata"]["managedFields"] = json!([
         {"manager": "helm", "fieldsV1": {"f:metadata": {"f:annotations": {}}}},
         {"manager": manager, "fieldsV1": {"f:spec": {field: {}}}},
     ]);
+    installed(value)
+}
+
+/// Returns a listed object of the release.
+fn installed(mut value: Value) -> Arc<DesiredObject> {
+    value["metadata"]["annotations"] =
+        json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     let served = built_in_types(&Sensitivity::default())
         .into_iter()
-        .find(|it| it.kind == "Deployment");
+        .find(|it| value["kind"] == it.kind);
     let live = LiveObject {
         served: served.unwrap().into(),
         value: value.as_object().unwrap().clone(),
@@ -330,6 +341,15 @@ fn without_an_applier_a_watched_edit_beside_an_unread_source_is_refused() {
     let deployed = RELEASE.replace(": 2", ": 5") + "  valuesFrom: [{kind: Secret, name: web}]\n";
     let (files, refusal, _) = outcome_with(&deployed, edit.clone(), None, Some(&live));
     assert_eq!((files, refusal), (0, None), "a commit was applied");
+}
+
+#[test]
+fn a_removed_key_that_git_has_as_string_data_is_refused() {
+    let file = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: web}}]\n");
+    let edit = installed(secret()).only(vec![model::FieldPath::of_keys(&["data", "password"])]);
+    let live = Live::new(&Before("2"));
+    let (_, refusal, _) = outcome_with(&file, Intent::Upsert(edit.into()), None, Some(&live));
+    assert_eq!(refusal, Some(RefusalCode::HelmValues));
 }
 
 #[test]
