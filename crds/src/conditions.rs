@@ -97,6 +97,10 @@ words! {
         Blocked = "Blocked",
         /// A bug in the operator interrupted the reconcile, which is retried.
         InternalError = "InternalError",
+        /// This release cannot decode the stored object.
+        Unreadable = "Unreadable",
+        /// This release cannot decode an object that this one depends on.
+        DependencyUnreadable = "DependencyUnreadable",
         // GitProvider and GitReceiver.
         /// The Secret does not exist.
         SecretNotFound = "SecretNotFound",

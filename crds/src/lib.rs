@@ -19,6 +19,7 @@ pub mod watch_rule;
 pub mod applier_claim;
 mod columns;
 pub mod conditions;
+pub mod decode;
 pub mod duration;
 pub mod grants;
 pub mod reference_pages;

@@ -43,7 +43,8 @@ impl Previewer {
     }
 
     fn mirror(&self, target: &TargetKey) -> Option<Arc<Mirror>> {
-        self.mirrors.now().get(target).cloned()
+        let mirror = self.mirrors.now().get(target).cloned();
+        mirror.filter(|mirror| !mirror.is_paused)
     }
 
     fn folders(&self) -> MutexGuard<'_, Vec<(TargetKey, Folder, Instant)>> {

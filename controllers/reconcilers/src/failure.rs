@@ -24,6 +24,9 @@ pub(crate) enum Failure {
     /// The reconcile panicked. The panic's message is dropped, because it may quote a secret.
     #[error("the reconcile panicked")]
     Panicked,
+    /// The object is paused.
+    #[error(transparent)]
+    Unreadable(#[from] crate::unreadable::Unreadable),
 }
 
 impl Failure {
@@ -33,7 +36,11 @@ impl Failure {
             Self::Api { source, .. } => {
                 matches!(&**source, kube::Error::Api(status) if status.is_forbidden())
             }
-            Self::SupervisorGone(_) | Self::Json(_) | Self::Stopped(_) | Self::Panicked => false,
+            Self::SupervisorGone(_)
+            | Self::Json(_)
+            | Self::Stopped(_)
+            | Self::Panicked
+            | Self::Unreadable(_) => false,
         }
     }
 

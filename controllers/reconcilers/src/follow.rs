@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use crds::decode::Lenient;
 use futures::{Stream, StreamExt, pin_mut, stream};
 use kube::runtime::WatchStreamExt;
 use kube::runtime::reflector::store::Writer;
@@ -39,7 +40,7 @@ impl<K: Resource> Change<K> {
 /// Watches a kind forever, calling `changed` after each change is in the store. A failed watch is reopened with
 /// backoff, and missed changes are reported then.
 pub(crate) async fn follow<K, F>(
-    api: Api<K>,
+    api: Api<Lenient<K>>,
     mut store: Writer<K>,
     mut changed: impl FnMut(Change<K>) -> F,
 ) where
@@ -52,7 +53,7 @@ pub(crate) async fn follow<K, F>(
     let mut listed: BTreeMap<String, Arc<K>> = BTreeMap::new();
     while let Some(event) = events.next().await {
         let event = match event {
-            Ok(event) => without_bookkeeping(event),
+            Ok(event) => event,
             Err(error) => {
                 tracing::warn!(kind = %K::kind(&()), %error, "watch failed; retrying");
                 continue;
@@ -89,35 +90,31 @@ pub(crate) async fn follow<K, F>(
     }
 }
 
-/// Returns the events of a watcher that lists again after each error, with backoff.
+/// Returns the events of a watcher that lists again after each error, with backoff. An object may be
+/// [unreadable](crds::decode::error).
 ///
 /// The library's watcher resumes from its resourceVersion, which after a restore of etcd is silent or skips the
 /// restore.
 pub(crate) fn relisting_watcher<K>(
-    api: Api<K>,
+    api: Api<Lenient<K>>,
 ) -> impl Stream<Item = watcher::Result<Event<K>>> + Send
 where
-    K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + 'static,
 {
     let start = move || watcher(api.clone(), watcher::Config::default()).boxed();
     let events = stream::unfold((start(), start), |(mut events, start)| async move {
         let event = events.next().await?;
         let events = if event.is_ok() { events } else { start() };
-        Some((event, (events, start)))
+        Some((event.map(unwrap_object), (events, start)))
     });
     events.default_backoff()
 }
 
-/// Drops `managedFields`, which nobody reads and which are most of an object.
-fn without_bookkeeping<K: Resource>(event: Event<K>) -> Event<K> {
-    let strip = |mut object: K| {
-        object.meta_mut().managed_fields = None;
-        object
-    };
+fn unwrap_object<K>(event: Event<Lenient<K>>) -> Event<K> {
     match event {
-        Event::Apply(object) => Event::Apply(strip(object)),
-        Event::Delete(object) => Event::Delete(strip(object)),
-        Event::InitApply(object) => Event::InitApply(strip(object)),
+        Event::Apply(Lenient(object)) => Event::Apply(object),
+        Event::Delete(Lenient(object)) => Event::Delete(object),
+        Event::InitApply(Lenient(object)) => Event::InitApply(object),
         Event::Init => Event::Init,
         Event::InitDone => Event::InitDone,
     }

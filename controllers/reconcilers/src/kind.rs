@@ -44,6 +44,15 @@ pub(crate) trait Kind<N = NamespacedName>: Send + Sync + 'static {
         object_key: &N,
         memory: &mut Self::Memory,
     ) -> impl Future<Output = Result<Next, Failure>> + Send;
+
+    /// Runs instead of a reconcile while the object, or one that it depends on, is [unreadable](crate::unreadable).
+    fn pause(
+        &self,
+        _object_key: &N,
+        _memory: &mut Self::Memory,
+    ) -> impl Future<Output = Result<(), Failure>> + Send {
+        async { Ok(()) }
+    }
 }
 
 /// When to requeue an object if nothing wakes it earlier.

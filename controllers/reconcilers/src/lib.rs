@@ -15,10 +15,12 @@ mod object_key;
 mod first_pass;
 mod first_status;
 mod follow;
+mod guard;
+mod interruption;
 mod kind;
-mod panics;
 mod routes;
 mod schedule;
+mod unreadable;
 
 mod checkpoints;
 mod claims;

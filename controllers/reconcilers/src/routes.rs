@@ -133,6 +133,7 @@ pub(crate) fn owner_changed<K: ResourceExt>(change: &Change<K>) -> bool {
             object.meta().generation,
             object.annotations().get(crds::REQUESTED_AT).cloned(),
             object.meta().deletion_timestamp.is_some(),
+            crds::decode::is_readable(object),
         )
     })
 }

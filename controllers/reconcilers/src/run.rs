@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::unreadable;
 use crds::{
     ArgoCDClaim, ClusterWatchRule, FluxClaim, GitBranch, GitProvider, GitReceiver, GitTarget,
     KubeProvider, WatchRule,
@@ -36,9 +37,9 @@ use crate::git_branch::hosts::Hosts;
 use crate::git_branch::push_notice::PushNotices;
 use crate::git_receiver::{self, ReceiverBackend, Rejections, WebhookPaths};
 use crate::git_target::observers::{self, Observers};
+use crate::guard::Guard;
 use crate::kind;
 use crate::metrics::DroppedEvents;
-use crate::panics::PanicReporter;
 use crate::routes::{self, Inboxes, Wake, Wakes};
 use crate::settings::Settings;
 use crate::{
@@ -85,17 +86,17 @@ pub fn describe_metrics(registrar: &mut Registrar) -> Result<(), RegisterError> 
 }
 
 /// The writing ends of the stores.
-struct Writers {
-    git_providers: Writer<GitProvider>,
-    git_receivers: Writer<GitReceiver>,
-    git_branches: Writer<GitBranch>,
-    kube_providers: Writer<KubeProvider>,
-    cluster_watch_rules: Writer<ClusterWatchRule>,
-    git_targets: Writer<GitTarget>,
-    watch_rules: Writer<WatchRule>,
-    flux_claims: Writer<FluxClaim>,
-    argocd_claims: Writer<ArgoCDClaim>,
-    namespaces: Writer<Namespace>,
+pub(crate) struct Writers {
+    pub(crate) git_providers: Writer<GitProvider>,
+    pub(crate) git_receivers: Writer<GitReceiver>,
+    pub(crate) git_branches: Writer<GitBranch>,
+    pub(crate) kube_providers: Writer<KubeProvider>,
+    pub(crate) cluster_watch_rules: Writer<ClusterWatchRule>,
+    pub(crate) git_targets: Writer<GitTarget>,
+    pub(crate) watch_rules: Writer<WatchRule>,
+    pub(crate) flux_claims: Writer<FluxClaim>,
+    pub(crate) argocd_claims: Writer<ArgoCDClaim>,
+    pub(crate) namespaces: Writer<Namespace>,
 }
 
 impl Reconcilers {
@@ -185,12 +186,9 @@ impl Reconcilers {
     ) -> impl Fn() -> Option<KubeProviderKey> + Send + Sync + use<> {
         let context = Arc::clone(&self.context);
         move || {
-            let all = object_keys(
-                context
-                    .stores
-                    .kube_providers
-                    .state_filter(|it| it.spec.secret_ref.is_none()),
-            );
+            let all = object_keys(context.stores.kube_providers.state_filter(|provider| {
+                provider.spec.secret_ref.is_none() && crds::decode::is_readable(provider)
+            }));
             all.iter()
                 .map(KubeProviderKey::from)
                 .filter(|key| context.settings.in_cluster.allows(key))
@@ -270,7 +268,7 @@ impl Reconcilers {
     }
 }
 
-fn stores() -> (Stores, Writers) {
+pub(crate) fn stores() -> (Stores, Writers) {
     let (git_providers, git_providers_writer) = reflector::store();
     let (git_receivers, git_receivers_writer) = reflector::store();
     let (git_branches, git_branches_writer) = reflector::store();
@@ -348,11 +346,12 @@ fn follow<K>(
 ) where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    let api: Api<K> = Api::all(context.client.clone());
+    let api = Api::all(context.client.clone());
     let context = Arc::clone(context);
     tasks.spawn(async move {
         let changed = |change: Change<K>| {
-            let wakes = route(&change, &context.stores);
+            let mut wakes = route(&change, &context.stores);
+            wakes.extend(unreadable::on_change(&change, &context.stores));
             let context = Arc::clone(&context);
             async move {
                 for wake in wakes {
@@ -377,34 +376,33 @@ async fn reconcile_everything(
     }
     crate::checkpoints::await_restored(&context).await;
     context.stores_ready.cancel();
-    let reporter = PanicReporter::new(&context);
+    let guard = Guard::new(&context);
     let shared = || Arc::clone(&context);
     let stores = &context.stores;
     let git_providers =
-        Arc::new(reporter.guard(git_provider::GitProviders(shared()), Wake::GitProvider));
+        Arc::new(guard.wrap(git_provider::GitProviders(shared()), Wake::GitProvider));
     let git_receivers = Arc::new(FirstPass::new(
-        reporter.guard(git_receiver::GitReceivers(shared()), Wake::GitReceiver),
+        guard.wrap(git_receiver::GitReceivers(shared()), Wake::GitReceiver),
         object_keys(stores.git_receivers.state()),
     ));
     let git_branches = Arc::new(FirstPass::new(
-        reporter.guard(git_branch::GitBranches(shared()), Wake::GitBranch),
+        guard.wrap(git_branch::GitBranches(shared()), Wake::GitBranch),
         object_keys(stores.git_branches.state()),
     ));
     let kube_providers = Arc::new(FirstPass::new(
-        reporter.guard(kube_provider::KubeProviders(shared()), Wake::KubeProvider),
+        guard.wrap(kube_provider::KubeProviders(shared()), Wake::KubeProvider),
         object_keys(stores.kube_providers.state()),
     ));
-    let cluster_rules = Arc::new(reporter.guard(
+    let cluster_rules = Arc::new(guard.wrap(
         watch_rule::ClusterWatchRules(shared()),
         Wake::ClusterWatchRule,
     ));
     let git_targets = Arc::new(FirstPass::new(
-        reporter.guard(git_target::GitTargets(shared()), Wake::GitTarget),
+        guard.wrap(git_target::GitTargets(shared()), Wake::GitTarget),
         object_keys(stores.git_targets.state()),
     ));
-    let claims =
-        Arc::new(reporter.guard(applier_claim::ApplierClaims(shared()), Wake::ApplierClaim));
-    let watch_rules = Arc::new(reporter.guard(watch_rule::WatchRules(shared()), Wake::WatchRule));
+    let claims = Arc::new(guard.wrap(applier_claim::ApplierClaims(shared()), Wake::ApplierClaim));
+    let watch_rules = Arc::new(guard.wrap(watch_rule::WatchRules(shared()), Wake::WatchRule));
     let first_pass = async {
         git_receivers.finished().await;
         git_branches.finished().await;

@@ -87,7 +87,7 @@ where
         "metadata": {"resourceVersion": object.resource_version(), "finalizers": finalizers},
     }));
     match api
-        .patch(&object.name_any(), &PatchParams::default(), &patch)
+        .patch_metadata(&object.name_any(), &PatchParams::default(), &patch)
         .await
     {
         Ok(_) => {}

@@ -40,6 +40,8 @@ pub struct Mirror {
     pub connection: Connection,
     /// The settings for that connection.
     pub settings: Arc<source::Settings>,
+    /// Whether its watches are stopped. Its settings and its grant may then be out of date.
+    pub is_paused: bool,
     /// The generation of its order and the incarnations of its branch writer and source.
     pub(crate) stamp: [u64; 3],
 }

@@ -148,6 +148,8 @@ pub(crate) enum Command {
     DropSource(KubeProviderKey),
     Mirror(Box<MirrorOrder>),
     DrainTargets(Leaving, oneshot::Sender<Vec<BoxFuture<'static, ()>>>),
+    Pause(TargetKey),
+    Resume(TargetKey),
     Withdraw(TargetKey),
     Evict(TargetKey),
     NoteTarget(TargetKey),
@@ -398,6 +400,22 @@ impl SupervisorHandle {
     /// Fails when the supervisor has stopped.
     pub async fn drain_target(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
         self.drain_targets(Leaving::Target(target.clone())).await
+    }
+
+    /// Stops the watches of a target. Its branch writer keeps the folder, and every change that it has accepted.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn pause(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.send(Command::Pause(target.clone())).await
+    }
+
+    /// Starts the watches of a paused target again, from their checkpoints.
+    ///
+    /// # Errors
+    /// Fails when the supervisor has stopped.
+    pub async fn resume(&self, target: &TargetKey) -> Result<(), SupervisorGone> {
+        self.send(Command::Resume(target.clone())).await
     }
 
     /// Stops mirroring a target. Its planned writes are still published.

@@ -19,6 +19,8 @@ pub(crate) struct Placement {
     pub(crate) declared: Option<(Incarnation, Incarnation)>,
     /// Whether its last changes are being published.
     pub(crate) is_draining: bool,
+    /// Whether its watches are stopped. A new order does not change that.
+    pub(crate) is_paused: bool,
 }
 
 /// All placements. Pure: it returns the messages that are due, and the caller records when they are sent.
@@ -45,6 +47,7 @@ impl Placements {
         if before.is_some_and(|placement| placement.order == order) {
             return None;
         }
+        let is_paused = before.is_some_and(|placement| placement.is_paused);
         let moved = before
             .filter(|before| {
                 before.order.branch != order.branch || before.order.source != order.source
@@ -57,6 +60,7 @@ impl Placements {
                 on_branch: None,
                 declared: None,
                 is_draining: false,
+                is_paused,
             },
         );
         moved
@@ -65,6 +69,18 @@ impl Placements {
     pub(crate) fn mark_draining(&mut self, target: &TargetKey) {
         if let Some(placement) = self.all.get_mut(target) {
             placement.is_draining = true;
+        }
+    }
+
+    pub(crate) fn pause(&mut self, target: &TargetKey) {
+        if let Some(placement) = self.all.get_mut(target) {
+            placement.is_paused = true;
+        }
+    }
+
+    pub(crate) fn resume(&mut self, target: &TargetKey) {
+        if let Some(placement) = self.all.get_mut(target) {
+            (placement.is_paused, placement.declared) = (false, None);
         }
     }
 
@@ -104,7 +120,7 @@ impl Placements {
             let configure = (placement.on_branch != Some(branch)).then_some(branch);
             let declare = source
                 .map(|source| (branch, source))
-                .filter(|pair| placement.declared != Some(*pair));
+                .filter(|pair| !placement.is_paused && placement.declared != Some(*pair));
             if configure.is_some() || declare.is_some() {
                 due.push(Due {
                     target: target.clone(),

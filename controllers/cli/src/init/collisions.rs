@@ -1,5 +1,6 @@
 //! Keeps the printed objects from taking the names, or the credential, of another repository.
 
+use crds::decode::Lenient;
 use crds::{GitBranch, GitProvider, GitTarget};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
@@ -16,17 +17,22 @@ pub(super) async fn avoid(
     mirror: &mut Mirror,
     script: &mut Script,
 ) -> Result<(), Problem> {
-    let providers = Api::<GitProvider>::namespaced(client.clone(), mirror.namespace());
+    let providers = Api::<Lenient<GitProvider>>::namespaced(client.clone(), mirror.namespace());
     let listed = providers.list(&ListParams::default()).await;
     let providers = lookup("GitProviders", listed)?;
     if matches!(providers, Lookup::Forbidden) {
         script.note("You may not list GitProviders. Before applying, check that no other repository uses the names of these objects and Secrets.");
     }
     if let Lookup::Found(providers) = providers
-        && providers.iter().any(|it| collides(it, mirror))
+        && providers
+            .iter()
+            .any(|Lenient(provider)| collides(provider, mirror))
     {
         mirror.prefix = slug(mirror.url.id().as_str());
-        if let Some(provider) = providers.iter().find(|it| collides(it, mirror)) {
+        if let Some(provider) = providers
+            .iter()
+            .find(|Lenient(provider)| collides(provider, mirror))
+        {
             let name = provider.name_any();
             return Err(format!("GitProvider {name} uses the same names for another repository; recreate it and its Secret under other names").into());
         }
@@ -52,16 +58,17 @@ fn collides(provider: &GitProvider, mirror: &Mirror) -> bool {
 
 /// Returns the repository of an existing GitTarget with the mirror's name.
 async fn mirrored_repository(client: &Client, mirror: &Mirror) -> Result<Option<String>, Problem> {
-    let targets = Api::<GitTarget>::namespaced(client.clone(), mirror.namespace());
-    let Lookup::Found(target) = lookup("the GitTarget", targets.get(&mirror.name).await)? else {
+    let targets = Api::<Lenient<GitTarget>>::namespaced(client.clone(), mirror.namespace());
+    let Lookup::Found(Lenient(target)) = lookup("the GitTarget", targets.get(&mirror.name).await)?
+    else {
         return Ok(None);
     };
     let reference = &target.spec.git_branch_ref;
     let namespace = reference.namespace.as_deref().unwrap_or(mirror.namespace());
-    let branches = Api::<GitBranch>::namespaced(client.clone(), namespace);
+    let branches = Api::<Lenient<GitBranch>>::namespaced(client.clone(), namespace);
     Ok(
         match lookup("its GitBranch", branches.get(&reference.name).await)? {
-            Lookup::Found(branch) => branch.status.and_then(|status| status.repository),
+            Lookup::Found(Lenient(branch)) => branch.status.and_then(|status| status.repository),
             Lookup::Missing | Lookup::Forbidden => None,
         },
     )

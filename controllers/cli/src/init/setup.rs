@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crds::decode::Lenient;
 use crds::{GitBranch, KubeProvider};
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use kube::api::ListParams;
@@ -91,12 +92,13 @@ pub(super) async fn add_steps(
 async fn branch_owner(client: &Client, mirror: &Mirror) -> Result<Option<GitBranch>, Problem> {
     let (repository, branch) = (mirror.url.id(), mirror.written_branch());
     for api in [
-        Api::<GitBranch>::all(client.clone()),
+        Api::<Lenient<GitBranch>>::all(client.clone()),
         Api::namespaced(client.clone(), mirror.namespace()),
     ] {
         if let Lookup::Found(list) = lookup("GitBranches", api.list(&ListParams::default()).await)?
         {
-            let claims = list.items.into_iter().filter(|it| {
+            let branches = list.items.into_iter().map(|Lenient(branch)| branch);
+            let claims = branches.filter(|it| {
                 let claimed = it
                     .status
                     .as_ref()

@@ -113,7 +113,7 @@ impl Claim {
         either!(self, claim => created_at(claim.as_ref()))
     }
 
-    pub(super) fn is_leaving(&self) -> bool {
+    pub(crate) fn is_leaving(&self) -> bool {
         self.metadata().deletion_timestamp.is_some()
     }
 

@@ -217,6 +217,7 @@ fn eligibility(observed: &Observed) -> Eligibility<'_> {
 fn is_in_line(candidate: &Candidate, source: &Source) -> bool {
     !candidate.claim.is_leaving()
         && candidate.denial.is_none()
+        && candidate.is_reconciled
         && candidate.bindings().any(|binding| binding.writes(source))
 }
 

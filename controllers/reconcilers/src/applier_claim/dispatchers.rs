@@ -88,6 +88,13 @@ impl Dispatchers {
         let _shutting_down = self.starts.send(dispatcher);
     }
 
+    /// Keeps a claim's hold, and starts no further apply.
+    pub(super) fn pause(&self, claim: &ClaimKey) {
+        if let Some((_, handle)) = self.handles().get(claim) {
+            handle.pause();
+        }
+    }
+
     /// Ends a claim's dispatcher without a hand-back.
     pub(super) fn stop(&self, claim: &ClaimKey) {
         self.handles().remove(claim);

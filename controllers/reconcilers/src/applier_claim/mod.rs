@@ -22,6 +22,7 @@ pub(crate) use self::observe::admit;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::kind::{Kind, Next};
+use crate::unreadable;
 
 /// The message of `ClaimWithPullRequest`, on the claim and on the target.
 pub(crate) const WITH_PULL_REQUEST: &str = "a claim cannot be combined with spec.pullRequest of the GitBranch; remove \
@@ -47,7 +48,14 @@ impl Kind<ClaimKey> for ApplierClaims {
             return Ok(Next::Forget);
         };
         let observed = observe::observe(&self.0, claim, memory).await;
+        // The stores may have changed since the guard read them.
+        unreadable::claim(&self.0.stores, key)?;
         let decision = decide::decide(&observed);
         apply::apply(&self.0, &observed, decision).await
+    }
+
+    async fn pause(&self, key: &ClaimKey, _: &mut Memory) -> Result<(), Failure> {
+        self.0.dispatchers.pause(key);
+        Ok(())
     }
 }

@@ -16,6 +16,7 @@ use crate::convert::{conditions, grants};
 use crate::git_target;
 use crate::kube_provider::route;
 use crate::object_key::{NamespacedName, is_leaving};
+use crate::unreadable;
 
 /// How often the other appliers of a GitRepository are listed.
 const LIST_INTERVAL: Millis = 300_000;
@@ -40,6 +41,8 @@ pub(super) struct Candidate {
     pub(super) claim: Claim,
     /// Why its KubeProvider does not let it hold the applier.
     pub(super) denial: Option<Problem>,
+    /// False while an unreadable object pauses it, so that it cannot take over a hold.
+    pub(super) is_reconciled: bool,
     /// The GitTargets that name it.
     pub(super) targets: Vec<(TargetKey, Result<Binding, Problem>)>,
     /// The goal and the progress of its dispatcher.
@@ -137,6 +140,7 @@ fn candidate(context: &Context, claim: Claim) -> Candidate {
     }
     targets.sort_by(|one, other| one.0.cmp(&other.0));
     Candidate {
+        is_reconciled: unreadable::claim(stores, &claim.key).is_ok(),
         denial: admit(stores, &claim).err(),
         dispatcher: context.dispatchers.state(&claim),
         targets,

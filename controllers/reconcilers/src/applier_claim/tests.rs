@@ -39,6 +39,7 @@ fn candidate(name: &str, more: Value) -> Candidate {
     Candidate {
         claim: Claim::flux(Arc::new(claim)).unwrap(),
         denial: None,
+        is_reconciled: true,
         targets: vec![binding("apps", "main")],
         dispatcher: None,
     }

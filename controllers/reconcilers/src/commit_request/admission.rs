@@ -12,6 +12,7 @@ use super::Origin;
 use crate::context::{Stores, kube_provider_of};
 use crate::convert::grants;
 use crate::object_key::NamespacedName;
+use crate::unreadable::{self, Unreadable};
 
 /// The result of admitting a request.
 pub(super) enum Admission {
@@ -22,6 +23,8 @@ pub(super) enum Admission {
     },
     /// It refuses the request with this message.
     NotAllowed(String),
+    /// The GitTarget is paused.
+    Paused(Unreadable),
     /// The GitTarget does not exist.
     TargetNotFound(String),
     /// The GitTarget's KubeProvider does not exist, so no server owns the request.
@@ -78,6 +81,9 @@ pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -
         }
         Origin::Control | Origin::Source(_) => return Admission::NotOwned,
     };
+    if let Err(cause) = unreadable::named_target(stores, &target_name) {
+        return Admission::Paused(cause);
+    }
     match refusal {
         Some(message) => Admission::NotAllowed(message),
         None => Admission::Admitted {

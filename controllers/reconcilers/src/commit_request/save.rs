@@ -83,6 +83,12 @@ impl Server {
                     ),
                 }
             }
+            Admission::Paused(cause) if !is_claimed || is_overdue => Ending::new(
+                Reason::FinalizeFailed,
+                format!(
+                    "the GitTarget is {cause}; then check the Git log, and create a new request"
+                ),
+            ),
             Admission::NotAllowed(message) => Ending::new(Reason::NotAllowed, message),
             Admission::TargetNotFound(message)
                 if !is_claimed && first_seen.elapsed() >= attach_timeout =>
@@ -101,7 +107,10 @@ impl Server {
             Admission::NotOwned | Admission::ProviderNotFound(_) if is_overdue => {
                 return Ok(Step::Wait(UNOWNED_INTERVAL));
             }
-            Admission::NotOwned | Admission::ProviderNotFound(_) | Admission::TargetNotFound(_) => {
+            Admission::NotOwned
+            | Admission::ProviderNotFound(_)
+            | Admission::TargetNotFound(_)
+            | Admission::Paused(_) => {
                 return Ok(Step::Wait(POLL_INTERVAL));
             }
         };

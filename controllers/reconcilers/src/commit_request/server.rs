@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crds::CommitRequest;
+use crds::decode::Lenient;
 use futures::StreamExt;
 use futures::stream::select_all;
 use kube::runtime::watcher::Event;
@@ -20,9 +21,11 @@ use super::{Metrics, status};
 use crate::context::Context;
 use crate::failure::has_code;
 use crate::follow::relisting_watcher;
+use crate::guard;
+use crate::interruption::Interruption;
 use crate::object_key::NamespacedName;
-use crate::panics;
 use crate::routes::Wake;
+use crate::unreadable;
 
 /// When a failed API call is tried again.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -82,7 +85,7 @@ impl Cluster {
     }
 
     /// Returns the API of the requests in a scope.
-    pub(crate) fn api(client: &Client, scope: &Scope) -> Api<CommitRequest> {
+    pub(crate) fn api(client: &Client, scope: &Scope) -> Api<Lenient<CommitRequest>> {
         match scope {
             Some(namespace) => Api::namespaced(client.clone(), namespace.as_str()),
             None => Api::all(client.clone()),
@@ -168,17 +171,12 @@ impl Server {
 
     /// Serves one request. After a panic it is resumed, as after a restart.
     async fn supervise(self: Arc<Self>, latest: watch::Receiver<Arc<CommitRequest>>) {
-        while panics::catch(Arc::clone(&self).serve(latest.clone()))
+        while guard::catch(Arc::clone(&self).serve(latest.clone()))
             .await
             .is_none()
         {
             let request = Arc::clone(&latest.borrow());
-            Box::pin(panics::report_on_request(
-                &self.api(&request),
-                &request.name_any(),
-                self.context.wall(),
-            ))
-            .await;
+            Box::pin(self.report_interruption(&request, Interruption::Panic)).await;
             tokio::time::sleep(RETRY_INTERVAL).await;
             if latest.has_changed().is_err() {
                 return;
@@ -192,7 +190,9 @@ impl Server {
         let (mut is_done, mut has_served) = (false, false);
         loop {
             let request = Arc::clone(&latest.borrow_and_update());
-            let wait = if status::awaits_apply(&request) {
+            let wait = if let Err(cause) = unreadable::itself(&request.metadata) {
+                Ok(Box::pin(self.report_interruption(&request, Interruption::Pause(cause))).await)
+            } else if status::awaits_apply(&request) {
                 match has_served || self.stopping.is_cancelled() {
                     true => Ok(None),
                     false => Box::pin(self.report_lost_apply(&request)).await,
@@ -226,6 +226,23 @@ impl Server {
                 return;
             }
         }
+    }
+
+    /// Returns when to try again, if the status cannot be written.
+    async fn report_interruption(
+        &self,
+        request: &CommitRequest,
+        cause: Interruption,
+    ) -> Option<Duration> {
+        let (namespace, name) = (request.namespace().unwrap_or_default(), request.name_any());
+        let api =
+            Api::<Lenient<CommitRequest>>::namespaced(self.cluster.client.clone(), &namespace);
+        let error = cause
+            .report(&api, &name, None, self.context.wall())
+            .await
+            .err()?;
+        tracing::warn!(namespace, name, %error, "cannot update a CommitRequest; retrying");
+        Some(RETRY_INTERVAL)
     }
 
     pub(super) fn api(&self, request: &CommitRequest) -> Api<CommitRequest> {
@@ -287,12 +304,8 @@ impl Watched {
         None
     }
 
-    fn update(
-        &mut self,
-        mut request: CommitRequest,
-    ) -> Option<watch::Receiver<Arc<CommitRequest>>> {
+    fn update(&mut self, request: CommitRequest) -> Option<watch::Receiver<Arc<CommitRequest>>> {
         let uid = request.uid()?;
-        request.metadata.managed_fields = None;
         if let Some(known) = self.requests.get(&uid) {
             known.send_replace(Arc::new(request));
             return None;

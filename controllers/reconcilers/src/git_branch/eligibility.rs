@@ -67,11 +67,18 @@ pub(super) fn eligibility(observed: &Observed) -> Eligibility {
 
 /// Returns the claim that the GitBranch would make, whether or not its GitProvider is ready.
 pub(super) fn candidate(observed: &Observed) -> Option<Box<Candidate>> {
+    candidate_in(observed, repository(observed)?)
+}
+
+pub(super) fn candidate_in(
+    observed: &Observed,
+    repository: RepositoryId,
+) -> Option<Box<Candidate>> {
     Some(Box::new(Candidate {
         key: observed.key.clone(),
         uid: uid(observed.object.as_ref())?,
         created_at: created_at(observed.object.as_ref()),
-        repository: repository(observed)?,
+        repository,
         branch: BranchName::new(observed.object.spec.branch.as_str()).ok()?,
     }))
 }

@@ -26,6 +26,7 @@ use crate::failure::Failure;
 use crate::kind::{Kind, Next};
 use crate::object_key::{self, NamespacedName};
 use crate::proof::Proof;
+use crate::unreadable;
 
 /// Reconciles GitBranches.
 pub(crate) struct GitBranches(pub(crate) Arc<Context>);
@@ -65,6 +66,8 @@ impl Kind for GitBranches {
         }
         memory.uid = object_key::uid(object.as_ref());
         let mut observed = observe::objects(&self.0, object_key, object);
+        // The stores may have changed since the guard read them.
+        unreadable::branch(&self.0.stores, object_key)?;
         let eligibility = eligibility::eligibility(&observed);
         if !memory.is_resumed {
             let has_started = resume::resume(&self.0, &mut observed, &eligibility, memory).await?;
@@ -94,6 +97,23 @@ impl Kind for GitBranches {
             &mut decision,
         );
         apply::apply(&self.0, &observed, &eligibility, decision, memory).await
+    }
+
+    /// A running writer publishes what it has accepted. After a restart there is none, but the branch stays claimed.
+    async fn pause(&self, object_key: &NamespacedName, memory: &mut Memory) -> Result<(), Failure> {
+        let Some(object) = object_key
+            .find(&self.0.stores.git_branches)
+            .filter(|_| !memory.is_resumed)
+        else {
+            return Ok(());
+        };
+        memory.uid = object_key::uid(object.as_ref());
+        if let Some(candidate) =
+            resume::recorded_claim(&observe::objects(&self.0, object_key, object))
+        {
+            self.0.registry.ask(ClaimRequest::Offer(candidate)).await?;
+        }
+        Ok(())
     }
 }
 

@@ -6,7 +6,9 @@
 use std::sync::Arc;
 
 use crds::conditions::{ConditionType, Reason};
+use model::RepositoryUrl;
 use model::TargetKey;
+use policy::Candidate;
 use policy::ClaimState;
 
 use super::eligibility::{self, Eligibility};
@@ -29,7 +31,13 @@ pub(super) async fn resume(
         eligibility,
         Eligibility::Admitted(_) | Eligibility::Unready { .. }
     );
-    let candidate = eligibility::candidate(observed).filter(|_| is_allowed && was_held(observed));
+    let observed_generation = observed
+        .object
+        .status
+        .as_ref()
+        .and_then(|status| status.observed_generation);
+    let is_current = observed_generation == observed.object.metadata.generation;
+    let candidate = recorded_claim(observed).filter(|_| is_allowed && is_current);
     let (Some(candidate), Some(object_key), Some(provider)) =
         (candidate, &observed.provider_key, &observed.provider)
     else {
@@ -72,14 +80,15 @@ async fn evict_recovered(context: &Context, observed: &Observed) -> Result<(), F
     Ok(())
 }
 
-/// Returns whether the status shows a writer for this spec and repository. The finalizer alone would not do, because
-/// whoever may edit the object can set it.
-fn was_held(observed: &Observed) -> bool {
-    let object = &observed.object;
-    object.status.as_ref().is_some_and(|status| {
-        let mut conditions = status.conditions.iter();
-        status.observed_generation == object.metadata.generation
-            && status.repository == eligibility::repository(observed).map(|id| id.to_string())
-            && conditions.any(|condition| condition.type_ == ConditionType::JournalWritten.as_str())
-    })
+/// Returns the claim of the previous process, if the status shows a writer for this repository. The finalizer alone
+/// would not do, because whoever may edit the object can set it.
+pub(super) fn recorded_claim(observed: &Observed) -> Option<Box<Candidate>> {
+    let status = observed.object.status.as_ref()?;
+    let repository = RepositoryUrl::new(&observed.provider.as_ref()?.spec.url)
+        .ok()?
+        .id();
+    let mut conditions = status.conditions.iter();
+    let was_held = status.repository.as_deref() == Some(repository.as_str())
+        && conditions.any(|condition| condition.type_ == ConditionType::JournalWritten.as_str());
+    eligibility::candidate_in(observed, repository).filter(|_| was_held)
 }

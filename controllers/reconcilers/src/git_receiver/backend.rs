@@ -31,6 +31,7 @@ impl Backend for ReceiverBackend {
         let name = context.webhook_paths.receiver_of(path);
         let name = name.ok_or(Rejection::UnknownPath)?;
         let object = name.find(&context.stores.git_receivers);
+        let object = object.filter(|object| crds::decode::is_readable(object.as_ref()));
         let object = object.ok_or(Rejection::UnknownPath)?;
         let no_token = |cause: String| {
             tracing::warn!(receiver = %name, cause, "cannot read a webhook token");

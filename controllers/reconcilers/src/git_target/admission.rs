@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crds::decode::is_readable;
 use crds::{GitTarget, KubeProvider};
 use model::{
     BranchName, FolderPath, GitBranchKey, KubeProviderKey, Namespace, RepositoryId, Scope,
@@ -120,6 +121,30 @@ pub(crate) fn admitted(
     admit(&target).map(|admitted| (admitted.branch.clone(), admitted.provider.0.clone()))
 }
 
+/// Returns whether a readable GitBranch or KubeProvider denies the target. An unreadable one may lack its grants.
+pub(crate) fn is_revoked(
+    stores: &Stores,
+    object_key: &NamespacedName,
+    target: Arc<GitTarget>,
+) -> bool {
+    let target = candidate(stores, object_key, target);
+    let branch_denies =
+        target.branch.as_deref().is_some_and(is_readable) && branch_name(&target).is_none();
+    branch_denies || provider_denies(&target)
+}
+
+fn provider_denies(target: &Candidate) -> bool {
+    let (Some(provider_key), Some(provider)) = (&target.provider_key, target.provider.as_deref())
+    else {
+        return false;
+    };
+    let (holder, sources) = grants::of_kube_provider(provider_key, provider);
+    is_readable(provider)
+        && admit_source(&target.consumer, &holder, &sources)
+            .refusal()
+            .is_some()
+}
+
 pub(super) fn is_admitted(target: &Candidate) -> bool {
     admit(target).is_ok()
 }
@@ -183,16 +208,23 @@ fn bad_reference(field: &str) -> TargetProblem {
     TargetProblem::InvalidConfig(vec![format!("{field} is not a valid object reference")])
 }
 
-/// Returns the folder that a target owns; one that is not admitted owns none.
+/// Returns the folder that a target owns. One that is not admitted owns none, unless an unreadable field may be why.
 fn claim(target: &Candidate) -> Option<PathClaim> {
-    let admitted = admit(target)
-        .ok()
-        .filter(|_| !is_leaving(target.object.as_ref()))?;
+    let is_decided =
+        is_readable(target.object.as_ref()) && target.provider.as_deref().is_none_or(is_readable);
+    let is_owner = match is_decided {
+        true => is_admitted(target),
+        false => branch_name(target).is_some() && !provider_denies(target),
+    };
+    let branch = target
+        .branch_key
+        .as_ref()
+        .filter(|_| is_owner && !is_leaving(target.object.as_ref()))?;
     Some(PathClaim {
         target: TargetKey::from(&target.object_key),
         uid: uid(target.object.as_ref())?,
         created_at: created_at(target.object.as_ref()),
-        branch: GitBranchKey::from(admitted.branch),
+        branch: GitBranchKey::from(branch),
         path: FolderPath::new(&target.object.spec.path).ok()?,
     })
 }

@@ -121,6 +121,10 @@ async fn bring_about(
     if decision.evict {
         context.supervisor.evict(&observed.key).await?;
     }
+    // After the order, so that no watch starts with the settings from before the pause.
+    if std::mem::take(&mut memory.is_paused) {
+        context.supervisor.resume(&observed.key).await?;
+    }
     if let Some(restore) = unwritten::restore(observed) {
         context
             .supervisor

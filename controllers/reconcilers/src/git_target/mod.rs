@@ -21,11 +21,12 @@ mod tests;
 mod unwritten;
 pub(crate) mod watches;
 
-pub(crate) use admission::admitted;
+pub(crate) use admission::{admitted, is_revoked};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::unreadable;
 use model::{Collection, Millis, TargetKey, Uid};
 use supervisor::MirrorOrder;
 
@@ -53,6 +54,8 @@ pub(crate) struct Memory {
     /// When the reminder was last logged, in wall time.
     reminded: Option<Millis>,
     first_status: FirstStatus,
+    /// Whether the supervisor was told to stop the watches.
+    is_paused: bool,
 }
 
 impl Kind for GitTargets {
@@ -89,6 +92,8 @@ impl Kind for GitTargets {
         self.remind(object_key, &encryption, memory);
         let helm = helm::access(&self.0, object_key, &object, memory.order.as_ref()).await?;
         let observed = observe::observe(&self.0, object_key, object, encryption, helm, memory);
+        // The stores may have changed during the requests above.
+        unreadable::target(&self.0.stores, object_key)?;
         let decision = decide::decide(&observed, &self.0.settings);
         if let (None, decide::Mirror::Start(_)) = (&memory.order, &decision.mirror)
             && let Some(restore) = unwritten::restore_first(&observed)
@@ -99,6 +104,15 @@ impl Kind for GitTargets {
                 .await?;
         }
         apply::apply(&self.0, &observed, decision, memory).await
+    }
+
+    async fn pause(&self, object_key: &NamespacedName, memory: &mut Memory) -> Result<(), Failure> {
+        if !memory.is_paused {
+            self.0.supervisor.note_target(&object_key.into()).await?;
+            self.0.supervisor.pause(&object_key.into()).await?;
+            memory.is_paused = memory.order.is_some();
+        }
+        Ok(())
     }
 }
 

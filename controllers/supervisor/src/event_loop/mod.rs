@@ -187,6 +187,8 @@ impl Supervisor {
             Command::DrainTargets(leaving, reply) => {
                 drop(reply.send(self.drain_targets(&leaving).await));
             }
+            Command::Pause(target) => self.pause(&target).await,
+            Command::Resume(target) => self.resume(&target).await,
             Command::Withdraw(target) => self.withdraw(&target).await,
             Command::Evict(target) => self.evict(&target).await,
             Command::NoteTarget(target) => self.publish_existence(&target),

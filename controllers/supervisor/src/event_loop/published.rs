@@ -32,7 +32,9 @@ impl Supervisor {
             let branch = self.branches.get(&order.branch)?;
             let source = self.sources.get(&order.source)?;
             let stamp = [order.generation, branch.incarnation, source.incarnation];
-            let unchanged = before.get(target).filter(|mirror| mirror.stamp == stamp);
+            let unchanged = before
+                .get(target)
+                .filter(|mirror| mirror.stamp == stamp && mirror.is_paused == placement.is_paused);
             let mirror = unchanged.cloned().unwrap_or_else(|| {
                 let encryption = order.encryption.as_ref();
                 Arc::new(Mirror {
@@ -46,6 +48,7 @@ impl Supervisor {
                     catalogs: Arc::new(self.lookups.catalogs.clone()),
                     connection: source.order.connection.clone(),
                     settings: Arc::clone(settings),
+                    is_paused: placement.is_paused,
                     stamp,
                 })
             });

@@ -24,6 +24,24 @@ impl Supervisor {
         Some(&self.sources.get(provider)?.handle)
     }
 
+    pub(super) async fn pause(&mut self, target: &TargetKey) {
+        if let Some(source) = self.source_of(target) {
+            // The watches deliver what they have read, whether or not anybody waits for it.
+            drop(source.drain(target.clone()).await);
+        }
+        self.placements.pause(target);
+        self.publish_targets();
+    }
+
+    pub(super) async fn resume(&mut self, target: &TargetKey) {
+        if let Some(source) = self.source_of(target) {
+            // A source watches a drained target only if it is declared anew.
+            let _gone = source.withdraw(target.clone()).await;
+        }
+        self.placements.resume(target);
+        self.publish_targets();
+    }
+
     /// Starts, replaces or stops the source of a provider.
     pub(super) fn sync_source(&mut self, key: &KubeProviderKey) {
         let is_used = self

@@ -130,6 +130,15 @@ impl Handle {
         });
     }
 
+    /// Starts no further apply until the next order. A hand-back goes on.
+    pub fn pause(&self) {
+        self.orders.send_modify(|order| {
+            if matches!(order.goal, Goal::Hold { .. }) {
+                order.goal = Goal::Pause;
+            }
+        });
+    }
+
     /// Returns the goal of the last order.
     pub fn goal(&self) -> Goal {
         self.orders.borrow().goal.clone()
