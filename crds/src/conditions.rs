@@ -149,6 +149,8 @@ words! {
         RateLimited = "RateLimited",
         /// The API of the Git host is unreachable, or its answer is an error or unusable.
         HostApiFailed = "HostAPIFailed",
+        /// The pull request is open, but the host refused a label or a reviewer.
+        LabelOrReviewerRefused = "LabelOrReviewerRefused",
         /// The branch cannot be compared with its parent, merged with it or deleted.
         BranchUpdateFailed = "BranchUpdateFailed",
         /// The parent cannot be merged into the branch.

@@ -87,6 +87,8 @@ pub enum PullRequestProgress {
 /// Why a pull request is not kept up to date. Commits are pushed regardless.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PullRequestFailure {
+    /// The pull request is open, but the host refused some of these.
+    LabelsOrReviewers,
     /// The API refused the credential.
     Unauthorized,
     RateLimited,

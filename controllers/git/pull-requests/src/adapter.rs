@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::error::{HostError, HostErrorKind, Result};
 use crate::hosts::{Filter, HostApi, MAX_TITLE_CHARS, State, Summary};
+use crate::names::{RefusedName, add_each};
 use crate::{Branches, Call, Host, HostKind, NewPullRequest, json};
 
 const MAX_PAGES: usize = 20;
@@ -34,13 +35,6 @@ fn latest(candidates: impl IntoIterator<Item = Candidate>) -> Option<Candidate> 
     candidates
         .into_iter()
         .max_by_key(|one| (one.is_open(), one.summary.ended_at, one.summary.number))
-}
-
-fn first_missing<'a>(wanted: &'a [String], confirmed: &[String]) -> Option<&'a String> {
-    let confirmed = Vec::from_iter(confirmed.iter().map(|name| name.to_lowercase()));
-    wanted
-        .iter()
-        .find(|name| !confirmed.contains(&name.to_lowercase()))
 }
 
 impl<A: HostApi> Adapter<A> {
@@ -201,38 +195,38 @@ impl<A: HostApi> Host for Adapter<A> {
         !self.labels.is_empty() || A::OMITS_DEFAULT_REVIEWERS
     }
 
-    fn label(&self, number: u64) -> Call<'_, ()> {
+    fn label(&self, number: u64) -> Call<'_, Vec<RefusedName>> {
         Box::pin(async move {
             if self.labels.is_empty() {
-                return Ok(());
+                return Ok(Vec::new());
             }
-            // Gitea and GitLab report success for labels that they skip.
-            let set = self.api.add_labels(number, &self.labels).await?;
-            first_missing(&self.labels, &set).map_or(Ok(()), |label| {
-                Err(HostError::failed(format!(
-                    "the host did not set the label {label:?}: create it in the repository and let the token \
-                     set labels, or remove it from spec.pullRequests.labels"
-                )))
+            let if_skipped = "the repository lacks it, or the token may not set labels";
+            add_each(&self.labels, if_skipped, |labels| {
+                self.api.add_labels(number, labels)
             })
+            .await
         })
     }
 
-    fn request_reviews<'a>(&'a self, number: u64, reviewers: &'a [String]) -> Call<'a, ()> {
+    fn request_reviews<'a>(
+        &'a self,
+        number: u64,
+        reviewers: &'a [String],
+    ) -> Call<'a, Vec<RefusedName>> {
         Box::pin(async move {
             if reviewers.is_empty() && !A::OMITS_DEFAULT_REVIEWERS {
-                return Ok(());
+                return Ok(Vec::new());
             }
-            let added = self.api.add_reviewers(number, reviewers).await;
-            let added = added.map_err(|error| HostError {
-                message: format!("cannot add the reviewers (spec.pullRequest.reviewers): {error}"),
-                ..error
-            })?;
-            first_missing(reviewers, &added).map_or(Ok(()), |reviewer| {
-                Err(HostError::failed(format!(
-                    "the host did not add the reviewer {reviewer:?}: give them access to the repository, or \
-                     correct spec.pullRequest.reviewers"
-                )))
+            let if_skipped = match self.kind() {
+                HostKind::GitLab => {
+                    "GitLab Free keeps only one reviewer, and every tier only members of the project"
+                }
+                _ => "they have no access to the repository, or are the operator's own account",
+            };
+            add_each(reviewers, if_skipped, |names| {
+                self.api.add_reviewers(number, names)
             })
+            .await
         })
     }
 

@@ -235,6 +235,7 @@ impl Client {
             kind: error_kind(status),
             message: error.to_string(),
             retry_after,
+            is_refusal: false,
         }
     }
 
@@ -260,6 +261,7 @@ impl Client {
             kind,
             message: format!("{method} {path} returned HTTP {status}{colon}{words}{remedy}"),
             retry_after: response.retry_after().map(|wait| wait.min(MAX_PAUSE)),
+            is_refusal: matches!(status, 400 | 403 | 404 | 422),
         })
     }
 }

@@ -13,6 +13,8 @@ pub struct HostError {
     pub message: String,
     /// How long the host asks us to wait.
     pub retry_after: Option<Duration>,
+    /// Whether the host refused this very request, so that a retry cannot help but another request may succeed.
+    pub is_refusal: bool,
 }
 
 /// The cause of a failed call.
@@ -30,6 +32,7 @@ impl HostError {
             kind: HostErrorKind::Failed,
             message: message.into(),
             retry_after: None,
+            is_refusal: false,
         }
     }
 
@@ -46,6 +49,7 @@ impl HostError {
             message: "the rate limit of the host's API is reached; requests resume when it ends"
                 .to_owned(),
             retry_after: Some(wait),
+            is_refusal: false,
         }
     }
 }

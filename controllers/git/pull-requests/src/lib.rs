@@ -10,6 +10,7 @@ mod error;
 mod hosts;
 mod json;
 mod location;
+mod names;
 
 use std::sync::Arc;
 
@@ -22,6 +23,7 @@ use crate::adapter::Adapter;
 pub use crate::error::{HostError, HostErrorKind};
 use crate::hosts::{AzureDevOps, BitbucketCloud, GitHub, GitLab, Gitea};
 use crate::location::Location;
+pub use crate::names::RefusedName;
 
 /// A GitProvider's `spec.pullRequests`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -77,10 +79,14 @@ pub trait Host: Send + Sync {
     fn has_follow_up(&self) -> bool;
 
     /// Adds the provider's labels, if it has any. Idempotent.
-    fn label(&self, number: u64) -> Call<'_, ()>;
+    fn label(&self, number: u64) -> Call<'_, Vec<RefusedName>>;
 
     /// Adds these reviewers, and the repository's default ones if the host leaves that to its clients. Idempotent.
-    fn request_reviews<'a>(&'a self, number: u64, reviewers: &'a [String]) -> Call<'a, ()>;
+    fn request_reviews<'a>(
+        &'a self,
+        number: u64,
+        reviewers: &'a [String],
+    ) -> Call<'a, Vec<RefusedName>>;
 
     /// Replaces the description, and the title if one is given.
     fn update<'a>(

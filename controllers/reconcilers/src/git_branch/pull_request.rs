@@ -97,7 +97,7 @@ pub(super) fn gate(observed: &Observed, before: &GitBranchStatus, set: &mut Cond
     let is_routine = reason == Reason::Progressing
         && conditions::is_ready(&before.conditions)
         && before.observed_generation == observed.object.metadata.generation;
-    if set.summary() == Summary::Ready && !is_routine {
+    if set.summary() == Summary::Ready && !is_routine && reason != Reason::LabelOrReviewerRefused {
         set.contribute(verdict, reason.as_str(), message.as_str());
     }
     let status = ConditionStatus::from(verdict == Verdict::Met);
@@ -182,6 +182,14 @@ fn of_progress(view: &PullRequestView) -> (Verdict, Reason, String) {
                 PullRequestFailure::Unauthorized => (Verdict::Stalled, Reason::HostUnauthorized),
                 PullRequestFailure::RateLimited => (Verdict::Progressing, Reason::RateLimited),
                 PullRequestFailure::Api => (Verdict::Progressing, Reason::HostApiFailed),
+                PullRequestFailure::LabelsOrReviewers => {
+                    let message = format!(
+                        "{name} is open, but the host did not add {cause}; correct the list, or correct the access and \
+                         set the annotation {}",
+                        crds::REQUESTED_AT
+                    );
+                    return (Verdict::Stalled, Reason::LabelOrReviewerRefused, message);
+                }
                 PullRequestFailure::Branch => {
                     let cause = format!(
                         "{cause}; meanwhile, edits of objects that {base} has changed are refused"

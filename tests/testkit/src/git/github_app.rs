@@ -42,7 +42,7 @@ pub struct GitHubAppStub {
 struct Token {
     value: String,
     expires_at: Timestamp,
-    may_push: bool,
+    permissions: Value,
 }
 
 impl GitHubAppStub {
@@ -89,6 +89,11 @@ impl GitHubAppStub {
         tokens.iter().map(|token| token.value.clone()).collect()
     }
 
+    /// Returns the permissions of the newest token.
+    pub fn last_permissions(&self) -> Option<Value> {
+        Some(lock(&self.tokens).last()?.permissions.clone())
+    }
+
     /// Revokes the tokens issued so far.
     pub fn revoke_tokens(&self) {
         for token in lock(&self.tokens).iter_mut() {
@@ -101,7 +106,9 @@ impl GitHubAppStub {
         let header = request.headers.get(AUTHORIZATION)?.to_str().ok()?;
         lock(&self.tokens)
             .iter()
-            .filter(|token| token.may_push && Timestamp::now() < token.expires_at)
+            .filter(|token| {
+                token.permissions["contents"] == "write" && Timestamp::now() < token.expires_at
+            })
             .map(|token| Access::basic("x-access-token", &token.value))
             .find(|access| access.header().as_deref() == Some(header))
     }
@@ -160,7 +167,7 @@ impl GitHubAppStub {
         let token = Token {
             value: format!("ghs_{:032x}", rand::random::<u128>()),
             expires_at: Timestamp::from_second(Timestamp::now().as_second() + self.token_lifetime)?,
-            may_push: request["permissions"]["contents"] == "write",
+            permissions: request["permissions"].clone(),
         };
         let answer = json!({"token": token.value, "expires_at": token.expires_at.to_string()});
         lock(&self.tokens).push(token);

@@ -1,7 +1,5 @@
 //! GitLab's merge requests.
 
-use std::collections::BTreeSet;
-
 use model::CommitId;
 use repository::Endpoint;
 use repository::api::{AuthScheme, Method, Url};
@@ -121,11 +119,12 @@ impl HostApi for GitLab {
     async fn add_reviewers(&self, number: u64, reviewers: &[String]) -> Result<Vec<String>> {
         let url = self.client.url(&format!("merge_requests/{number}"), &[]);
         let pull = self.client.get(url).await?;
-        let mut ids = BTreeSet::from_iter(
-            json::items(&pull["reviewers"]).filter_map(|user| user["id"].as_u64()),
-        );
+        // GitLab Free keeps only the first, so a person's choice goes before ours.
+        let mut ids =
+            Vec::from_iter(json::items(&pull["reviewers"]).filter_map(|user| user["id"].as_u64()));
         for name in reviewers {
-            ids.extend(self.user_id(name).await?);
+            let id = self.user_id(name).await?;
+            ids.extend(id.filter(|id| !ids.contains(id)));
         }
         let pull = self.edit(number, json!({"reviewer_ids": ids})).await?;
         Ok(json::names(&pull["reviewers"], "username"))

@@ -105,8 +105,11 @@ async fn a_label_that_cannot_be_set_is_an_error() {
         let script = Script::with_labels(kind, &["a", "b"], &[ok(body)])
             .await
             .unwrap();
-        let error = script.host.label(7).await.unwrap_err();
-        assert!(error.message.contains("the label \"b\""), "{error}");
+        let refused = script.host.label(7).await.unwrap();
+        assert!(
+            matches!(&refused[..], [only] if only.name == "b"),
+            "{refused:?}"
+        );
     }
 }
 

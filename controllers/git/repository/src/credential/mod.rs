@@ -201,8 +201,8 @@ impl Credential {
         dialect::read(data)
     }
 
-    /// Returns a token in the form that GitHub takes for Git.
-    pub(crate) fn github_token(token: Secret<String>) -> Self {
+    /// Returns a token in the form that GitHub and GitLab take for Git.
+    pub(crate) fn token_as_password(token: Secret<String>) -> Self {
         Self::Basic {
             username: "x-access-token".to_owned(),
             password: token,
@@ -221,7 +221,7 @@ impl Credential {
                     password: password.clone(),
                 }
             }
-            Self::Bearer(token) if host == "github.com" => Self::github_token(token.clone()),
+            Self::Bearer(token) if host == "github.com" => Self::token_as_password(token.clone()),
             other => other.clone(),
         }
     }

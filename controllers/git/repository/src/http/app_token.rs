@@ -42,12 +42,29 @@ pub(super) struct Token {
 impl TokenRequest {
     pub(super) async fn send(&self, client: &Client) -> Result<Token, RemoteError> {
         let installation = self.installation(client).await?.to_string();
-        let permissions = match self.purpose {
-            Purpose::Git => json!({"contents": "write"}),
-            Purpose::PullRequests => json!({"contents": "read", "pull_requests": "write"}),
-        };
+        let issue = |permissions| self.issue(client, &installation, permissions);
+        if self.purpose == Purpose::Git {
+            return issue(json!({"contents": "write"})).await;
+        }
+
+        // Only a token that reads members can ask a team for a review. GitHub refuses it if the App may not.
+        match issue(json!({"contents": "read", "pull_requests": "write", "members": "read"})).await
+        {
+            Err(RemoteError::AppRefused { .. }) => {
+                issue(json!({"contents": "read", "pull_requests": "write"})).await
+            }
+            result => result,
+        }
+    }
+
+    async fn issue(
+        &self,
+        client: &Client,
+        installation: &str,
+        permissions: Value,
+    ) -> Result<Token, RemoteError> {
         let body = json!({"repositories": [self.repository.name], "permissions": permissions});
-        let path = ["app", "installations", &installation, "access_tokens"];
+        let path = ["app", "installations", installation, "access_tokens"];
         let started = Instant::now();
         let (answer, headers) = self.call(client, Method::POST, &path, Some(body)).await?;
         let token = answer["token"].as_str().filter(|token| !token.is_empty());
@@ -62,7 +79,7 @@ impl TokenRequest {
             .min(MAX_LIFETIME);
         Ok(Token {
             credential: match self.purpose {
-                Purpose::Git => Credential::github_token(token),
+                Purpose::Git => Credential::token_as_password(token),
                 Purpose::PullRequests => Credential::Bearer(token),
             },
             renew_at: started + lifetime * 3 / 4,

@@ -212,7 +212,7 @@ impl HttpSession {
         }
     }
 
-    /// Sends a request, and once more with a new token if a GitHub App's token gets a 401.
+    /// Sends a request, and once more after a 401 if there is a new token, or another way to send it.
     fn send(&self, request: RequestBuilder) -> Result<Response, CallError> {
         if !self.base.same_origin(&self.http.base) {
             return self.send_as(request, &Credential::Anonymous);

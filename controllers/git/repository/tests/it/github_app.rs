@@ -101,6 +101,10 @@ fn only_the_api_needs_access_to_pull_requests_and_it_renews_its_token_once() {
     let (seen, tokens) = (api.seen(), app.tokens());
     assert_eq!((seen.len(), tokens.len()), (2, 3));
     assert!(seen[1].contains(&format!("Bearer {}", tokens[2])));
+
+    app.grant("members");
+    send().unwrap();
+    assert_eq!(app.last_permissions().unwrap()["members"], "read");
 }
 
 #[test]

@@ -349,6 +349,12 @@ fn a_credential_is_proved_by_opening_a_push_session() {
     fixture.server.set_access(Access::bearer("abc"));
     let bearer = Credential::Bearer(Secret::new("abc".to_owned()));
     assert!(prove(bearer.clone()).is_ok());
+    fixture
+        .server
+        .set_access(Access::basic("x-access-token", "abc"));
+    assert!(prove(bearer.clone()).is_ok(), "the host takes only Basic");
+    let wrong = Credential::Bearer(Secret::new("other".to_owned()));
+    assert!(matches!(prove(wrong), Err(RemoteError::Unauthorized)));
     fixture.server.set_read_only(true);
     let mut reader = fixture.remote_at(&with(fixture.endpoint(), bearer));
     assert!(reader.ls_remote().is_ok());

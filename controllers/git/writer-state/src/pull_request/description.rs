@@ -8,6 +8,8 @@ const END: &str = "<!-- gitops-reverser:end -->";
 const WITHDRAWN: &str = "<!-- gitops-reverser:withdrawn -->";
 /// Follows our section until the labels are set.
 const UNLABELLED: &str = "<!-- gitops-reverser:unlabelled -->";
+/// Starts the marker of a reviewer who was asked while something else was refused.
+const ASKED: &str = "<!-- gitops-reverser:asked ";
 
 /// Returns whether a description has our section.
 pub fn is_ours(description: &str) -> bool {
@@ -36,7 +38,25 @@ pub fn is_unlabelled(description: &str) -> bool {
 
 /// Returns the description once the labels are set.
 pub fn labelled(description: &str) -> String {
-    description.replace(UNLABELLED, "")
+    let lines = description
+        .split_inclusive('\n')
+        .filter(|line| !line.starts_with(ASKED));
+    String::from_iter(lines).replace(UNLABELLED, "")
+}
+
+/// Returns whether [`with_asked`] has recorded the reviewer.
+pub fn is_asked(description: &str, reviewer: &str) -> bool {
+    description.contains(&asked_marker(reviewer))
+}
+
+/// Records that a reviewer was asked. A second request would undo their review, or their removal by a person.
+pub fn with_asked(description: &str, reviewer: &str) -> String {
+    format!("{}\n{description}", asked_marker(reviewer))
+}
+
+fn asked_marker(reviewer: &str) -> String {
+    let is_markup = |character: char| !character.is_alphanumeric() && !"/.-".contains(character);
+    format!("{ASKED}{} -->", reviewer.replace(is_markup, "_"))
 }
 
 /// Returns a description that lists these changes; `None` if it does already, or has no section of ours.

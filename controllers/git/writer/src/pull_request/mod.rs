@@ -55,6 +55,8 @@ pub(crate) struct State {
     pub(crate) progress: PullRequestProgress,
     decision: Option<Decision>,
     failure: Option<HostError>,
+    /// While there is one, only [`ReadRequest::Now`] tries labels and reviewers again.
+    refusal: Option<Refusal>,
     /// Whether the last call failed with settings that have been replaced since.
     has_stale_failure: bool,
     /// The last tip that the pull request of `reading` is known to contain.
@@ -64,6 +66,12 @@ pub(crate) struct State {
     pub(crate) events: Vec<ProposalEvent>,
     /// The pull request that those events last dealt with.
     pub(crate) reported: Option<PullRequestLink>,
+}
+
+/// The labels and reviewers that the host did not add to a pull request.
+struct Refusal {
+    number: u64,
+    message: String,
 }
 
 /// What the last cycle found, and wants from the host.
@@ -100,6 +108,7 @@ impl Proposal {
             progress: PullRequestProgress::Pending,
             decision: None,
             failure: None,
+            refusal: None,
             has_stale_failure: false,
             proposed: None,
             request: ReadRequest::None,
@@ -169,6 +178,12 @@ impl Proposal {
             PullRequestProgress::Failing(failure, error.message.clone())
         });
         let progress = match &state.progress {
+            PullRequestProgress::Proposed if let Some(refusal) = state.refusal() => {
+                PullRequestProgress::Failing(
+                    PullRequestFailure::LabelsOrReviewers,
+                    refusal.message.clone(),
+                )
+            }
             // The cycle that follows the reading has not ended yet.
             PullRequestProgress::Proposed if !state.is_open() => PullRequestProgress::Pending,
             PullRequestProgress::Proposed
@@ -224,6 +239,13 @@ impl State {
     fn unlabelled(&self) -> Option<&PullRequest> {
         let found = self.reading.pull_request.as_ref();
         found.filter(|it| self.is_open() && description::is_unlabelled(&it.description))
+    }
+
+    fn refusal(&self) -> Option<&Refusal> {
+        let open = self.unlabelled()?;
+        self.refusal
+            .as_ref()
+            .filter(|refusal| refusal.number == open.number)
     }
 
     /// Records how a round ended. One with replaced settings says nothing about the current ones.

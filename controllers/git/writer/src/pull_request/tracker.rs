@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Fence, PullRequest, PullRequestState};
-use pull_requests::{Host, HostError, HostErrorKind, NewPullRequest};
+use pull_requests::{Host, HostError, HostErrorKind, NewPullRequest, RefusedName};
 use status_store::PullRequestProgress;
 use tokio::time::{Instant, sleep, timeout_at};
 use writer_state::pull_request::{HostCall, description};
 
 use super::budget::Share;
-use super::{Decision, Proposal, ReadRequest, link};
+use super::{Decision, Proposal, ReadRequest, Refusal, link};
 use crate::metrics::BranchMetrics;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
@@ -96,7 +96,7 @@ impl Tracker {
         let delay = match (&state.failure, state.request) {
             // The host's client itself sends nothing during a rate limit.
             (_, ReadRequest::Now) => Duration::ZERO,
-            // A wrong label or reviewer must not hold up the description.
+            // A failing call for labels or reviewers must not hold up the description.
             (Some(error), _)
                 if is_new && state.unlabelled().is_some() && error.retry_after.is_none() =>
             {
@@ -124,6 +124,9 @@ impl Tracker {
                 self.phase = 1.0;
             }
             let closed = state.idle_closed();
+            if state.request == ReadRequest::Now {
+                state.refusal = None;
+            }
             state.request = ReadRequest::None;
             closed
         };
@@ -186,27 +189,59 @@ impl Tracker {
         self.label(host, decision).await
     }
 
-    /// Sets labels and reviewers and then removes their marker, so that a restart neither forgets nor repeats them.
+    /// Sets labels and reviewers, and records that in the description, so that a restart neither forgets nor repeats them.
     async fn label(&self, host: &dyn Host, decision: &Decision) -> Result<(), HostError> {
-        let Some(number) = self.proposal.state().unlabelled().map(|it| it.number) else {
-            return Ok(());
+        let (number, reviewers) = {
+            let state = self.proposal.state();
+            let Some(open) = state.unlabelled().filter(|_| state.refusal().is_none()) else {
+                return Ok(());
+            };
+            let mut reviewers = state.order.reviewers.clone();
+            reviewers.retain(|name| !description::is_asked(&open.description, name));
+            (open.number, reviewers)
         };
-        let reviewers = self.proposal.order().reviewers;
+
         let calls = async {
-            host.label(number).await?;
-            host.request_reviews(number, &reviewers).await
+            Ok((
+                host.label(number).await?,
+                host.request_reviews(number, &reviewers).await?,
+            ))
         };
-        self.count("label", calls.await)?;
+        let (refused_labels, refused_reviewers) = self.count("label", calls.await)?;
+        let refusal = describe(&refused_labels, &refused_reviewers);
+
         // Bots edit the description of a new pull request.
         self.find(host, decision).await?;
         let open = self.proposal.state().unlabelled().cloned();
-        if let Some(mut open) = open.filter(|it| it.number == number) {
-            open.description = description::labelled(&open.description);
-            self.count("update", host.update(number, None, &open.description).await)?;
-            self.proposal
-                .state()
-                .take_reading(&decision.refs, Some(open));
+        let Some(mut open) = open.filter(|open| open.number == number) else {
+            return Ok(());
+        };
+        let text = if refusal.is_none() {
+            description::labelled(&open.description)
+        } else {
+            let asked = reviewers.iter().filter(|name| {
+                refused_reviewers
+                    .iter()
+                    .all(|refused| refused.name != **name)
+            });
+            let text = asked.fold(open.description.clone(), |text, name| {
+                description::with_asked(&text, name)
+            });
+            let shorten = |changes| description::updated(&text, changes, host.max_description());
+            decision
+                .changes
+                .as_deref()
+                .and_then(shorten)
+                .unwrap_or(text)
+        };
+        if text != open.description {
+            self.count("update", host.update(number, None, &text).await)?;
+            open.description = text;
         }
+
+        let mut state = self.proposal.state();
+        state.take_reading(&decision.refs, Some(open));
+        state.refusal = refusal.map(|message| Refusal { number, message });
         Ok(())
     }
 
@@ -282,6 +317,20 @@ impl Tracker {
         self.metrics.note_host_call(call, outcome);
         result
     }
+}
+
+/// Names everything that is refused, with the first cause of each kind.
+fn describe(labels: &[RefusedName], reviewers: &[RefusedName]) -> Option<String> {
+    let settings = [
+        (labels, "the GitProvider's spec.pullRequests.labels"),
+        (reviewers, "spec.pullRequest.reviewers"),
+    ];
+    let parts = settings.into_iter().filter_map(|(refused, setting)| {
+        let names =
+            Vec::from_iter(refused.iter().map(|refused| format!("{:?}", refused.name))).join(", ");
+        Some(format!("{names} of {setting} ({})", refused.first()?.cause))
+    });
+    parts.reduce(|labels, reviewers| format!("{labels} and {reviewers}"))
 }
 
 #[cfg(test)]

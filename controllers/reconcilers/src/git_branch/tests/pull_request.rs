@@ -75,6 +75,11 @@ fn ready_follows_the_pull_request_and_the_writer_keeps_running() {
         (at(Progress::NothingToPropose), met, "True NothingToPropose"),
         (at(Progress::Proposed), met, "True PullRequestOpen"),
         (at(Progress::Closed), met, "True PullRequestClosed"),
+        (
+            failed(Failure::LabelsOrReviewers),
+            met,
+            "False LabelOrReviewerRefused",
+        ),
         (at(Progress::Pending), retried, "False Progressing"),
         (orphan, stalled, "False ParentBranchNotFound"),
         (conflict, stalled, "False Conflict"),

@@ -18,6 +18,8 @@ use crate::pull_request::PullRequestOrder;
 struct Stub {
     pull: Mutex<Option<PullRequest>>,
     allows_labels: AtomicBool,
+    /// Every name in a request for reviews.
+    asked: Mutex<Vec<String>>,
     kind: Option<HostKind>,
     /// What the reads would cost at a real host.
     requests: AtomicU32,
@@ -38,7 +40,13 @@ fn refused() -> HostError {
         kind: HostErrorKind::Unauthorized,
         message: "no".to_owned(),
         retry_after: None,
+        is_refusal: false,
     }
+}
+
+fn refuse(name: &str, is_refused: bool) -> Vec<RefusedName> {
+    let (name, cause) = (name.to_owned(), "no".to_owned());
+    Vec::from_iter(is_refused.then_some(RefusedName { name, cause }))
 }
 
 impl Host for Stub {
@@ -51,10 +59,16 @@ impl Host for Stub {
         Box::pin(ready(Ok(self.has_ended())))
     }
 
-    fn request_reviews<'a>(&'a self, _: u64, reviewers: &'a [String]) -> Call<'a, ()> {
-        Box::pin(ready(
-            reviewers.is_empty().then_some(()).ok_or_else(refused),
-        ))
+    fn request_reviews<'a>(
+        &'a self,
+        _: u64,
+        reviewers: &'a [String],
+    ) -> Call<'a, Vec<RefusedName>> {
+        self.asked.lock().unwrap().extend_from_slice(reviewers);
+        Box::pin(ready(Ok(refuse(
+            "nobody",
+            reviewers.iter().any(|name| name == "nobody"),
+        ))))
     }
 
     fn find<'a>(&'a self, _: &'a Branches, _: Option<u64>) -> Call<'a, Option<PullRequest>> {
@@ -79,9 +93,9 @@ impl Host for Stub {
         true
     }
 
-    fn label(&self, _: u64) -> Call<'_, ()> {
+    fn label(&self, _: u64) -> Call<'_, Vec<RefusedName>> {
         let is_allowed = self.allows_labels.load(Ordering::Relaxed);
-        Box::pin(ready(is_allowed.then_some(()).ok_or_else(refused)))
+        Box::pin(ready(Ok(refuse("live", !is_allowed))))
     }
 
     fn update<'a>(&'a self, _: u64, _: Option<&'a str>, text: &'a str) -> Call<'a, ()> {
@@ -188,6 +202,27 @@ async fn a_refused_reviewer_fails_until_the_setting_is_corrected() {
     tracker.proposal.configure(order(host));
     assert!(tracker.next_round().unwrap().0 <= Instant::now());
     assert_eq!(after_round(&mut tracker).await, Proposed);
+}
+
+#[tokio::test]
+async fn the_others_are_asked_once_and_a_refused_reviewer_once_in_each_process() {
+    let host = Arc::new(Stub::default());
+    for _process in 0..2 {
+        let mut tracker = start(Arc::clone(&host));
+        tracker.proposal.state().order.reviewers = vec!["nobody".to_owned(), "ann".to_owned()];
+        for _poll in 0..2 {
+            let Failing(status_store::PullRequestFailure::LabelsOrReviewers, message) =
+                after_round(&mut tracker).await
+            else {
+                panic!("the refusals are not reported");
+            };
+            assert!(
+                message.contains("live") && message.contains("nobody"),
+                "{message}"
+            );
+        }
+    }
+    assert_eq!(*host.asked.lock().unwrap(), ["nobody", "ann", "nobody"]);
 }
 
 /// Also a benchmark: `--nocapture` prints the counts.
