@@ -230,6 +230,7 @@ pub(super) fn report(
         manifests::FolderVerdict::Refused(_) => manifests::plan::FolderFacts::default(),
     };
     let mut diagnostics = diagnostics(&facts);
+    diagnostics.extend(outcome.differences.autoscaler_conflicts.values().cloned());
     if !outcome.shared_builds.is_empty() {
         let builds: Vec<&str> = outcome
             .shared_builds

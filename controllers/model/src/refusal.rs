@@ -77,6 +77,8 @@ vocabulary!(
         FirstFinalizer = "FirstFinalizer",
         /// A replica count has no field manager, and the autoscalers cannot be listed.
         AutoscalersUnknown = "AutoscalersUnknown",
+        /// A replica count is not added, because an autoscaler targets the workload.
+        Autoscaled = "Autoscaled",
         /// The object is back in its generated state, and its document is not.
         ClusterGenerated = "ClusterGenerated",
         /// An edited object has no document, and gets none in a folder that people own.

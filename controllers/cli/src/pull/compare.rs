@@ -346,6 +346,9 @@ impl Part {
         all.partly_refused.extend(one.partly_refused);
         all.differences.omitted.extend(one.differences.omitted);
         all.differences.opaque.extend(one.differences.opaque);
+        all.differences
+            .autoscaler_conflicts
+            .extend(one.differences.autoscaler_conflicts);
         all.shared_builds.extend(one.shared_builds);
         all.renames.extend(one.renames);
         all.explanations.objects.extend(one.explanations.objects);

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 /// Returns the names that a variable may refer to.
-fn references(variable: &Value) -> impl Iterator<Item = &str> {
+pub(crate) fn references(variable: &Value) -> impl Iterator<Item = &str> {
     let text = variable["value"].as_str().unwrap_or_default();
     let rests = text.split("$(").skip(1);
     rests.filter_map(|rest| Some(rest.split_once(')')?.0))

@@ -13,11 +13,13 @@
 //! `written_names`; [`register`] (listing files), [`remove`] (deleting generated and inherited objects) and `layout`
 //! (which kustomization receives new documents); `reuse`, `partial` and `outline` (what a build takes from the one before).
 
+pub mod automation;
 pub mod change;
 pub mod fidelity;
 pub mod generator;
 pub mod merge;
 pub mod node;
+pub mod order;
 
 mod annotations;
 mod build;

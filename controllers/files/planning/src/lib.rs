@@ -8,6 +8,7 @@
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
+mod autoscalers;
 mod charts;
 pub mod compare;
 mod doubts;

@@ -8,6 +8,7 @@ use manifests::plan::{report_reset_accounts, report_unknown_scaling};
 use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
 use model::{FileTree, ReadError};
 
+use crate::autoscalers;
 use crate::charts::{self, Helm, HelmReport, Live};
 use crate::compare::{History, keep_edits};
 use crate::doubts::{self, Doubt};
@@ -105,6 +106,7 @@ impl<'a> Planner<'a> {
             intents: Cow::Borrowed(intents),
             policy: Cow::Borrowed(policy),
             unlisted: Vec::new(),
+            omitted_counts: BTreeMap::new(),
         };
         let chart_output = charts::take_out(&mut self, &mut inputs.intents, policy)?;
         let withheld = self.select(&mut inputs.intents, policy)?;
@@ -116,6 +118,7 @@ impl<'a> Planner<'a> {
             }
         }
         self.withhold_writes(&mut inputs, &mut outcome)?;
+        autoscalers::report(&mut self, &mut inputs, &mut outcome)?;
         if let Some(trial) = trial.filter(|_| outcome.folder.is_accepted()) {
             doubts::report(&self.doubts, trial, &mut outcome);
         }
@@ -181,6 +184,7 @@ impl<'a> Planner<'a> {
                 .collect(),
             policy: Cow::Borrowed(policy),
             unlisted: Vec::new(),
+            omitted_counts: BTreeMap::new(),
         };
         (!self.doubts.is_empty())
             .then(|| self.pass(&inputs))
@@ -199,6 +203,7 @@ impl<'a> Planner<'a> {
             reports.extend(substituted::revealing_writes(self, inputs, outcome)?);
             if self.history.is_none() {
                 reports.extend(removals::withheld(
+                    self.folder,
                     outcome,
                     &inputs.policy,
                     self.prune_limit,

@@ -4,13 +4,15 @@
 //! answer it, it also gets a trait like [`Cluster`] and an optional field of the [`Planner`].
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use manifests::plan::{in_other_versions, with_live_generations, with_manual_scaling};
 use manifests::{Intent, Outcome, Policy};
 use model::applier::SubstitutedSecrets;
-use model::{ApplierOwner, DesiredObject, Namespace, ServedType};
+use model::{ApplierOwner, DesiredObject, Namespace, Refusal, ResourceId, ServedType};
 
+use crate::autoscalers;
 use crate::planner::{Error, Planner};
 
 /// Answers questions about live objects. Every method may block, and its errors are safe to show.
@@ -63,6 +65,8 @@ pub(crate) struct Inputs<'i, 'p> {
     pub(crate) policy: Cow<'p, Policy>,
     /// The namespaces whose autoscalers could not be listed.
     pub(crate) unlisted: Vec<Namespace>,
+    /// The reports of the replica counts that were taken out of the intents.
+    pub(crate) omitted_counts: BTreeMap<ResourceId, Refusal>,
 }
 
 #[derive(Clone, Copy)]
@@ -73,12 +77,18 @@ pub(crate) enum Question {
     Generations,
     /// How an object reads in the API version of its document.
     ApiVersions,
+    /// Whether an autoscaler targets a workload that would gain a replica count.
+    NewCounts,
 }
 
 impl Question {
     /// Each is asked about the outcome that the earlier answers gave.
-    pub(crate) const IN_ORDER: [Self; 3] =
-        [Self::Autoscalers, Self::Generations, Self::ApiVersions];
+    pub(crate) const IN_ORDER: [Self; 4] = [
+        Self::Autoscalers,
+        Self::Generations,
+        Self::ApiVersions,
+        Self::NewCounts,
+    ];
 
     /// Answers the question if the outcome raises it. Returns whether that changed the inputs.
     pub(crate) fn answer(
@@ -91,6 +101,7 @@ impl Question {
             intents,
             policy,
             unlisted,
+            ..
         } = inputs;
         Ok(match (self, &mut planner.cluster) {
             (Self::Autoscalers, Some(cluster)) => {
@@ -130,6 +141,7 @@ impl Question {
                 }
                 intents.len() > before
             }
+            (Self::NewCounts, _) => autoscalers::leave_out_new_counts(planner, outcome, inputs)?,
             (Self::Autoscalers | Self::Generations | Self::ApiVersions, None) => false,
         })
     }

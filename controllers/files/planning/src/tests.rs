@@ -10,6 +10,8 @@ use model::{
 
 use super::*;
 
+mod workloads;
+
 const PASSWORD: &str = "correct-horse";
 
 fn deployment(name: &str, spec: &str) -> String {
@@ -77,12 +79,13 @@ fn mirror(
     ))
 }
 
-/// A cluster without autoscalers, which records its questions.
+/// A cluster that records its questions.
 #[derive(Default)]
 pub(crate) struct Answers {
     /// Without it, conversions fail.
     converted: Option<DesiredObject>,
     asked: Vec<String>,
+    autoscalers: Vec<DesiredObject>,
     is_forbidden: bool,
     secrets: SubstitutedSecrets,
 }
@@ -96,7 +99,7 @@ impl Cluster for Answers {
     ) -> Result<Vec<DesiredObject>, String> {
         self.asked.push(served.kind.clone());
         (!self.is_forbidden)
-            .then(Vec::new)
+            .then(|| self.autoscalers.clone())
             .ok_or("forbidden".to_owned())
     }
 

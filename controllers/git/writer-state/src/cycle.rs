@@ -282,6 +282,12 @@ pub struct Details {
     /// How many documents the folder had before. Counted only if the plan removes one.
     #[serde(default)]
     pub documents: usize,
+    /// The builds that the plan takes workloads from.
+    #[serde(default)]
+    pub shrunk_builds: Vec<model::FolderPath>,
+    /// The warnings about new autoscalers whose workloads have a replica count in Git.
+    #[serde(default)]
+    pub autoscaler_conflicts: Vec<String>,
 }
 
 /// The writes that reached the remote.

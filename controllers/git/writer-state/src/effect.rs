@@ -153,6 +153,8 @@ pub enum Occurrence {
         /// The commits that removed them, oldest first.
         commits: Vec<CommitId>,
     },
+    /// A new autoscaler targets a workload whose replica count is in Git.
+    AutoscalerConflict { target: TargetKey, message: String },
     /// A change was not written.
     Refused {
         /// The target whose folder it was for.

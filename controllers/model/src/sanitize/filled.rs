@@ -74,13 +74,32 @@ impl DesiredObject {
         fields.map(|it| FieldPath::of_keys(&Vec::from_iter(it.path.iter().map(String::as_str))))
     }
 
-    pub(crate) fn is_scaled_or_held(&self, field: &FieldPath) -> bool {
+    /// Returns whether a recorded autoscaler or an applier claim has set the field.
+    pub fn is_scaled_or_held(&self, field: &FieldPath) -> bool {
         self.scaled_or_held().any(|it| it == *field)
     }
 
     /// Returns whether the replica count is taken for an autoscaler's only because it has no field manager.
     pub fn has_unowned_replicas(&self) -> bool {
         !self.filled.is_empty() && self.filled.contains(&unowned_replicas())
+    }
+
+    /// Returns a copy that adds no replica count to a document, and keeps one that is there.
+    #[must_use]
+    pub fn without_replicas(&self) -> Self {
+        let mut value = self.value();
+        if let Some(Value::Object(spec)) = value.get_mut("spec") {
+            spec.remove("replicas");
+        }
+        let mut object = self.scaled_by_hand();
+        object.content = crate::object::text_of(&value);
+        object.filled.push(FilledField {
+            by: Filler::Autoscaler {
+                manager: "its autoscaler".to_owned(),
+            },
+            ..unowned_replicas()
+        });
+        object.finish()
     }
 
     /// Returns a copy in which such a count is a person's.

@@ -165,6 +165,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 ),
             }
         }
+        Occurrence::AutoscalerConflict { message, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "AutoscalerConflict".to_owned(),
+            message: message.clone(),
+        },
         Occurrence::MassRemoval {
             removed,
             left,

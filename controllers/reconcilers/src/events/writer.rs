@@ -93,6 +93,7 @@ impl EventWriter {
             Occurrence::Published { target, .. }
             | Occurrence::Overwritten { target, .. }
             | Occurrence::Unobserved { target, .. }
+            | Occurrence::AutoscalerConflict { target, .. }
             | Occurrence::MassRemoval { target, .. }
             | Occurrence::ControllerOwned { target, .. }
             | Occurrence::RemovalWithheld { target, .. }

@@ -5,6 +5,7 @@ mod commit_templates;
 mod corpus;
 mod fuzz;
 mod kustomize;
+mod kustomize_base_changes;
 mod kustomize_folders;
 mod kustomize_undo;
 mod plain_folders;

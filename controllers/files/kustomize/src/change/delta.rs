@@ -46,6 +46,21 @@ pub(super) fn deltas<'n>(node: &'n Node, wanted: &'n Value) -> Vec<Delta<'n>> {
     found
 }
 
+/// Returns the desired value for a path of the rendered object, whose list items may have moved.
+pub(crate) fn counterpart<'w>(node: &Node, wanted: &'w Value, way: &[Step]) -> Option<&'w Value> {
+    match way {
+        [] => Some(wanted),
+        [Step::Key(key), rest @ ..] => counterpart(node.get(key)?, wanted.get(key)?, rest),
+        [Step::Item(at), rest @ ..] => {
+            let old: Vec<Value> = node.items()?.iter().map(Node::to_value).collect();
+            let now = counterparts(&old, wanted.as_array()?)
+                .iter()
+                .position(|old| *old == Some(*at))?;
+            counterpart(&node.items()?[*at], &wanted[now], rest)
+        }
+    }
+}
+
 /// Formats a path for messages.
 pub(super) fn spelled(way: &[Step]) -> String {
     FieldPath::of_steps(way.to_vec()).to_string()

@@ -2,7 +2,7 @@
 //!
 //! Kustomize puts a patch's list items before the others. To keep the order of containers, the patch also names those
 //! that must stay in front. If the base drops one of them, the API server rejects what is left of it. In other lists such
-//! a name would silently bring back an empty item.
+//! a name would silently bring back an empty item, so only a variable that a patched one refers to is named too.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::node::Node;
 use yaml::Step;
 
 /// Adds differences of an object to a strategic-merge patch. Returns `None` if one is in a list without a merge key.
-pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>]) -> Option<Value> {
+pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) -> Option<Value> {
     let mut lists = BTreeSet::new();
     for delta in deltas {
         let way = &delta.way[..];
@@ -39,7 +39,6 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>])
             }
         };
     }
-    lists.retain(|way| !is_env(way));
     for way in lists {
         let nodes = below(object, way)?.items()?;
         let changed = deltas.iter().find_map(|delta| match &delta.difference {
@@ -52,10 +51,7 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[&Delta<'_>])
             keys: keys_of(object, way)?,
             wanted,
         };
-        list.keep_order(
-            slot(&mut patch, object, way)?.as_array_mut()?,
-            is_containers(way),
-        )?;
+        list.keep_order(slot(&mut patch, object, way)?.as_array_mut()?, way)?;
     }
     Some(patch)
 }
@@ -93,18 +89,7 @@ pub(super) fn rebase(old: &Value, new: Value, in_file: Option<&Value>) -> Value 
     }
 }
 
-/// Whether the differences only append to lists whose order matters. Operations do that without naming the other items.
-pub(super) fn only_appends(deltas: &[&Delta<'_>]) -> bool {
-    deltas.iter().all(|delta| match &delta.difference {
-        Difference::Items(list, items) if !is_env(&delta.way) => {
-            let old = (0..list.items().map_or(0, <[Node]>::len)).map(Item::Kept);
-            items.starts_with(&old.collect::<Vec<_>>())
-        }
-        _ => false,
-    })
-}
-
-fn is_containers(way: &[Step]) -> bool {
+pub(super) fn is_containers(way: &[Step]) -> bool {
     matches!(way, [.., Step::Key(key)] if key == "containers" || key == "initContainers")
 }
 
@@ -113,7 +98,7 @@ fn is_env(way: &[Step]) -> bool {
 }
 
 /// Returns the merge keys of the list at a path.
-fn keys_of(object: &Node, list: &[Step]) -> Option<&'static [String]> {
+pub(super) fn keys_of(object: &Node, list: &[Step]) -> Option<&'static [String]> {
     let text = |key: &str| object.get(key)?.as_str();
     merge_keys(
         text("apiVersion")?,
@@ -203,7 +188,7 @@ struct List<'l> {
 
 impl List<'_> {
     /// Sorts the patch's items, and adds those that must stay in front of them if it may.
-    fn keep_order(&self, patch: &mut Vec<Value>, may_add: bool) -> Option<()> {
+    fn keep_order(&self, patch: &mut Vec<Value>, way: &[Step]) -> Option<()> {
         let mut identities = Vec::new();
         let mut in_patch = Vec::new();
         for item in &self.wanted {
@@ -214,8 +199,14 @@ impl List<'_> {
             in_patch.push(patch.iter().find(|it| has_identity(it, &identity)));
             identities.push(identity);
         }
-        let needed = if may_add {
+        let needed = if is_containers(way) {
             self.in_front(&in_patch)
+        } else if is_env(way) {
+            let referenced = self.referenced(&in_patch);
+            if referenced.is_empty() {
+                return Some(());
+            }
+            referenced
         } else {
             BTreeSet::new()
         };
@@ -236,6 +227,28 @@ impl List<'_> {
         patch.retain(|item| !sorted.contains(item));
         patch.splice(..0, sorted);
         Some(())
+    }
+
+    /// Returns the variables that those in the patch refer to, also through others. A reference sees only earlier ones.
+    fn referenced(&self, in_patch: &[Option<&Value>]) -> BTreeSet<usize> {
+        let (mut names, mut referenced) = (BTreeSet::new(), BTreeSet::new());
+        for (at, item) in self.wanted.iter().enumerate().rev() {
+            let variable = match (in_patch[at], item) {
+                (Some(patched), _) => patched.clone(),
+                (None, Item::Kept(old)) => self.nodes[*old].to_value(),
+                (None, Item::New(value)) => Value::clone(value),
+            };
+            if variable["name"]
+                .as_str()
+                .is_some_and(|name| names.contains(name))
+            {
+                referenced.insert(at);
+            }
+            if in_patch[at].is_some() || referenced.contains(&at) {
+                names.extend(crate::env::references(&variable).map(str::to_owned));
+            }
+        }
+        referenced
     }
 
     /// Returns the desired items up to the last one that is in the patch or moves.

@@ -7,7 +7,8 @@
 //!
 //! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
 //! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification),
-//! `refuse`. Overrides of a base: `author` with `merge_patch` and `operations`; `marker` and `unneeded` (undoing them).
+//! `refuse`. Overrides of a base: `author` with `own_patches`, `mergeable`, `merge_patch` and `operations`;
+//! `marker` and `unneeded` (undoing them).
 
 mod author;
 mod delta;
@@ -18,8 +19,10 @@ mod image;
 mod list;
 pub mod marker;
 mod merge_patch;
+mod mergeable;
 mod normalizer;
 mod operations;
+mod own_patches;
 mod patched;
 mod pin_comments;
 mod refuse;
@@ -49,8 +52,9 @@ use route::Router;
 use target::{DesiredValue, Edit};
 use trial::{Expected, Trial};
 
-pub use author::HEADER as PATCH_HEADER;
+pub(crate) use delta::counterpart;
 pub use normalizer::Normalizer;
+pub use own_patches::HEADER as PATCH_HEADER;
 pub use refuse::supplied;
 pub use source::way_in;
 

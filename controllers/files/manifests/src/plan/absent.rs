@@ -130,7 +130,7 @@ impl Planner<'_, '_> {
             object: key(id, rendered),
             wanted: value,
             names_namespace: None,
-            normalizer: normalizer(object.served(), &self.policy.defaults),
+            normalizer: normalizer(self.folder, object, self.policy),
         };
         let desired_changes = self.build_changes.entry(root.clone()).or_default();
         desired_changes.insert(id.clone(), wish);

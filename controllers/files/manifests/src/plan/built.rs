@@ -86,7 +86,7 @@ impl Planner<'_, '_> {
                 object: key(id, rendered),
                 wanted: value,
                 names_namespace: self.policy.serialize_namespace,
-                normalizer: normalizer(object.served(), &self.policy.defaults),
+                normalizer: normalizer(self.folder, object, self.policy),
             };
             desired_changes.push((made.root.clone(), wish));
         }
@@ -295,6 +295,9 @@ impl Planner<'_, '_> {
             return Ok(Ok(tried));
         }
         if let Some(refusal) = self.hidden(ids, &tried.changed) {
+            return Ok(Err(Box::new(refusal)));
+        }
+        if let Some(refusal) = self.ends_automation(tried.landed.keys(), &tried.changed)? {
             return Ok(Err(Box::new(refusal)));
         }
         if let Some(refusal) = self.fan_in(ids, &mut tried)? {

@@ -238,6 +238,9 @@ impl<'a> RenderedFolder<'a> {
         {
             text.keep(rendered, &mut value);
         }
+        if super::wanted::ignores_order(self.folder, live, self.policy) {
+            kustomize::order::keep_order(rendered, &mut value);
+        }
         let is_own = |built: &&Rendered| {
             let mut own = without_namespace(built.node.to_value());
             own["metadata"]["name"] = rendered["metadata"]["name"].clone();

@@ -21,6 +21,7 @@ mod absent;
 mod added_metadata;
 mod annotations;
 mod applied;
+mod automation;
 mod bootstrap;
 mod built;
 mod check;
@@ -63,6 +64,7 @@ mod undocumented;
 mod unwritten;
 mod versions;
 mod wanted;
+mod workloads;
 
 use model::{FileTree, ReadError, Refusal, ResourceId};
 
@@ -93,6 +95,7 @@ pub use scaling::{
 pub use unwritten::{Differences, OpaqueDigests, OpaqueValues, report_reset_accounts};
 pub use versions::in_other_versions;
 pub use wanted::{as_stored, wanted_whole};
+pub use workloads::{RemovedWorkloads, removed_workloads};
 
 /// Plans a batch of intents on the files of one commit. `folder` is the index of the policy's folder at an earlier
 /// commit, or [`Folder::new`]; it is updated incrementally to this commit. Outside the folder, only SOPS configurations

@@ -75,7 +75,7 @@ impl Policy {
     /// Returns how the folder is read.
     pub fn usage(&self) -> Usage {
         Usage {
-            is_owned: self.sharing.is_some() || self.is_working_copy,
+            is_owned: self.is_owned(),
             skips_other_files: self.follows_owner() || self.edits_helm_values,
             accepts_charts: self.edits_helm_values,
             skips_links: self.is_working_copy,
@@ -85,6 +85,11 @@ impl Policy {
                 .map(|it| it.path.clone())
                 .collect(),
         }
+    }
+
+    /// Whether people own the folder, as opposed to a mirror.
+    pub fn is_owned(&self) -> bool {
+        self.sharing.is_some() || self.is_working_copy
     }
 
     /// Whether other files are skipped, and new documents look like those that people write.

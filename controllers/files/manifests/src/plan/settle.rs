@@ -7,12 +7,14 @@
 
 use std::sync::Arc;
 
-use model::ServedType;
+use model::{DesiredObject, ServedType};
 use serde_json::{Map, Value};
 
+use super::Policy;
 use super::defaults::{Defaults, Shape, Slot, Spelling};
 use super::dependent::{Filled, Whole, by_document};
 use super::equivalent::{is_rounded, means, spelt_alike};
+use crate::folder::AcceptedFolder;
 use crate::yaml;
 use kustomize::change::Normalizer;
 use kustomize::env;
@@ -184,12 +186,20 @@ fn keep_env_order(held: &Map<String, Value>, live: &mut Map<String, Value>, plac
     }
 }
 
-/// Returns [`settle`] for the objects of a type.
-pub(super) fn normalizer(served: &Arc<ServedType>, defaults: &Defaults) -> Normalizer {
-    let (served, defaults) = (Arc::clone(served), defaults.clone());
+/// Returns [`settle`] for the renders of an object.
+pub(super) fn normalizer(
+    folder: AcceptedFolder<'_>,
+    object: &DesiredObject,
+    policy: &Policy,
+) -> Normalizer {
+    let (served, defaults) = (Arc::clone(object.served()), policy.defaults.clone());
+    let ignores_order = super::wanted::ignores_order(folder, object, policy);
     Normalizer::new(move |rendered, wanted| {
         let whole = Whole::of(&served.type_id, wanted);
         settle(rendered, wanted, Cursor::root(&served, &defaults, whole));
+        if ignores_order {
+            kustomize::order::keep_order(rendered, wanted);
+        }
     })
 }
 

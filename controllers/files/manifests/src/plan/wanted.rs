@@ -7,6 +7,8 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use kustomize::PatchMode;
+use kustomize::order::keep_order;
 use model::sanitize::{
     SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
 };
@@ -156,10 +158,26 @@ pub(crate) fn comparable_in(
     policy: &Policy,
 ) -> Value {
     let mut value = comparable_built(rendered, held, desired, policy);
+    if ignores_order(folder, desired, policy) {
+        keep_order(held, &mut value);
+    }
     if let Some(document) = folder.find(desired.id()) {
         keep_unapplied(rendered, desired, || is_marked(tree, document), &mut value);
     }
     value
+}
+
+/// Whether our patches take the edits of an object, and so may [reorder](kustomize::order) some of its lists.
+pub(super) fn ignores_order(
+    folder: AcceptedFolder<'_>,
+    desired: &DesiredObject,
+    policy: &Policy,
+) -> bool {
+    let mut builds = folder.made(desired.id()).iter();
+    let document = folder.find(desired.id());
+    policy.is_owned()
+        && policy.kustomize.patches == PatchMode::Author
+        && builds.any(|made| document.is_none_or(|document| !made.root.contains(&document.path)))
 }
 
 /// Copies what the server owns from the document, so that it stays as the person left it.

@@ -7,7 +7,7 @@ use helm::Program;
 use helm::carrier::{Deployed, Settings};
 use helm::search::{Manifest, manifests};
 use manifests::Policy;
-use manifests::plan::{Differences, as_stored, autoscaler_type, scales, wanted_whole};
+use manifests::plan::{Differences, as_stored, wanted_whole};
 use model::capture::{Origin, unknown_editor};
 use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode};
@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::{BY_HAND, Work, failed, refused};
 use crate::Planner;
+use crate::autoscalers::{self, Listed, has_count, replicas};
 use crate::compare::distrust_lists;
 use crate::doubts::refusal;
 
@@ -72,10 +73,6 @@ fn emptied(value: &Value) -> Value {
         Value::Array(items) => items.iter().map(emptied).collect(),
         _ => Value::Null,
     }
-}
-
-fn replicas() -> FieldPath {
-    FieldPath::of_keys(&["spec", "replicas"])
 }
 
 impl<'a, 'p> Reducer<'a, 'p> {
@@ -456,19 +453,24 @@ impl<'a, 'p> Reducer<'a, 'p> {
 
     /// Returns whether the files render a field as it is live, or lack it too.
     fn is_in_git(&mut self, object: &DesiredObject, field: &FieldPath, work: &Work<'_>) -> bool {
+        self.in_git(object, work).iter().any(|stored| {
+            field.get(stored) == field.get(&wanted_whole(stored, object, &self.policy.defaults))
+        })
+    }
+
+    /// Returns the object as the values in Git render it; nothing if that fails.
+    fn in_git(&mut self, object: &DesiredObject, work: &Work<'_>) -> Vec<serde_json::Value> {
         let group = work.group;
         let rendered = group
             .release
             .render_as(self.program, self.planner.tree, &group.name)
             .and_then(|it| manifests(&it));
-        let mut own = rendered
+        let own = rendered
             .iter()
             .flatten()
             .filter(|it| it.is(object, &group.name.namespace));
-        own.any(|it| {
-            let stored = as_stored(&it.value, object.served());
-            field.get(&stored) == field.get(&wanted_whole(&stored, object, &self.policy.defaults))
-        })
+        own.map(|manifest| as_stored(&manifest.value, object.served()))
+            .collect()
     }
 
     fn omit(&mut self, object: &DesiredObject, refusal: Refusal) {
@@ -493,9 +495,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
         }
         if let Some(fields) = fields
             .as_mut()
-            .filter(|it| object.has_unowned_replicas() && it.contains(&replicas()))
+            .filter(|fields| fields.contains(&replicas()))
         {
-            match self.is_scaled_by_hand(object) {
+            match self.may_write_count(object, work) {
                 true => edit = edit.scaled_by_hand(),
                 false => fields.retain(|it| *it != replicas()),
             }
@@ -567,26 +569,25 @@ impl<'a, 'p> Reducer<'a, 'p> {
         });
     }
 
-    /// Asks whether no autoscaler targets a workload, and reports it if that stays unknown.
-    fn is_scaled_by_hand(&mut self, object: &DesiredObject) -> bool {
-        let cluster = self.planner.cluster.as_mut();
-        let listed = cluster.and_then(|it| {
-            it.autoscalers(&autoscaler_type(), object.id().namespace.as_ref())
-                .ok()
-        });
-        if listed.is_none() {
-            let message = "its replica count has no field manager, and the autoscalers of its namespace are not known";
-            self.omit(
-                object,
-                refusal(
-                    RefusalCode::AutoscalersUnknown,
-                    object.id(),
-                    message,
-                    BY_HAND,
-                ),
-            );
+    /// A count that has no field manager, or that the chart does not render yet, is written only if no autoscaler targets
+    /// the workload.
+    fn may_write_count(&mut self, object: &DesiredObject, work: &Work<'_>) -> bool {
+        let is_persons = !object.has_unowned_replicas();
+        // The search ignores the count of a recorded autoscaler.
+        let is_recorded = object.is_scaled_or_held(&replicas());
+        if is_recorded || (is_persons && self.planner.cluster.is_none()) {
+            return true;
         }
-        listed.is_some_and(|all| !all.iter().any(|it| scales(it, object)))
+        let cluster = self.planner.cluster.as_deref_mut();
+        let is_autoscaled = cluster.and_then(|cluster| Listed::default().targets(cluster, object));
+        match is_autoscaled {
+            Some(false) => return true,
+            _ if is_persons && self.in_git(object, work).iter().all(has_count) => return true,
+            Some(true) if is_persons => self.omit(object, autoscalers::autoscaled(object.id())),
+            Some(true) => {}
+            None => self.omit(object, autoscalers::unknown(object.id())),
+        }
+        false
     }
 }
 

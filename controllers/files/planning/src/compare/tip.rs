@@ -8,6 +8,7 @@ use manifests::{Folder, Intent, Policy};
 use model::{DesiredObject, FieldPath, FileTree, ReadError};
 
 use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidden_edits};
+use crate::autoscalers::replicas;
 use crate::{Doubt, Input, Planner};
 
 /// Looks at the files of one commit, and says whether to go on.
@@ -118,10 +119,6 @@ pub(crate) fn keep_edits(
         }
     }
     Ok(doubts)
-}
-
-fn replicas() -> FieldPath {
-    FieldPath::of_keys(&["spec", "replicas"])
 }
 
 fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<(), ReadError> {

@@ -280,6 +280,12 @@ impl BranchState {
                 .map(|it| report_refused(&key, it))
                 .chain(reported(&key, others)),
         );
+        for message in verdict.details.autoscaler_conflicts.iter().cloned() {
+            effects.push(Effect::Announce(Box::new(Occurrence::AutoscalerConflict {
+                target: key.clone(),
+                message,
+            })));
+        }
         if let super::DraftKind::Resync(snapshot) = &draft.kind {
             self.evaluate_gap(now, snapshot, &verdict.retained, effects);
         }

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use model::{CommitId, Millis, RefusalCode, ResourceId, TargetKey};
+use manifests::plan::RemovedWorkloads;
+use model::{CommitId, FolderPath, Millis, RefusalCode, ResourceId, TargetKey};
 use serde::{Deserialize, Serialize};
 use status_store::UnwrittenKind;
 
@@ -20,6 +21,9 @@ const MASS_REMOVAL: usize = 10;
 pub struct PruneLimit {
     /// The time and number of the removals of each recent write.
     recent: Vec<(Millis, usize)>,
+    /// When each build last lost a workload.
+    #[serde(default)]
+    shrunk_builds: BTreeMap<FolderPath, Millis>,
     /// Every removal before this time is withheld.
     closed_until: Millis,
     withheld: BTreeSet<ResourceId>,
@@ -72,12 +76,35 @@ impl PruneLimit {
         removals
     }
 
+    /// Returns whether a draft takes the last of several workloads from a build, which counts as exceeding the limit.
+    pub fn empties_build(
+        &self,
+        occasion: Occasion,
+        builds: &BTreeMap<FolderPath, RemovedWorkloads>,
+    ) -> bool {
+        builds.iter().any(|(build, workloads)| {
+            let has_shrunk = self
+                .shrunk_builds
+                .get(build)
+                .is_some_and(|at| occasion.at < at + PERIOD);
+            workloads.empties_build(has_shrunk.into())
+                && workloads
+                    .removed
+                    .iter()
+                    .any(|id| !self.repeats(occasion, id))
+        })
+    }
+
     /// Takes the result of planning a draft.
     pub fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) {
         let removed = verdict
             .write
             .as_ref()
             .map_or(0, |it| it.actions.removals.len());
+        for build in &verdict.details.shrunk_builds {
+            self.shrunk_builds
+                .insert(build.clone(), draft.closed_at.wall);
+        }
         let omitted = verdict.details.omitted.iter();
         let withheld = omitted.filter(|(_, it)| it.code == RefusalCode::PruneLimitExceeded);
         self.note(draft.into(), removed, withheld.map(|(id, _)| id));
@@ -245,6 +272,37 @@ mod tests {
             ..PruneLimit::default()
         };
         check(restarted, &[(0, true, "a", "a"), (1, false, "b", "")]);
+    }
+
+    #[test]
+    fn the_last_workload_empties_a_build_only_within_a_minute_of_another() {
+        let id = ResourceId {
+            type_id: TypeId::new("apps", "deployments"),
+            namespace: None,
+            name: ObjectName::new("web").unwrap(),
+        };
+        let builds = [(
+            FolderPath::root(),
+            RemovedWorkloads {
+                removed: [id].into(),
+                left: 0,
+            },
+        )]
+        .into();
+        let limit = PruneLimit {
+            shrunk_builds: [(FolderPath::root(), 0)].into(),
+            ..PruneLimit::default()
+        };
+        let empties = |at| {
+            limit.empties_build(
+                Occasion {
+                    at,
+                    may_repeat: false,
+                },
+                &builds,
+            )
+        };
+        assert_eq!([PERIOD - 1, PERIOD].map(empties), [true, false]);
     }
 
     #[test]

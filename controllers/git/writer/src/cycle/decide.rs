@@ -89,7 +89,7 @@ impl Cycle<'_> {
         let files = &snapshot.files;
         let (mut outcome, mut values) =
             self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
-        let withheld = self.withhold_removals(draft, &target, &outcome, &mut intents);
+        let withheld = self.withhold_removals(draft, &target, &policy, &outcome, &mut intents);
         if !withheld.is_empty() {
             (outcome, values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
         }

@@ -28,6 +28,7 @@ pub(super) fn details(
         fields: differences.fields,
         omitted: differences.omitted,
         opaque: differences.opaque,
+        autoscaler_conflicts: differences.autoscaler_conflicts.into_values().collect(),
         scaled: outcome.scaled.iter().map(|it| it.id.clone()).collect(),
         ..Details::default()
     };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use manifests::{Intent, Outcome, PruneMode};
+use model::RefusalCode::{Autoscaled, AutoscalersUnknown, SubstitutedSecret};
 use model::{Author, CommitId, Now, Refusal, RefusalScope};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
@@ -122,11 +123,12 @@ impl Cycle<'_> {
                 .iter()
                 .filter(|it| matches!(it.decision, manifests::Decision::LeftOut { .. }));
             let omitted = left_out.filter_map(|it| outcome.differences.omitted.get(&it.id));
-            let guarded = outcome
-                .differences
-                .omitted
-                .values()
-                .filter(|it| it.code == model::RefusalCode::SubstitutedSecret);
+            let guarded = outcome.differences.omitted.values().filter(|omission| {
+                matches!(
+                    omission.code,
+                    SubstitutedSecret | Autoscaled | AutoscalersUnknown
+                )
+            });
             outcome
                 .refusals()
                 .chain(omitted)

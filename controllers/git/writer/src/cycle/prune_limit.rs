@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use manifests::{Intent, Outcome};
-use model::{Refusal, RefusalCode, ResourceId};
+use manifests::plan::removed_workloads;
+use manifests::{Intent, Outcome, Policy};
+use model::{FolderPath, Refusal, RefusalCode, ResourceId};
 use writer_state::cycle::Details;
 
 use super::DraftResult;
@@ -17,6 +18,8 @@ pub(super) struct Withheld {
     objects: BTreeSet<ResourceId>,
     /// How many documents the folder has.
     documents: usize,
+    /// The builds that lose workloads nevertheless.
+    shrunk_builds: Vec<FolderPath>,
 }
 
 impl Cycle<'_> {
@@ -25,6 +28,7 @@ impl Cycle<'_> {
         &mut self,
         draft: &Draft,
         target: &TargetConfig,
+        policy: &Policy,
         outcome: &Outcome,
         intents: &mut Vec<Intent>,
     ) -> Withheld {
@@ -49,7 +53,14 @@ impl Cycle<'_> {
             }
         }
         let removals = removals.iter().map(|it| it.id.clone()).collect();
-        let objects = limit.withhold(target.prune_limit, draft.into(), removals);
+        let mut builds = removed_workloads(self.git.folders.known(&target.folder), policy, outcome);
+        let allowed = match limit.empties_build(draft.into(), &builds) {
+            true => target.prune_limit.and(Some(0)),
+            false => target.prune_limit,
+        };
+        let objects = limit.withhold(allowed, draft.into(), removals);
+        builds.retain(|_, build| !build.removed.is_subset(&objects));
+
         intents.retain(|it| !matches!(it, Intent::Remove { id, .. } if objects.contains(id)));
         for intent in intents {
             if let Intent::Sweep { protected, .. } = intent {
@@ -57,7 +68,11 @@ impl Cycle<'_> {
             }
         }
         let documents = self.git.folders.known(&target.folder).facts().documents;
-        Withheld { objects, documents }
+        Withheld {
+            objects,
+            documents,
+            shrunk_builds: builds.into_keys().collect(),
+        }
     }
 }
 
@@ -68,8 +83,9 @@ impl Withheld {
 
     pub(super) fn report(self, details: &mut Details, retained: &mut BTreeSet<ResourceId>) {
         details.documents = self.documents;
+        details.shrunk_builds = self.shrunk_builds;
         for id in self.objects {
-            let cause = "more objects were deleted within a minute than spec.prune.limit allows";
+            let cause = "more objects were deleted within a minute than spec.prune.limit allows, or every workload of a build";
             let refusal = Refusal {
                 remedy: "create the object again, or remove its document in Git or with kubectl reverser pull --prune".to_owned(),
                 ..kept_document(RefusalCode::PruneLimitExceeded, &id, cause)

@@ -590,6 +590,9 @@ impl BranchActor {
             } => {
                 tracing::warn!(%branch, %target, removed, "removed most documents of the folder");
             }
+            Occurrence::AutoscalerConflict { target, message } => {
+                tracing::warn!(%branch, %target, "{message}");
+            }
             Occurrence::ControllerOwned { target, objects } => {
                 tracing::warn!(%branch, %target, documents = objects.len(), "not updating documents whose objects a controller owns");
             }

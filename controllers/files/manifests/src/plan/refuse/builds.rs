@@ -137,6 +137,21 @@ pub(crate) fn fan_in(kustomization: &RepoPath) -> Refusal {
     )
 }
 
+/// The edit would override a line with a marker of Flux's image automation.
+pub(crate) fn automated(at: &Location) -> Refusal {
+    let refusal = of_build(
+        IssueKind::KustomizeRenderRefused,
+        &at.path,
+        "Flux's image automation updates this line, and an override would hide its later releases"
+            .to_owned(),
+        "change the ImagePolicy, or add an images entry with the $imagepolicy marker to this kustomization",
+    );
+    Refusal {
+        at: Some(at.clone()),
+        ..refusal
+    }
+}
+
 /// Several builds outside the folder would change with the edit.
 pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
     let mut refusal = fan_in(kustomization);

@@ -25,6 +25,8 @@ pub struct Differences {
     pub omitted: BTreeMap<ResourceId, Refusal>,
     /// The objects with values that cannot be compared with Git. Only a change of such a value shows an edit.
     pub opaque: BTreeMap<ResourceId, OpaqueValues>,
+    /// The new autoscalers whose workloads have a replica count in Git, each with its warning.
+    pub autoscaler_conflicts: BTreeMap<ResourceId, String>,
     /// The objects whose doubted fields equal their documents after all.
     pub agreeing: BTreeSet<ResourceId>,
     /// For chart output, refused fields that no field manager will point to: the first that an object lacks, and those

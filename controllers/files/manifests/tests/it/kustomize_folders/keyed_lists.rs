@@ -62,13 +62,13 @@ fn the_order_of_variables_is_written_only_if_a_reference_depends_on_it() {
 }
 
 #[test]
-fn a_variable_that_must_stay_behind_another_is_patched_by_operations() {
-    let mut repo = overlay("A=a B=b");
-    repo.mirror(&deployment("A=a B=$(A)"));
-    assert!(
-        repo.find("apps/deployment-web-ops.yaml").is_some(),
-        "{:?}",
-        repo.paths()
+fn a_patch_names_the_variables_that_a_patched_one_refers_to() {
+    let mut repo = overlay("A=a O=o B=$(A) C=c");
+    repo.mirror(&deployment("A=a O=o B=$(A) C=$(B)"));
+    let later = repo.with("base/web.yaml", &deployment("N=n A=new B=$(A) C=c"));
+    assert_eq!(
+        rendered(&later),
+        manifests::yaml::values(&deployment("A=new B=$(A) C=$(B) N=n")).unwrap()
     );
 }
 

@@ -7,7 +7,7 @@ use crate::support::{TestRepo, changed_lines};
 
 const OVERLAY: &str = "namespace: demo\nresources:\n- ../base\n";
 const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
-const WIDGET: &str = "apiVersion: example.org/v1\nkind: Widget\nmetadata:\n  name: w.1\n  namespace: demo\nspec:\n  rules:\n  - {host: a, port: 1}\n  - {host: b, port: 1}\n";
+const WIDGET: &str = "apiVersion: example.org/v1\nkind: Widget\nmetadata:\n  name: w.1\n  namespace: demo\nspec:\n  rules:\n  - {host: a, image: a}\n  - {host: b, port: 1}\n";
 
 fn overlay(mode: PatchMode, more: &str) -> TestRepo {
     let mut repo = TestRepo::new()
@@ -123,7 +123,7 @@ fn a_container_is_patched_by_its_name_and_its_image_still_goes_to_an_entry() {
 }
 
 #[test]
-fn a_list_without_a_merge_key_is_patched_by_tested_operations() {
+fn an_unkeyed_list_with_an_image_is_patched_by_tested_operations() {
     let mut repo = overlay(PatchMode::Author, "");
     let before = repo.clone();
     repo.mirror(&format!(
@@ -153,6 +153,81 @@ fn a_list_without_a_merge_key_is_patched_by_tested_operations() {
     );
     repo.mirror(WIDGET);
     assert_eq!(changed_lines(&before, &repo), [""; 0]);
+}
+
+#[test]
+fn operations_leave_earlier_edits_in_the_strategic_patch() {
+    let mut repo = overlay(PatchMode::Author, "");
+    let paused = format!("{WIDGET}  paused: true\n");
+    repo.mirror(&paused);
+    let merged = repo.clone();
+
+    let added = repo.mirror(&paused.replace("port: 1", "port: 2"));
+    assert!(
+        added
+            .iter()
+            .all(|line| line.starts_with('+') && !line.contains("paused")),
+        "{added:?}"
+    );
+
+    repo.mirror(&paused);
+    assert_eq!(changed_lines(&merged, &repo), [""; 0]);
+}
+
+#[test]
+fn a_short_unkeyed_list_is_replaced_with_its_tokens_and_supersedes_our_operations() {
+    let with_args = |object: &str, args: &str| format!("{object}        args: [{args}]\n");
+    let operations = "- {op: replace, path: /spec/template/spec/containers/0/args/1, value: b}\n";
+    let entry = "patches:\n- path: deployment-web-ops.yaml\n  target: {group: apps, kind: Deployment, name: web}\n";
+    let mut repo = overlay(PatchMode::Author, entry)
+        .with("base/all.yaml", &with_args(WEB, "'--key=${KEY}', a"))
+        .with(
+            "apps/deployment-web-ops.yaml",
+            &format!("{HEADER}{operations}"),
+        );
+    repo.policy.kustomize.keep_substitutions = true;
+
+    repo.mirror(&with_args(&web(1, "nginx:1.0"), "--key=hunter2, b, c"));
+    let patch = &manifests::yaml::values(repo.text("apps/deployment-web-patch.yaml")).unwrap()[0];
+    assert_eq!(
+        patch["spec"]["template"]["spec"]["containers"][0]["args"],
+        serde_json::json!(["--key=${KEY}", "b", "c"])
+    );
+    assert_eq!(repo.find("apps/deployment-web-ops.yaml"), None);
+}
+
+#[test]
+fn an_automated_version_is_edited_on_its_line_and_never_overridden() {
+    let marker = r#" # {"$imagepolicy": "flux:nginx"}"#;
+    let entry = format!("images:\n- name: nginx\n  newTag: '1.0'{marker}\n");
+    let patch = indented(&WEB.replace("nginx:1.0", &format!("nginx:1.0{marker}")));
+    for (file, text) in [
+        (
+            "base/all.yaml",
+            WEB.replace("nginx:1.0", &format!("nginx:1.0{marker}")),
+        ),
+        (
+            "base/kustomization.yaml",
+            format!("resources: [all.yaml]\n{entry}"),
+        ),
+        (
+            "base/kustomization.yaml",
+            format!("resources: [all.yaml]\npatches:\n- patch: |\n{patch}"),
+        ),
+    ] {
+        let mut repo = overlay(PatchMode::Author, "").with(file, &text);
+        repo.policy.is_working_copy = true;
+        let refusal = repo.refused(&web(1, "nginx:1.1"));
+        assert!(refusal.message.contains("image automation"), "{refusal}");
+        assert_eq!(refusal.at.unwrap().path.as_str(), file);
+
+        assert_ne!(repo.clone().mirror(&web(2, "nginx:1.0")), [""; 0]);
+        let mut marked = repo.with(ROOT, &format!("{OVERLAY}{entry}"));
+        assert_eq!(
+            marked.mirror(&web(1, "nginx:1.1"))[1],
+            format!("+  newTag: '1.1'{marker}")
+        );
+    }
 }
 
 #[test]

@@ -98,6 +98,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::SubstitutedValue
         | RefusalCode::FirstFinalizer
         | RefusalCode::AutoscalersUnknown
+        | RefusalCode::Autoscaled
         | RefusalCode::ClusterGenerated => Some("unwritten changes"),
         RefusalCode::NoDocument | RefusalCode::UnreadableFile => Some("owned folders"),
         RefusalCode::ParentNotMerged => Some("pull requests"),

@@ -1,0 +1,139 @@
+//! Finds the values that Flux's image automation updates. An override of one would hide every later release.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use model::{FileEntry, FileTree, Location, ReadError, RepoPath};
+use yaml::{FieldPath, Step};
+
+use crate::cache::index;
+use crate::change::counterpart;
+use crate::node::{Content, ImagePart, Node, Site, Supplier};
+use crate::{Render, Rendered};
+
+const MARKER: &str = "\"$imagepolicy\"";
+
+/// The values of a rendered object that come from lines with a marker.
+pub struct AutomatedValues<'r> {
+    object: &'r Rendered,
+    values: Vec<AutomatedValue>,
+}
+
+struct AutomatedValue {
+    path: Vec<Step>,
+    at: Location,
+    /// The rest of the marker's line.
+    policy: String,
+}
+
+impl<'r> AutomatedValues<'r> {
+    /// Finds them.
+    ///
+    /// # Errors
+    /// Fails if a file of the build cannot be read.
+    pub fn of(
+        tree: FileTree<'_>,
+        render: &Render,
+        object: &'r Rendered,
+    ) -> Result<Self, ReadError> {
+        let mut sites = Vec::new();
+        gather_sites(&object.node, &mut Vec::new(), &mut sites);
+
+        let (mut texts, mut values) = (BTreeMap::new(), Vec::new());
+        for (path, site) in sites {
+            let Some(file) = render.files.get(index(site.file)) else {
+                continue;
+            };
+            let text = match texts.entry(file) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(text_with_marker(tree, file)?),
+            };
+            if let Some((above, rest)) = text
+                .as_ref()
+                .and_then(|text| text.split_at_checked(site.at as usize))
+                && let Some((_, policy)) =
+                    rest.lines().next().and_then(|line| line.split_once(MARKER))
+            {
+                let at = Location {
+                    path: file.clone(),
+                    line: u32::try_from(above.matches('\n').count() + 1).ok(),
+                    field: Some(FieldPath::of_steps(path.clone()).to_string()),
+                };
+                values.push(AutomatedValue {
+                    path,
+                    at,
+                    policy: policy.trim().to_owned(),
+                });
+            }
+        }
+        Ok(Self { object, values })
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// Returns a marked line whose field a later render of the object takes from a line without that marker.
+    pub fn overridden_in(&self, later: &AutomatedValues<'_>) -> Option<&Location> {
+        let later_object = later.object.node.to_value();
+        let mut unmatched = Vec::from_iter(later.values.iter().map(|value| &value.policy));
+        for value in &self.values {
+            if counterpart(&self.object.node, &later_object, &value.path).is_none() {
+                continue;
+            }
+            let Some(found) = unmatched.iter().position(|policy| **policy == value.policy) else {
+                return Some(&value.at);
+            };
+            unmatched.swap_remove(found);
+        }
+        None
+    }
+}
+
+fn gather_sites(node: &Node, path: &mut Vec<Step>, sites: &mut Vec<(Vec<Step>, Site)>) {
+    let mut descend = |step: Step, node: &Node| {
+        path.push(step);
+        gather_sites(node, path, sites);
+        path.pop();
+    };
+    match &node.content {
+        Content::Sequence(items) => items
+            .iter()
+            .enumerate()
+            .for_each(|(at, item)| descend(Step::Item(at), item)),
+        Content::Mapping(fields) => fields
+            .iter()
+            .for_each(|(key, field)| descend(Step::Key(key.clone()), field)),
+        Content::Scalar(_) => {
+            sites.extend(version_site(&node.supplier).map(|site| (path.clone(), site)))
+        }
+    }
+}
+
+/// Of an image only the version counts, because a new name lets later releases through.
+fn version_site(supplier: &Supplier) -> Option<Site> {
+    let Supplier::Image(parts) = supplier else {
+        return crate::supplier::site(supplier).map(|(_, site)| site);
+    };
+    match parts
+        .tag
+        .as_ref()
+        .or(parts.digest.as_ref())
+        .unwrap_or(&parts.name)
+    {
+        ImagePart::Entry(site) => Some(*site),
+        ImagePart::Before(supplier) => version_site(supplier),
+    }
+}
+
+fn text_with_marker(tree: FileTree<'_>, file: &RepoPath) -> Result<Option<String>, ReadError> {
+    let Some(FileEntry::Regular { content, .. }) = tree.files.get(file) else {
+        return Ok(None);
+    };
+    let model::Content::Bytes(bytes) = tree.contents.read(content)? else {
+        return Ok(None);
+    };
+    Ok(yaml::encoding::decode(&bytes)
+        .filter(|text| text.contains(MARKER))
+        .map(String::from))
+}

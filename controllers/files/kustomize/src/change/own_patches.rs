@@ -1,0 +1,296 @@
+//! The files and entries of our patches for one object: a strategic merge, and after it operations.
+
+use model::{FileTree, FolderPath, RepoPath};
+use serde_json::{Map, Value, json};
+use yaml::encoding;
+
+use super::author::Files;
+use crate::graph::Reader;
+use crate::load::Loader;
+use crate::parse::PatchField;
+use crate::path::spell;
+use crate::register::{edited, spelled_alike};
+use crate::remove::{file_name, known};
+use crate::{BuildError, Cache, Id, Render};
+
+/// The first line of a patch that is ours.
+pub const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
+
+/// The place of an object's patches in the root kustomization.
+pub(super) struct OwnPatches<'a> {
+    tree: FileTree<'a>,
+    root: &'a FolderPath,
+    render: &'a Render,
+    /// The id by which the root's patches select the object.
+    pub(super) id: Id,
+    pub(super) reader: Reader,
+    /// The text of the root kustomization.
+    text: String,
+    /// In the order of their entries.
+    existing: Vec<OwnPatch>,
+}
+
+/// The content of an object's patches.
+#[derive(Default)]
+pub(super) struct Content {
+    pub(super) merge: Option<Value>,
+    pub(super) operations: Vec<Value>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Merge,
+    Operations,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Style {
+    Inline,
+    File,
+}
+
+struct OwnPatch {
+    /// Its position under `patches:`.
+    index: usize,
+    /// Its file, unless it is inline.
+    file: Option<RepoPath>,
+    form: Form,
+}
+
+impl<'a> OwnPatches<'a> {
+    pub(super) fn find(
+        tree: FileTree<'a>,
+        (root, render): (&'a FolderPath, &'a Render),
+        writable: &FolderPath,
+        reader: &Reader,
+        id: &Id,
+        cache: &mut Cache,
+    ) -> Result<Self, BuildError> {
+        let mut loader = Loader::new(tree, cache);
+        let bytes = loader.bytes(&reader.path)?.unwrap_or_default();
+        let text = encoding::decode(&bytes).unwrap_or_default().into_owned();
+        let mut existing = existing(&mut loader, reader, &text, id)?;
+        existing.retain(|own| own.file.as_ref().is_none_or(|file| writable.contains(file)));
+        Ok(Self {
+            tree,
+            root,
+            render,
+            id: id.clone(),
+            reader: reader.clone(),
+            text,
+            existing,
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.existing.is_empty()
+    }
+
+    pub(super) fn has(&self, form: Form) -> bool {
+        self.existing.iter().any(|own| own.form == form)
+    }
+
+    /// Returns the styles to try. Ours stays, and a first patch is inline if all others are.
+    pub(super) fn styles(&self) -> &'static [Style] {
+        let patches = self.reader.patches.iter();
+        let mut listed = patches
+            .filter(|patch| patch.entry.field == PatchField::Patches)
+            .peekable();
+        let is_inline = match self.existing.first() {
+            Some(own) => own.file.is_none(),
+            None => listed.peek().is_some() && listed.all(|patch| patch.entry.inline.is_some()),
+        };
+        if is_inline {
+            &[Style::Inline, Style::File]
+        } else {
+            &[Style::File]
+        }
+    }
+
+    /// Returns the files in which our patches have this content. `None` if they cannot be written.
+    pub(super) fn write(&self, content: Content, style: Style) -> Option<Files> {
+        let mut files: Files = self
+            .existing
+            .iter()
+            .filter_map(|own| Some((own.file.clone()?, None)))
+            .collect();
+        let mut ours = Vec::new();
+        if let Some(merge) = content.merge {
+            let text = format!("{HEADER}{}", yaml::canonical(merge.as_object()?));
+            ours.push(self.entry(Form::Merge, text, style, &mut files)?);
+        }
+        if !content.operations.is_empty() {
+            ours.push(self.entry(
+                Form::Operations,
+                operations_text(content.operations),
+                style,
+                &mut files,
+            )?);
+        }
+        if ours.is_empty() && self.is_empty() {
+            return Some(files);
+        }
+
+        let key = PatchField::Patches.key();
+        let text = edited(&self.text, |fields| {
+            let mut entries = fields
+                .get(key)
+                .and_then(Value::as_array)
+                .cloned()
+                .unwrap_or_default();
+            for own in self.existing.iter().rev() {
+                entries.remove(own.index);
+            }
+            let at = self.existing.first().map_or(entries.len(), |own| own.index);
+            entries.splice(at..at, ours);
+            if entries.is_empty() {
+                fields.remove(key);
+            } else {
+                fields.insert(key.to_owned(), entries.into());
+            }
+            Ok(())
+        });
+        let text = text.ok()?;
+        if text != self.text {
+            files.insert(self.reader.path.clone(), Some(text.into_bytes()));
+        }
+        Some(files)
+    }
+
+    /// Returns the entry under `patches:`, and adds its file.
+    fn entry(&self, form: Form, text: String, style: Style, files: &mut Files) -> Option<Value> {
+        let mut entry = match style {
+            Style::Inline => json!({"patch": text.trim_end()}),
+            Style::File => {
+                let file = self.file_for(form)?;
+                let others = self
+                    .reader
+                    .patches
+                    .iter()
+                    .filter(|patch| patch.entry.inline.is_none());
+                let others = Vec::from_iter(others.map(|patch| patch.entry.path.value.clone()));
+                let path = spelled_alike(&others, spell(self.root, &file));
+                files.insert(file, Some(text.into_bytes()));
+                json!({"path": path})
+            }
+        };
+        if form == Form::Operations {
+            entry["target"] = target(&self.id);
+        }
+        Some(entry)
+    }
+
+    /// Returns the file for our patch: the one it has, or a free one where the root keeps its other patches.
+    fn file_for(&self, form: Form) -> Option<RepoPath> {
+        let own = self.existing.iter().find(|own| own.form == form);
+        if let Some(file) = own.and_then(|own| own.file.clone()) {
+            return Some(file);
+        }
+        let others = self
+            .render
+            .objects
+            .iter()
+            .filter_map(|object| known(object).next());
+        let others: Vec<&Id> = others.filter(|other| **other != self.id).collect();
+        let suffix = match form {
+            Form::Merge => "patch",
+            Form::Operations => "ops",
+        };
+        let name = format!(
+            "{}-{suffix}.yaml",
+            file_name(&self.id, &others)?.strip_suffix("-delete.yaml")?
+        );
+        let mut folders: Vec<FolderPath> =
+            self.reader.patch_files().map(RepoPath::parent).collect();
+        folders.dedup();
+        let shared = match &folders[..] {
+            [folder] => folder
+                .join(&name)
+                .ok()
+                .filter(|file| self.root.contains(file)),
+            _ => None,
+        };
+        let file = shared.or_else(|| self.root.join(&name).ok())?;
+        (self.tree.files.get(&file).is_none() && !self.tree.files.is_folder(&file)).then_some(file)
+    }
+}
+
+/// Finds the first patch of each form under `patches:` that has our header and addresses the object as we do.
+fn existing(
+    loader: &mut Loader<'_>,
+    reader: &Reader,
+    text: &str,
+    id: &Id,
+) -> Result<Vec<OwnPatch>, BuildError> {
+    let kustomization = yaml::values(text)
+        .unwrap_or_default()
+        .into_iter()
+        .next()
+        .unwrap_or_default();
+    let mut found: Vec<OwnPatch> = Vec::new();
+    for patch in reader
+        .patches
+        .iter()
+        .filter(|patch| patch.entry.field == PatchField::Patches)
+    {
+        let index = patch.entry.index;
+        let entry = &kustomization[PatchField::Patches.key()][index];
+        let is_operations = !patch.manifests.operations.is_empty();
+        let addresses = match &patch.manifests.list[..] {
+            [manifest] => entry["target"].is_null() && Id::of(&manifest.node) == *id,
+            _ => is_operations && entry["target"] == target(id),
+        };
+        if !addresses {
+            continue;
+        }
+        let file = patch.entry.inline.is_none().then(|| patch.path.clone());
+        let header = HEADER.trim_end();
+        let is_ours = match &file {
+            Some(file) => loader
+                .bytes(file)?
+                .is_some_and(|bytes| bytes.starts_with(header.as_bytes())),
+            None => entry["patch"]
+                .as_str()
+                .is_some_and(|text| text.starts_with(header)),
+        };
+        let form = if is_operations {
+            Form::Operations
+        } else {
+            Form::Merge
+        };
+        if is_ours && found.iter().all(|own| own.form != form) {
+            found.push(OwnPatch { index, file, form });
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the target that selects an object.
+fn target(id: &Id) -> Value {
+    // Kustomize reads the name as a regular expression.
+    let escaped = id.name.chars().flat_map(|c| {
+        r"\.+*?()|[]{}^$"
+            .contains(c)
+            .then_some('\\')
+            .into_iter()
+            .chain([c])
+    });
+    let mut target = json!({"kind": id.kind, "name": escaped.collect::<String>()});
+    if !id.group.is_empty() {
+        target["group"] = id.group.as_str().into();
+    }
+    if let Some(namespace) = id.namespace.spelled() {
+        target["namespace"] = namespace.into();
+    }
+    target
+}
+
+fn operations_text(operations: Vec<Value>) -> String {
+    let wrapped = yaml::canonical(&Map::from_iter([(
+        "operations".to_owned(),
+        operations.into(),
+    )]));
+    let lines = wrapped.split_inclusive('\n').skip(1);
+    let lines = lines.map(|line| line.strip_prefix("  ").unwrap_or(line));
+    std::iter::once(HEADER).chain(lines).collect()
+}

@@ -1,0 +1,71 @@
+//! Keyed lists whose order means nothing to Kubernetes.
+//!
+//! A strategic merge moves the items that it names to the front, so only indexed operations could keep their order.
+
+use serde_json::Value;
+use yaml::Step;
+
+use crate::merge::merge_keys;
+
+const UNORDERED: [&str; 7] = [
+    "hostAliases",
+    "imagePullSecrets",
+    "ports",
+    "topologySpreadConstraints",
+    "volumeDevices",
+    "volumeMounts",
+    "volumes",
+];
+
+/// Gives such lists of an object the order that they have in its render. New items come last.
+pub fn keep_order(rendered: &Value, wanted: &mut Value) {
+    if let Some(type_) = rendered["apiVersion"]
+        .as_str()
+        .zip(rendered["kind"].as_str())
+    {
+        sort_below(type_, &[], rendered, wanted);
+    }
+}
+
+fn sort_below(
+    type_ @ (api_version, kind): (&str, &str),
+    path: &[Step],
+    rendered: &Value,
+    wanted: &mut Value,
+) {
+    match (rendered, wanted) {
+        (Value::Object(_), Value::Object(fields)) => {
+            for (key, value) in fields {
+                sort_below(
+                    type_,
+                    &[path, &[Step::Key(key.clone())]].concat(),
+                    &rendered[key],
+                    value,
+                );
+            }
+        }
+        (Value::Array(rendered), Value::Array(items)) => {
+            let item_path = [path, &[Step::Item(0)]].concat();
+            let Some(keys) =
+                merge_keys(api_version, kind, &item_path).and_then(|mut lists| lists.pop())
+            else {
+                return;
+            };
+            let position = |item: &Value| {
+                rendered
+                    .iter()
+                    .position(|old| keys.iter().all(|key| old[key] == item[key]))
+            };
+
+            if matches!(path, [.., Step::Key(key)] if UNORDERED.contains(&key.as_str())) {
+                items.sort_by_cached_key(|item| position(item).unwrap_or(usize::MAX));
+            }
+            for item in items {
+                if let Some(at) = position(item) {
+                    sort_below(type_, &item_path, &rendered[at], item);
+                }
+            }
+        }
+        _ => {}
+    }
+}
