@@ -45,7 +45,7 @@ fn expect_documents(env: &TestEnv, names: &[&str]) {
     expected.sort();
     let waited = wait::until_ok("the documents", wait::GENEROUS, || {
         let mut files = env.repository.files("main")?;
-        files.retain(|file| file.contains("/configmaps/"));
+        files.retain(|file| file.starts_with(FOLDER) && file.contains("/configmaps/"));
         anyhow::ensure!(files == expected, "Git has {files:?}, not {names:?}");
         Ok(())
     });
@@ -283,4 +283,67 @@ fn git_follows_a_restored_etcd_and_keeps_what_the_backup_lacks() {
     env.wait_file("team-a/configmaps/web.yaml", |text| !text.contains("lost"))
         .unwrap();
     expect_unobserved(&env, &["newer"]);
+}
+
+#[test]
+fn an_unreadable_target_keeps_its_journal_and_folder_and_stops_no_other() -> anyhow::Result<()> {
+    let mut env = mirror_of(&["stays", "unpushed", "paused"]);
+    let set_limit = |env: &TestEnv, limit: u64| {
+        run(
+            env,
+            &format!(
+                r#"patch gittarget/demo --type=merge -p {{"spec":{{"prune":{{"limit":{limit}}}}}}}"#
+            ),
+        );
+    };
+    let pause = |env: &TestEnv| {
+        set_limit(env, 9_999_999_999);
+        env.conditions(TEAM, "gittarget/demo")
+            .wait_for("InSync", ["False", "Unreadable", "spec.prune.limit"])?;
+        env.conditions(TEAM, "watchrule/configmaps")
+            .wait_for("Ready", ["False", "DependencyUnreadable", "team-a/demo"])
+    };
+
+    pause(&env)?;
+    run(&env, "delete configmap paused");
+    set_limit(&env, 10);
+    expect_documents(&env, &["stays", "unpushed"]);
+
+    env.git.set_read_only(true);
+    run(&env, "delete configmap unpushed");
+    env.conditions(TEAM, "gittarget/demo")
+        .wait("InSync", |in_sync| {
+            in_sync.status == "False" && in_sync.is_current
+        })?;
+    pause(&env)?;
+    env.kill_operator();
+    env.git.set_read_only(false);
+    env.start_operator()?;
+
+    for (name, folder) in [("rival", FOLDER), ("other", "other")] {
+        let mut objects = e2e::mirror::Mirror::at("").objects();
+        let [.., target, rule] = &mut objects[..] else {
+            unreachable!()
+        };
+        (target["metadata"]["name"], target["spec"]["path"]) = (json!(name), json!(folder));
+        (
+            rule["metadata"]["name"],
+            rule["spec"]["gitTargetRef"]["name"],
+        ) = (json!(name), json!(name));
+        env.admin.apply_all(&[target.take(), rule.take()])?;
+    }
+    create(&env, &["new"]);
+    wait::until_ok("the other target", wait::GENEROUS, || {
+        env.repository
+            .file("main", "other/team-a/configmaps/new.yaml")
+    })?;
+    env.conditions(TEAM, "gittarget/rival")
+        .wait("Ready", |ready| {
+            ready.status == "False" && ready.message.contains("team-a/demo")
+        })?;
+    assert!(env.repository.file("main", &path("new")).is_err());
+
+    set_limit(&env, 10);
+    expect_documents(&env, &["stays", "new"]);
+    Ok(())
 }
