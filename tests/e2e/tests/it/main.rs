@@ -28,6 +28,7 @@ mod contention;
 mod defaults;
 mod edit;
 mod encrypted;
+mod examples;
 mod exclusions;
 mod front_proxy;
 mod gitea;

@@ -49,7 +49,11 @@ impl Flux {
                 .env("SOURCE_CONTROLLER_LOCALHOST", &address)
                 .arg(format!("--health-addr=127.0.0.1:{health}"))
                 // A paused apply keeps a worker busy.
-                .args(["--metrics-addr=0", "--concurrent=10"]);
+                .args([
+                    "--metrics-addr=0",
+                    "--concurrent=10",
+                    "--requeue-dependency=2s",
+                ]);
             if tool == Tool::SourceController {
                 let artifacts = workbench.path("artifacts");
                 std::fs::create_dir(&artifacts)?;

@@ -76,11 +76,11 @@ pub(super) static ALL: &[Suite] = &[
         GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
     ] },
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
-        FLUX, Tests("e2e", "suite_flux::", &[]),
+        FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "suite_flux::", &[]),
     ] },
     Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
         Program("ip", "iproute2"), Tools(&[Tool::ArgoCd, Tool::Kustomize]),
-        Tests("e2e", "suite_argocd::", &[]),
+        Tests("e2e", "examples::argocd", &[]), Tests("e2e", "suite_argocd::", &[]),
     ] },
     Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
         Program("ip", "iproute2"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),

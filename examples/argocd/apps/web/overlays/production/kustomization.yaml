@@ -1,0 +1,9 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - ../../base
+images:
+  - name: example.com/web
+    newTag: "1.1"
+patches:
+  - path: resources.yaml

@@ -1,0 +1,18 @@
+apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata:
+  name: cache
+spec:
+  interval: 10m
+  chart:
+    spec:
+      chart: ./charts/cache
+      sourceRef:
+        kind: GitRepository
+        name: flux-system
+        namespace: flux-system
+  # The example's images do not exist, so no Pod becomes ready.
+  install:
+    disableWait: true
+  upgrade:
+    disableWait: true
