@@ -22,6 +22,10 @@ jobs:
     if: github.event.pull_request.head.repo.full_name != github.repository
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [lint, test]
     env:
       # Tests the pinned versions, which the cache keeps.
       TOOLS_FROM_SOURCE: "1"
@@ -51,15 +55,16 @@ jobs:
       - uses: actions/cache@668228422ae6a00e4ad889ee87cd7109ec5666a7 # v5.0.4
         with:
           path: ~/.cache/gitops-reverser/controlplane
-          key: tools-${{ steps.go.outputs.go-version }}-${{ hashFiles('tests/controlplane/**', 'tests/oracle/**', 'tools/toolchain/**') }}
+          key: tools-${{ matrix.command }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('tests/controlplane/**', 'tests/oracle/**', 'tools/toolchain/**') }}
       - uses: actions/cache@668228422ae6a00e4ad889ee87cd7109ec5666a7 # v5.0.4
         with:
           path: |
             /usr/local/cargo/registry
             target
-          key: rust-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.cargo/config.toml') }}
-      - run: cargo xtask test
-      - run: cargo xtask test --suite recorded
+          key: rust-${{ matrix.command }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.cargo/config.toml') }}
+      - run: cargo xtask ${{ matrix.command }}
+      - run: cargo xtask test --suite end-to-end --suite recorded
+        if: matrix.command == 'test'
       - name: Cache only the dependencies
         run: cargo clean --workspace && cargo clean --doc
 

@@ -33,6 +33,9 @@ pub const GIT_PASSWORD: &str = "kestrel-7f1c9e-violet-password";
 /// The name of the repository.
 pub const REPOSITORY: &str = "platform";
 
+/// The default of `--git-cycle-timeout`, which limits the drain at shutdown.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(5);
+
 /// Options for a [`TestEnv`].
 pub struct EnvOptions {
     /// How the control plane is started.
@@ -276,8 +279,13 @@ impl<C: Cluster> TestEnv<C> {
 
     /// Stops the operator with SIGTERM, and checks that it exits cleanly.
     pub fn stop_operator(&mut self) -> Result<()> {
+        self.stop_operator_within(DRAIN_TIMEOUT + wait::GENEROUS)
+    }
+
+    /// Like [`Self::stop_operator`], for a test in which the drain must not run into its timeout.
+    pub fn stop_operator_within(&mut self, limit: Duration) -> Result<()> {
         if let Some(mut operator) = self.operator.take() {
-            let status = operator.terminate(Duration::from_secs(60))?;
+            let status = operator.terminate(limit)?;
             ensure!(
                 status.success(),
                 "the operator ended with {status}: {}",

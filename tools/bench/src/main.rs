@@ -21,7 +21,10 @@ use toolchain::{Tool, Tools};
 
 /// Measure what planning costs in folders of growing size.
 #[derive(Debug, Parser)]
-#[command(bin_name = "cargo xtask bench")]
+#[command(
+    bin_name = "cargo xtask bench",
+    after_help = "--suite NAME measures with the fixtures of the tests instead: flux, argocd, capture, pull-requests or views."
+)]
 struct Arguments {
     /// Measure what it costs to commit and push instead, beside the `git` command line.
     #[arg(long, conflicts_with_all = ["operator", "load"])]

@@ -19,7 +19,7 @@ const HEARTBEAT: Duration = Duration::from_secs(15);
 pub(super) fn ensure(tool: Tool) -> Result<PathBuf> {
     let recipe = Recipe::of(tool)?;
     let folder = cache_folder()?.join(&recipe.cache_name);
-    let program = folder.join(tool.name());
+    let program = folder.join(tool.file_name());
     if program.exists() {
         return Ok(program);
     }
@@ -34,7 +34,7 @@ pub(super) fn ensure(tool: Tool) -> Result<PathBuf> {
 
 pub(super) fn is_cached(tool: Tool) -> bool {
     let folder = Recipe::of(tool).and_then(|recipe| Ok(cache_folder()?.join(recipe.cache_name)));
-    folder.is_ok_and(|folder| folder.join(tool.name()).exists())
+    folder.is_ok_and(|folder| folder.join(tool.file_name()).exists())
 }
 
 fn build(tool: Tool, recipe: &Recipe, program: &Path) -> Result<()> {

@@ -49,8 +49,10 @@ pub enum Tool {
     Kubectl,
     /// The Kubernetes controllers.
     KubeControllerManager,
-    /// The package manager that installs our chart.
+    /// The package manager that installs our chart, in the major version of the image.
     Helm,
+    /// The previous major version, which Argo CD runs.
+    Helm3,
     /// The reference for rendering.
     Kustomize,
     /// The reference for encrypted files.
@@ -81,12 +83,13 @@ pub enum Tool {
 
 impl Tool {
     /// Every tool, in an order that brings a control plane up first.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::Etcd,
         Self::KubeApiserver,
         Self::Kubectl,
         Self::KubeControllerManager,
         Self::Helm,
+        Self::Helm3,
         Self::Kustomize,
         Self::Sops,
         Self::Gitea,
@@ -106,16 +109,19 @@ impl Tool {
     pub fn is_for_suite(self) -> bool {
         matches!(
             self,
-            Self::Kustomize
-                | Self::Gitea
-                | Self::SourceController
-                | Self::KustomizeController
-                | Self::HelmController
-                | Self::ArgoCd
+            Self::Kustomize | Self::Gitea | Self::Helm3 | Self::ArgoCd
         )
     }
 
-    /// Returns the name of the program's file.
+    fn file_name(self) -> &'static str {
+        if self == Self::Helm3 {
+            Self::Helm.name()
+        } else {
+            self.name()
+        }
+    }
+
+    /// Returns the name of the tool in messages and on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Etcd => "etcd",
@@ -123,6 +129,7 @@ impl Tool {
             Self::Kubectl => "kubectl",
             Self::KubeControllerManager => "kube-controller-manager",
             Self::Helm => "helm",
+            Self::Helm3 => "helm-3",
             Self::Kustomize => "kustomize",
             Self::Sops => "sops",
             Self::Gitea => "gitea",

@@ -47,7 +47,8 @@ fn source(tool: Tool) -> Source {
         Tool::KubeControllerManager => {
             pinned(KUBERNETES, "k8s.io/kubernetes/cmd/kube-controller-manager")
         }
-        Tool::Helm => pinned("controlplane/helm", "helm.sh/helm/v3/cmd/helm"),
+        Tool::Helm => pinned("controlplane/helm", "helm.sh/helm/v4/cmd/helm"),
+        Tool::Helm3 => pinned("controlplane/helm-3", "helm.sh/helm/v3/cmd/helm"),
         Tool::Kustomize => pinned(
             "controlplane/kustomize",
             "sigs.k8s.io/kustomize/kustomize/v5",
@@ -156,7 +157,7 @@ impl Recipe {
 
 /// Leaves out the debug information that the linker would strip, and does not optimise large tools that run briefly.
 fn compiler_flags(tool: Tool) -> &'static str {
-    if matches!(tool, Tool::Helm | Tool::Sops) {
+    if matches!(tool, Tool::Helm | Tool::Helm3 | Tool::Sops) {
         "-dwarf=false -N -l"
     } else {
         "-dwarf=false"

@@ -23,7 +23,7 @@ const DEBIAN: [(&str, &str); 10] = [
 
 const CONDA_FORGE: [&str; 4] = [
     "kubernetes=1.34.3",
-    "kubernetes-helm=4.2.0",
+    crate::helm::IMAGE_PACKAGE,
     "etcd=3.4.16",
     "coredns=1.8.4",
 ];

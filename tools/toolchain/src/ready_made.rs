@@ -66,7 +66,7 @@ impl Search {
             return Ok(Choice::default());
         };
         let (mut candidates, mut inputs) = (Vec::new(), Vec::new());
-        let files = self.directories.iter().map(|it| it.join(tool.name()));
+        let files = self.directories.iter().map(|it| it.join(tool.file_name()));
         for file in files.filter(|file| file.is_file()) {
             let metadata = file.metadata()?;
             let input = format!(
@@ -86,7 +86,7 @@ impl Search {
         inputs.push(format!("{requirement:?} {:?}", self.micromamba));
         let key = cache_key(inputs.iter().map(String::as_str));
         let directory = self.cache.join(format!("chosen-{tool}-{key}"));
-        let (link, report) = (directory.join(tool.name()), directory.join("report"));
+        let (link, report) = (directory.join(tool.file_name()), directory.join("report"));
 
         let _lock = lock(&directory)?;
         let is_stale = || !link.exists() && (link.is_symlink() || retry());
@@ -119,7 +119,7 @@ impl Search {
         let installed = package
             .into_iter()
             .map(|package| ("conda-forge".to_owned(), self.install(tool, package)));
-        let link = directory.join(tool.name());
+        let link = directory.join(tool.file_name());
         let mut lines = Vec::new();
         for (origin, file) in local.chain(installed) {
             let checked = file.and_then(|file| {
@@ -143,7 +143,7 @@ impl Search {
     fn install(&self, tool: Tool, package: &str) -> Result<PathBuf> {
         let prefix = self.cache.join(package.replace('=', "-"));
         conda::install(self.micromamba.as_deref(), &prefix, &[package])?;
-        Ok(prefix.join("bin").join(tool.name()))
+        Ok(prefix.join("bin").join(tool.file_name()))
     }
 }
 
@@ -184,7 +184,7 @@ mod tests {
         script(&a, "echo v4.2.0");
         script(&b, "echo broken; exit 3");
         script(&c, "echo v3.20.1");
-        let choose = || search(root.path()).choose(Tool::Helm, || false).unwrap();
+        let choose = || search(root.path()).choose(Tool::Helm3, || false).unwrap();
         let [first, second] = std::thread::scope(|scope| {
             [scope.spawn(choose), scope.spawn(choose)].map(|it| it.join().unwrap())
         });
@@ -192,9 +192,9 @@ mod tests {
         assert_eq!(runs(&c), 1);
         assert_eq!(
             first.report.replace(root.path().to_str().unwrap(), ""),
-            "helm from /a/helm is passed over: version 4.2.0 is not 3.19 to 3.22\n\
-             helm from /b/helm is passed over: it ended with exit status: 3: broken\n\
-             helm 3.20.1 from /c/helm"
+            "helm-3 from /a/helm is passed over: version 4.2.0 is not 3.19 to 3.22\n\
+             helm-3 from /b/helm is passed over: it ended with exit status: 3: broken\n\
+             helm-3 3.20.1 from /c/helm"
         );
         assert_eq!(first.program.unwrap().read_link().unwrap(), c);
 
@@ -208,7 +208,7 @@ mod tests {
         let micromamba = root.path().join("micromamba");
         script(&micromamba, "echo offline >&2; exit 1");
         for (retry, expected_runs) in [(false, 1), (false, 1), (true, 2)] {
-            let choice = search(root.path()).choose(Tool::Helm, || retry).unwrap();
+            let choice = search(root.path()).choose(Tool::Helm3, || retry).unwrap();
             assert_eq!(choice.program, None);
             assert!(choice.report.ends_with("offline"), "{choice:?}");
             assert_eq!(runs(&micromamba), expected_runs);

@@ -54,6 +54,11 @@ impl Requirement {
                 "kubernetes-client=1.34.3",
             ),
             Tool::Helm => new(
+                [4, 2]..=[4, 2],
+                &["version", "--short"],
+                crate::helm::IMAGE_PACKAGE,
+            ),
+            Tool::Helm3 => new(
                 [3, 19]..=[3, 22],
                 &["version", "--short"],
                 "kubernetes-helm=3.19.0",
@@ -152,8 +157,8 @@ mod tests {
             (Tool::Etcd, "etcd Version: 3.6.4\nGo Version: go1.23.11", Ok("3.6.4")),
             (Tool::Etcd, "etcd Version: 3.4.16", Err("version 3.4.16 is not 3.6")),
             (Tool::Kubectl, "Client Version: v1.36.0\nKustomize Version: v5.8.1", Ok("1.36.0")),
-            (Tool::Helm, "v3.19.0+conda-forge+g5a0d4fe", Ok("3.19.0")),
-            (Tool::Helm, "v4.2.0", Err("version 4.2.0 is not 3.19 to 3.22")),
+            (Tool::Helm3, "v3.19.0+conda-forge+g5a0d4fe", Ok("3.19.0")),
+            (Tool::Helm3, "v4.2.0", Err("version 4.2.0 is not 3.19 to 3.22")),
             (Tool::Kustomize, "(devel)", Err("it prints no version")),
             (Tool::Gitea, "gitea version 1.25.5 built with go1.25.7 : bindata", Err("it was built without sqlite")),
         ];

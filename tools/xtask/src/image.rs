@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     let helm = arguments
         .helm
         .clone()
-        .map_or_else(toolchain::helm::version_4, Ok)?;
+        .map_or_else(toolchain::helm::for_image, Ok)?;
     let binary = build::binary_or_release(arguments.binary.as_deref())?;
     let default = build::target_directory()?.join("gitops-reverser.oci.tar");
     let output = arguments.output.as_ref().unwrap_or(&default);

@@ -16,7 +16,10 @@ mod build;
 mod controlplane;
 mod demo;
 mod image;
+mod lint;
 mod release;
+mod report;
+mod tally;
 mod test;
 
 use std::ffi::OsString;
@@ -37,6 +40,8 @@ struct Arguments {
 enum Command {
     Demo(demo::Arguments),
     Test(test::Arguments),
+    /// Run the formatters and linters.
+    Lint,
     Image(image::Arguments),
     /// Run one step of a release. Files go to target/dist.
     #[command(subcommand)]
@@ -67,6 +72,10 @@ fn main() -> ExitCode {
         Command::Image(arguments) => image::run(&arguments),
         Command::Release(step) => release::run(&step),
         Command::Controlplane(arguments) => controlplane::run(&arguments),
+        Command::Lint => lint::run(),
+        Command::Bench(bench) if bench.has_flag("--suite") => {
+            test::Benchmarks::parse_from(bench.arguments).run()
+        }
         Command::Bench(bench) => bench.run("bench", &[]),
         Command::Capture(capture) => capture.run("codegen", &["capture"]),
         Command::Generate(generate) => generate.run("codegen", &["generate"]),
@@ -76,6 +85,12 @@ fn main() -> ExitCode {
 }
 
 impl Forwarded {
+    fn has_flag(&self, flag: &str) -> bool {
+        self.arguments
+            .iter()
+            .any(|word| word.to_string_lossy().split('=').next() == Some(flag))
+    }
+
     /// Builds a binary of the workspace, then replaces this process with it.
     fn run(&self, binary: &str, subcommand: &[&str]) -> Result<ExitCode> {
         let mut arguments = self.arguments.clone();

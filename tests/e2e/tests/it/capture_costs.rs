@@ -14,8 +14,8 @@ const WRITES: usize = 100;
 const SETTLED: Duration = Duration::from_secs(8);
 
 #[test]
-#[ignore = "suite team"]
-fn requests_of_busy_controllers_and_of_restarts() -> Result<()> {
+#[ignore = "bench capture"]
+fn benchmark_requests_of_busy_controllers_and_of_restarts() -> Result<()> {
     for capture in ["Everything", "Edits"] {
         let mut env = TestEnv::start(EnvOptions {
             control_plane: ControlPlane::builder().audit_log(),

@@ -210,11 +210,7 @@ fn an_unwritable_journal_is_reported_and_mirroring_continues() {
 
 #[test]
 fn on_a_shared_volume_the_successor_of_a_hung_leader_publishes_its_changes() {
-    let mut env = TestEnv::start(EnvOptions {
-        values: json!({"leaderElection": {"leaseDuration": "6s"}}),
-        ..options()
-    })
-    .unwrap();
+    let mut env = TestEnv::start(options()).unwrap();
     env.admin.apply(&configmap("obsolete", "x")).unwrap();
     env.wait_synced("demo").unwrap();
     let repository = &env.repository;

@@ -89,10 +89,7 @@ fn a_successor_waits_until_the_leader_has_drained() {
 
 #[test]
 fn a_partitioned_leader_pushes_nothing_and_exits_once_it_is_replaced() {
-    let options = EnvOptions {
-        values: json!({"leaderElection": {"leaseDuration": "6s"}}),
-        ..EnvOptions::default()
-    };
+    let options = EnvOptions::default();
     let control_plane = options.control_plane.clone().start().unwrap();
     let mut env = TestEnv::prepare(&options, control_plane).unwrap();
     let direct = env.operator_kubeconfig().clone();
@@ -134,11 +131,7 @@ fn a_partitioned_leader_pushes_nothing_and_exits_once_it_is_replaced() {
 
 #[test]
 fn a_leader_writes_no_status_while_it_cannot_renew_its_lease() {
-    let env = TestEnv::start(EnvOptions {
-        values: json!({"leaderElection": {"leaseDuration": "6s"}}),
-        ..EnvOptions::default()
-    })
-    .unwrap();
+    let env = TestEnv::start(EnvOptions::default()).unwrap();
     env.wait_ready("demo").unwrap();
     let run = |words: &str| env.admin.run(&Vec::from_iter(words.split(' '))).unwrap();
     let role = format!("role/gitops-reverser-leader-election -n {OPERATOR_NAMESPACE}");
@@ -186,14 +179,13 @@ fn shutdown_waits_for_a_git_outage_to_end_unless_the_journal_is_persistent() {
         wait::until(format!("{count} pending objects"), wait::GENEROUS, shown).unwrap();
     };
 
-    // `stop_operator` fails long before the end of the shutdown budget.
     let persistent = ["--data-dir-persistent".to_owned()];
     env.start_operator_with(&persistent).unwrap();
     env.wait_ready("demo").unwrap();
     forwarder.cut();
     apply(&env, "v1");
     wait_pending(1);
-    env.stop_operator().unwrap();
+    env.stop_operator_within(wait::GENEROUS).unwrap();
     forwarder.repair();
     env.start_operator().unwrap();
     wait_value(&env, "v1");

@@ -1,7 +1,6 @@
 //! Mirroring over SSH: host keys, client keys and broken connections.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use e2e::env::{EnvOptions, FOLDER, REPOSITORY, TEAM, TestEnv};
 use e2e::mirror::Mirror;
@@ -96,8 +95,7 @@ const EDITS: usize = 8;
 
 #[test]
 fn each_edit_is_committed_once_when_ssh_connections_break() {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    let seed = from_environment("SSH_SEED", now.as_secs());
+    let seed = from_environment("SSH_SEED", 1);
     eprintln!("SSH_SEED={seed}");
     let mut rng = Rng(seed);
     // A whole push carries about this much each way.

@@ -14,7 +14,7 @@ use crate::tools::{machine, module_folder};
 use crate::{ControlPlane, Kubeconfig, Kubectl, Process, Tool, Tools, Workbench, network, ports};
 
 /// The tools on the repo server's `PATH`. It runs `argocd` to hand credentials to Git.
-const TOOLS: [Tool; 3] = [Tool::ArgoCd, Tool::Kustomize, Tool::Helm];
+const TOOLS: [Tool; 3] = [Tool::ArgoCd, Tool::Kustomize, Tool::Helm3];
 
 /// Argo CD without its API server. It runs until this value is dropped.
 #[derive(Debug)]

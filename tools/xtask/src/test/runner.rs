@@ -17,7 +17,7 @@ use serde_json::{Deserializer, Value};
 use toolchain::repository::cargo;
 
 use super::durations::Results;
-use super::tally::Tally;
+use crate::tally::Tally;
 
 const SLOW_NOTICE: &str = " has been running for over 60 seconds";
 const SLOW_AFTER: Duration = Duration::from_secs(60);
@@ -27,7 +27,7 @@ pub(super) struct TestBinary {
     /// The name of the package's directory.
     pub(super) package: String,
     pub(super) is_unit: bool,
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
     path: PathBuf,
 }
 
@@ -76,10 +76,11 @@ pub(super) fn build() -> Result<Vec<TestBinary>> {
 }
 
 impl TestBinary {
-    /// Returns the names of the tests that the default run leaves out.
-    pub(super) fn ignored_tests(&self) -> Result<Vec<String>> {
+    /// Returns the names of the tests that these filters and flags select.
+    pub(super) fn list(&self, arguments: &[&str]) -> Result<Vec<String>> {
         let listed = Command::new(&self.path)
-            .args(["--list", "--ignored"])
+            .arg("--list")
+            .args(arguments)
             .output()
             .with_context(|| format!("cannot run {}", self.path.display()))?;
         let listed = String::from_utf8_lossy(&listed.stdout);

@@ -1,63 +1,68 @@
 //! The named suites: tests that are ignored by default, and default tests with more cases or a longer duration.
 
 use std::process::Command;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result, ensure};
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use anyhow::{Context, Result};
 use toolchain::Tool;
 use toolchain::repository::{cargo, root};
 
-use super::runner::{Run, TestBinary};
-use super::tally::Tally;
-use crate::build::{self, succeeds};
+use super::steps::Setting::{Fixed, NewSeed, Sizes};
+use super::steps::Step::{
+    self, Benchmark, Call, Program, Properties, Scenarios, Tests, Tools, UnitTestsOf,
+};
+use super::steps::{Suite, Variables};
+use crate::build::succeeds;
 use crate::image;
 
-/// How long one test of a suite may take before it fails.
-const TIME_LIMIT: Duration = Duration::from_mins(90);
 /// The commit that the suite `rolling-update` starts from.
 const PREVIOUS_COMMIT: &str = "4a916c349df2b76035dfe0ed738da784373e7937";
-/// The value of a variable that is replaced by a new seed in each run. The tests print it.
-const NEW_SEED: &str = "<seed>";
 
-#[derive(Debug)]
-pub(super) struct Suite {
-    pub(super) name: &'static str,
-    about: &'static str,
-    steps: &'static [Step],
-}
+/// Filters for the end-to-end tests that the default run leaves to the suite `end-to-end`. It keeps a path through each feature.
+#[rustfmt::skip]
+pub(super) const SLOW_END_TO_END: &[&str] = &[
+    "admission::a_broken", "admission::deletions::", "admission::entries", "admission::failed",
+    "admission::shared_folder::", "admission::warnings::", "adopted_folder::", "attribution::a_waiting",
+    "attribution::authors_survive", "bursts::", "chart::admission::an_upgrade", "chart::cluster::an_installation",
+    "chart::cluster::the_journal", "chart::lifetime::", "claims::", "defaults::a_document", "encrypted::an_unusable",
+    "front_proxy::no_request", "github_app::", "guides::the_guide_to", "helm::operator::an_edit_in", "helm::removals::",
+    "hosts::access::", "hosts::branch_conflicts::", "hosts::broken_connections::", "hosts::evictions::",
+    "hosts::missing_refs::", "hosts::refusals::", "hosts::shutdown::", "hosts::stores::", "hosts::timeouts::",
+    "http_faults::", "informer::", "journal::an_unwritable", "journal::on_a_shared", "kubectl_edits_of_other",
+    "leader_election::a_leader", "leader_election::a_partitioned", "leader_election::shutdown", "namespaces::a_running",
+    "namespaces::deleting", "namespaces::the_namespace", "previews::clients::", "previews::omitted::",
+    "previews::refusals::applying", "recovery::", "replicas::certificates::", "restarts::a_narrowed",
+    "restarts::documents", "restarts::git_follows", "saves::a_commit_request", "saves::every_outcome",
+    "signing_and_templates::commits_wait", "signing_and_templates::message", "sources::deleting_a_watched",
+    "sources::rules_report", "ssh::each_edit", "status::a_deletion", "status::delet", "status::warnings",
+    "suite_team::without_an_applier", "two_operators::", "unreachable_api::", "views::pending", "watch_requests::",
+];
 
-#[derive(Debug)]
-enum Step {
-    /// The integration tests of the package in this directory whose names contain the filter, ignored ones included.
-    Tests(&'static str, &'static str, Variables),
-    /// The unit tests of every package.
-    UnitTests(Variables),
-    /// Like `Tests`, for unit tests.
-    UnitTestsOf(&'static str, &'static str, Variables),
-    /// A program of the machine and its Debian package, which is checked before anything is built.
-    Program(&'static str, &'static str),
-    Tools(&'static [Tool]),
-    Call(fn() -> Result<()>),
-}
-
-type Variables = &'static [(&'static str, &'static str)];
-
-use Step::{Call, Program, Tests, Tools, UnitTests, UnitTestsOf};
-
-const FLUX: Step = Tools(&[
+pub(super) const FLUX_TOOLS: [Tool; 3] = [
     Tool::SourceController,
     Tool::KustomizeController,
     Tool::HelmController,
-]);
+];
+const FLUX: Step = Tools(&FLUX_TOOLS);
+const ARGO_CD: Step = Tools(&[Tool::ArgoCd, Tool::Kustomize, Tool::Helm3]);
+const APPLIER: Variables = &[("APPLIER_SECONDS", Sizes(60, 300))];
+const TEAM: Variables = &[("TEAM_SECONDS", Sizes(120, 300))];
 const GITEA: Step = Tools(&[Tool::Gitea]);
-const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NEW_SEED)]);
-const KUSTOMIZE: Variables = &[("KUSTOMIZE_CASES", "5000"), ("KUSTOMIZE_SEED", NEW_SEED)];
-const MANY_CASES: Variables = &[("PROPTEST_CASES", "10000")];
-const PLANNER: Variables = &[("PLANNER_CASES", "1000"), ("PLANNER_SEED", NEW_SEED)];
+const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NewSeed)]);
+const KUSTOMIZE: Variables = &[
+    ("KUSTOMIZE_CASES", Sizes(1500, 5000)),
+    ("KUSTOMIZE_SEED", NewSeed),
+];
+const MANY_CASES: Variables = &[("PROPTEST_CASES", Sizes(2000, 10_000))];
+const PLANNER: Variables = &[
+    ("PLANNER_CASES", Sizes(200, 1000)),
+    ("PLANNER_SEED", NewSeed),
+];
 
 #[rustfmt::skip]
 pub(super) static ALL: &[Suite] = &[
+    Suite { name: "end-to-end", about: "the slower end-to-end tests: outages, restarts and faults of the Git host", steps: &[
+        Scenarios(SLOW_END_TO_END, &[]),
+    ] },
     Suite { name: "node", about: "the image in real Pods: the manual's steps, then restarts and upgrades during edits", steps: &[
         Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::", &[]),
     ] },
@@ -68,25 +73,28 @@ pub(super) static ALL: &[Suite] = &[
         Program("ip", "iproute2"), Tests("e2e", "suite_sops::", &[]),
     ] },
     Suite { name: "helm", about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
-        Tests("e2e", "helm::", &[("HELM_MAJOR", "3"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
-        Tests("e2e", "helm::", &[("HELM_MAJOR", "4"), ("HELM_RELEASES", "100"), ("HELM_CASES", "100"), ("HELM_SEED", NEW_SEED)]),
-        UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", "4")]),
+        Tests("e2e", "helm::", &[("HELM_MAJOR", Fixed(3)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", NewSeed)]),
+        UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", Fixed(3))]),
+        Tests("e2e", "chart::cluster::", &[("HELM_MAJOR", Fixed(3))]),
+        Tests("e2e", "chart::admission::", &[("HELM_MAJOR", Fixed(3))]),
+        Scenarios(&["helm::limits::", "helm::property::", "helm::operator::edits_become_values"], &[
+            ("HELM_MAJOR", Fixed(4)), ("HELM_RELEASES", Sizes(20, 100)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", NewSeed),
+        ]),
     ] },
-    Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services; prints API requests", steps: &[
+    Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services", steps: &[
         GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
     ] },
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
-        FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "suite_flux::", &[]),
+        FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Scenarios(&["suite_flux::"], APPLIER),
     ] },
     Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
-        Program("ip", "iproute2"), Tools(&[Tool::ArgoCd, Tool::Kustomize]),
-        Tests("e2e", "examples::argocd", &[]), Tests("e2e", "suite_argocd::", &[]),
+        Program("ip", "iproute2"), ARGO_CD,
+        Tests("e2e", "examples::argocd", &[]), Scenarios(&["suite_argocd::"], APPLIER),
     ] },
     Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
-        Program("ip", "iproute2"), FLUX, Tools(&[Tool::ArgoCd, Tool::Kustomize]),
-        Tests("e2e", "suite_team::beside_flux", &[]), Tests("e2e", "suite_team::beside_argocd", &[]),
-        Tests("e2e", "capture_costs::", &[]),
-        GITEA, Tests("e2e", "suite_team::with_a_protected_branch", &[]),
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Tests("e2e", "suite_team::beside_flux", TEAM), Tests("e2e", "suite_team::beside_argocd", TEAM),
+        GITEA, Tests("e2e", "suite_team::with_a_protected_branch", TEAM),
     ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
@@ -98,7 +106,7 @@ pub(super) static ALL: &[Suite] = &[
         FLUX, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[]),
     ] },
     Suite { name: "admission", about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
-        Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", NEW_SEED)]),
+        Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", NewSeed)]),
     ] },
     Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
         Tests("e2e", "suite_attribution::", &[]),
@@ -106,53 +114,54 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "kills", about: "four series of kill -9 of the operator", steps: &[
         KILL_SERIES, KILL_SERIES, KILL_SERIES, KILL_SERIES,
     ] },
-    Suite { name: "journal", about: "200 kills of a branch writer, and its fsync calls under strace", steps: &[
+    Suite { name: "journal", about: "kills of a branch writer, and its fsync calls under strace", steps: &[
         Program("strace", "strace"),
-        Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", "200"), ("JOURNAL_SEED", NEW_SEED)]),
+        Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", Sizes(50, 200)), ("JOURNAL_SEED", NewSeed)]),
         Tests("writer", "writer::trace::", &[]),
     ] },
     Suite { name: "wire", about: "corrupted requests and broken connections to the Git host", steps: &[
-        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", "40"), ("HTTP_FAULTS_SEED", NEW_SEED)]),
-        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", "10")]),
+        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", Sizes(20, 40)), ("HTTP_FAULTS_SEED", NewSeed)]),
+        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", Sizes(4, 10)), ("HOSTS_SEED", NewSeed)]),
+        Tests("e2e", "ssh::each_edit", &[("SSH_SEED", NewSeed)]),
+        Tests("repository", "ssh_faults::a_broken_connection", &[("SSH_WIRE_SEED", NewSeed)]),
     ] },
-    Suite { name: "contention", about: "two other writers push every second for two minutes", steps: &[
-        Tests("e2e", "contention::", &[("CONTENTION_SECONDS", "120")]),
+    Suite { name: "contention", about: "two other writers push every second", steps: &[
+        Tests("e2e", "contention::", &[("CONTENTION_SECONDS", Sizes(40, 120))]),
     ] },
-    Suite { name: "branches", about: "writes to fifty branches for a minute", steps: &[
-        Tests("e2e", "many_branches::", &[("MANY_BRANCHES_SECONDS", "60")]),
+    Suite { name: "branches", about: "writes to fifty branches", steps: &[
+        Tests("e2e", "many_branches::", &[("MANY_BRANCHES_SECONDS", Sizes(30, 60))]),
     ] },
     Suite { name: "sources", about: "a remote source cluster that fails and returns, and types that vanish", steps: &[
         Tests("e2e", "suite_sources::", &[]),
     ] },
-    Suite { name: "soak", about: "ten minutes of steady use without growth", steps: &[
-        Tests("e2e", "soak::", &[("SOAK_SECONDS", "600"), ("SOAK_SEED", NEW_SEED)]),
-    ] },
-    Suite { name: "views", about: "prints the time to list 5,000 previews, and delay and memory with 200 watchers", steps: &[
-        Tests("e2e", "suite_views::", &[]),
+    Suite { name: "soak", about: "minutes of steady use without growth", steps: &[
+        Tests("e2e", "soak::", &[("SOAK_SECONDS", Sizes(180, 600)), ("SOAK_SEED", NewSeed)]),
     ] },
     Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
-        Tests("operator", "parity::", &[("PARITY_STEP", "1"), ("PLANNER_CASES", "200")]),
+        Tests("operator", "parity::", &[("PARITY_STEP", Fixed(1)), ("PLANNER_CASES", Sizes(40, 200))]),
     ] },
-    Suite { name: "properties", about: "10,000 cases of each property test", steps: &[
-        UnitTests(MANY_CASES),
+    Suite { name: "properties", about: "more cases of each property test", steps: &[
+        Properties(MANY_CASES),
+        Tests("crds", "decode::", MANY_CASES),
         Tests("manifests", "plan_properties::", MANY_CASES),
         Tests("manifests", "yaml_properties::", MANY_CASES),
-        Tests("writer", "cycle::", &[("PROPTEST_CASES", "1000")]),
+        Tests("writer", "cycle::", &[("PROPTEST_CASES", Sizes(200, 1000))]),
     ] },
-    Suite { name: "planner", about: "1,000 generated cases for each rule of the planner", steps: &[
+    Suite { name: "planner", about: "more generated cases for each rule of the planner", steps: &[
         Tests("differential", "plain_folders::", PLANNER), Tests("differential", "kustomize_folders::", PLANNER),
     ] },
-    Suite { name: "kustomize", about: "5,000 generated folders against kustomize's library", steps: &[
+    Suite { name: "kustomize", about: "more generated folders against kustomize's library", steps: &[
         Tests("differential", "kustomize::", KUSTOMIZE),
         Tests("differential", "kustomize_undo::", KUSTOMIZE),
+        Tests("differential", "kustomize_base_changes::", KUSTOMIZE),
         Tests("differential", "reuse::", KUSTOMIZE),
     ] },
     Suite { name: "corpus", about: "edits of every YAML file in the pinned Go modules", steps: &[
         Tests("differential", "corpus::", &[]),
     ] },
-    Suite { name: "fuzz", about: "ten minutes for each fuzz target", steps: &[
-        Tests("differential", "fuzz::", &[("FUZZ_SECONDS", "600"), ("FUZZ_SEED", NEW_SEED)]),
-        Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", "20000")]),
+    Suite { name: "fuzz", about: "random input for each fuzz target", steps: &[
+        Tests("differential", "fuzz::", &[("FUZZ_SECONDS", Sizes(60, 600)), ("FUZZ_SEED", NewSeed)]),
+        Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", Sizes(5000, 20_000))]),
     ] },
     Suite { name: "recorded", about: "the recorded kinds and defaults against the pinned API server, which it compiles", steps: &[
         UnitTestsOf("codegen", "match_the_pinned_api_server", &[]),
@@ -162,90 +171,26 @@ pub(super) static ALL: &[Suite] = &[
     ] },
 ];
 
-pub(super) fn parser() -> impl TypedValueParser<Value = &'static Suite> {
-    let names = ALL
-        .iter()
-        .map(|suite| PossibleValue::new(suite.name).help(suite.about));
-    PossibleValuesParser::new(names).try_map(|name| {
-        let suite = ALL.iter().find(|suite| suite.name == name);
-        suite.ok_or("unknown suite")
-    })
-}
-
-impl Suite {
-    pub(super) fn programs(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        self.steps.iter().filter_map(|step| match *step {
-            Program(name, package) => Some((name, package)),
-            Tests(..) | UnitTests(_) | UnitTestsOf(..) | Tools(_) | Call(_) => None,
-        })
-    }
-
-    pub(super) fn run(&self, binaries: &[TestBinary], tally: &mut Tally) -> Result<()> {
-        for step in self.steps {
-            let counted_before = tally.passed + tally.failed;
-            let (arguments, variables) = match step {
-                Call(call) => {
-                    call()?;
-                    continue;
-                }
-                Program(..) => continue,
-                Tools(tools) => {
-                    build::tools(tools)?;
-                    continue;
-                }
-                Tests(_, filter, variables) | UnitTestsOf(_, filter, variables) => {
-                    (vec![*filter, "--include-ignored", "--nocapture"], variables)
-                }
-                UnitTests(variables) => (Vec::new(), variables),
-            };
-            let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-            let environment = variables
-                .iter()
-                .map(|(name, value)| (*name, value.replace(NEW_SEED, &seed.to_string())));
-            let run = Run {
-                arguments: arguments.into_iter().map(str::to_owned).collect(),
-                environment: environment.collect(),
-                threads: 2,
-                time_limit: TIME_LIMIT,
-                streams: true,
-            };
-            for binary in binaries.iter().filter(|binary| step.runs(binary)) {
-                binary.run(&run, tally)?;
-            }
-            let counted = tally.passed + tally.failed;
-            ensure!(counted > counted_before, "no test matches {step:?}");
-        }
-        Ok(())
-    }
-}
-
-impl Step {
-    fn runs(&self, binary: &TestBinary) -> bool {
-        match self {
-            Tests(package, ..) => binary.package == *package && !binary.is_unit,
-            UnitTests(_) => binary.is_unit,
-            UnitTestsOf(package, ..) => binary.package == *package && binary.is_unit,
-            Program(..) | Tools(_) | Call(_) => false,
-        }
-    }
-}
-
-/// Fails when a test is ignored by default and no suite runs it either.
-pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
-    for binary in binaries {
-        for name in binary.ignored_tests()? {
-            let mut steps = ALL.iter().flat_map(|suite| suite.steps);
-            ensure!(
-                steps.any(|step| step.runs(binary)
-                    && matches!(step, Tests(_, filter, _) | UnitTestsOf(_, filter, _) if name.contains(filter))),
-                "{name} in {} is ignored and belongs to no suite: add it to {}",
-                binary.package,
-                file!()
-            );
-        }
-    }
-    Ok(())
-}
+/// The measurements of `cargo xtask bench --suite`.
+#[rustfmt::skip]
+pub(super) static BENCHMARKS: &[Suite] = &[
+    Suite { name: "flux", about: "how long Flux leaves an edit reverted, and how much a claim delays an apply", steps: &[
+        FLUX, Benchmark("suite_flux::alone::benchmark_"), Benchmark("suite_flux::unclaimed::benchmark_"),
+    ] },
+    Suite { name: "argocd", about: "the same for Argo CD", steps: &[
+        Program("ip", "iproute2"), ARGO_CD,
+        Benchmark("suite_argocd::alone::benchmark_"), Benchmark("suite_argocd::unclaimed::benchmark_"),
+    ] },
+    Suite { name: "capture", about: "the requests that busy controllers and restarts cause", steps: &[
+        Benchmark("capture_costs::"),
+    ] },
+    Suite { name: "pull-requests", about: "the API requests for one edit, and for 200 idle pull requests", steps: &[
+        Benchmark("suite_pull_requests::benchmark_"),
+    ] },
+    Suite { name: "views", about: "the time to list 5,000 previews, and delay and memory with 200 watchers", steps: &[
+        Benchmark("suite_views::"),
+    ] },
+];
 
 fn install_node() -> Result<()> {
     toolchain::node::install().map(drop)

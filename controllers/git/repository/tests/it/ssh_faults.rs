@@ -8,7 +8,7 @@
 
 use crate::support;
 use std::net::{SocketAddr, TcpListener};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use crate::support::ssh::SshFixture;
 use crate::support::{assert_landed, attempt, request, text, tip_of, write};
@@ -274,11 +274,7 @@ fn a_stalled_host_times_out_in_each_phase() {
 
 #[test]
 fn a_broken_connection_neither_loses_nor_duplicates_a_commit() {
-    let seed = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap()
-        .as_secs();
-    let seed = std::env::var("SSH_WIRE_SEED").map_or(seed, |seed| seed.parse().unwrap());
+    let seed = std::env::var("SSH_WIRE_SEED").map_or(1, |seed| seed.parse().unwrap());
     println!("seed: {seed} (SSH_WIRE_SEED repeats it)");
     let mut random = StdRng::seed_from_u64(seed);
     let ssh = SshFixture::seeded(&[("a.yaml", "a: 1\n")]);

@@ -29,7 +29,7 @@ struct Load {
 
 impl Load {
     fn new() -> Self {
-        let seconds = from_environment("APPLIER_SECONDS", 300);
+        let seconds = from_environment("APPLIER_SECONDS", 60);
         let pushes = seconds / 10;
         Self { seconds, pushes }
     }

@@ -6,6 +6,7 @@
 
 mod backups;
 mod client;
+mod default_flux;
 mod drift;
 mod edits;
 mod flux_builds;

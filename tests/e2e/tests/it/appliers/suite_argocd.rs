@@ -39,7 +39,14 @@ static SUITE: LazyLock<Suite> = LazyLock::new(|| start(Controllers::Cluster));
 
 pub(super) fn start(controllers: Controllers) -> Suite {
     use Tool::{Etcd, KubeApiserver, KubeControllerManager, Kubectl};
-    Tools::ensure(&[Etcd, KubeApiserver, KubeControllerManager, Kubectl]).unwrap();
+    Tools::ensure(&[
+        Etcd,
+        KubeApiserver,
+        KubeControllerManager,
+        Kubectl,
+        Tool::Helm,
+    ])
+    .unwrap();
     ArgoCd::prepare().unwrap();
     network::isolate().unwrap();
     Suite::start("argocd", controllers, |env| {

@@ -45,7 +45,7 @@ const KINDS: Kinds = Kinds {
     namespace: NAMESPACE,
 };
 
-static SUITE: LazyLock<Suite> = LazyLock::new(|| start(Controllers::Cluster));
+pub(super) static SUITE: LazyLock<Suite> = LazyLock::new(|| start(Controllers::Cluster));
 
 pub(super) fn start(controllers: Controllers) -> Suite {
     Suite::start("flux", controllers, |env| {

@@ -121,7 +121,7 @@ fn beside(suite: &'static Suite, spec: &Value) {
         folder.observe_with(shop::rules());
     }
     let pace = Pace {
-        acting: Duration::from_secs(from_environment("TEAM_SECONDS", 300)),
+        acting: Duration::from_secs(from_environment("TEAM_SECONDS", 120)),
         step: Duration::from_secs(3),
         settled: QUIET,
     };

@@ -1,8 +1,6 @@
 //! Connections that break at a random byte of a large push, while a peer pushes. `HOSTS_ROUNDS` sets the number of faults
 //! per case, and `HOSTS_SEED` their offsets.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use e2e::env::TestEnv;
 use serde_json::json;
 use testkit::wait;
@@ -49,8 +47,7 @@ fn the_answer_stalls(env: &TestEnv, case: &str) {
 }
 
 fn breaks(env: &TestEnv, case: &str, way: Way, how: Break) {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    let seed = from_environment("HOSTS_SEED", now.as_secs());
+    let seed = from_environment("HOSTS_SEED", 1);
     let rounds = from_environment("HOSTS_ROUNDS", ROUNDS);
     let of_case = case.bytes().fold(seed, |mixed, byte| {
         mixed.wrapping_mul(31).wrapping_add(u64::from(byte))

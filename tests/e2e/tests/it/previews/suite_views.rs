@@ -35,7 +35,7 @@ fn time_list(env: &TestEnv, kind: &str) -> Result<Duration> {
 }
 
 #[test]
-#[ignore = "suite views"]
+#[ignore = "bench views"]
 fn benchmark_preview_lists_and_watchers() -> Result<()> {
     let options = EnvOptions {
         control_plane: ControlPlane::builder(),

@@ -85,8 +85,8 @@ fn edits_become_pull_requests_on_the_stubs() {
 }
 
 #[test]
-#[ignore = "suite pull-requests"]
-fn requests_for_one_edit_and_for_idle_pull_requests_are_printed() {
+#[ignore = "bench pull-requests"]
+fn benchmark_requests_for_one_edit_and_for_idle_pull_requests() {
     let open = usize::try_from(from_environment("PULL_REQUESTS_OPEN", 200)).unwrap();
     let idle = Duration::from_secs(from_environment("PULL_REQUESTS_IDLE_SECONDS", 90));
     let env = start_operator();

@@ -70,7 +70,7 @@ fn with_a_protected_branch() {
             .map(|(seed, host, name)| Team::new(Case::new(name, &cluster, &**host), *seed)),
     );
 
-    let end = Instant::now() + Duration::from_secs(from_environment("TEAM_SECONDS", 300));
+    let end = Instant::now() + Duration::from_secs(from_environment("TEAM_SECONDS", 120));
     for round in (0..).take_while(|round| *round < 4 || Instant::now() < end) {
         teams.iter_mut().for_each(Team::work);
         teams.iter_mut().for_each(Team::check);

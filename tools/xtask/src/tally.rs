@@ -4,19 +4,19 @@ const ERROR_LINES: usize = 6;
 
 /// How many tests passed, failed and were left out.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     /// The duration and name of each test.
-    pub(super) durations: Vec<(std::time::Duration, String)>,
+    pub(crate) durations: Vec<(std::time::Duration, String)>,
     /// The first lines of each failed test's error.
-    pub(super) failures: Vec<String>,
-    pub(super) passed: u64,
-    pub(super) failed: u64,
-    pub(super) ignored: u64,
+    pub(crate) failures: Vec<String>,
+    pub(crate) passed: u64,
+    pub(crate) failed: u64,
+    pub(crate) ignored: u64,
 }
 
 impl Tally {
     /// Keeps the errors in a test binary's output for the summary, since a CI log may be cut to its end.
-    pub(super) fn read_failures(&mut self, output: &str) {
+    pub(crate) fn read_failures(&mut self, output: &str) {
         let sections = output.split("\n---- ").skip(1);
         for (name, printed) in sections.filter_map(|it| it.split_once(" stdout ----\n")) {
             let is_error =
@@ -31,7 +31,7 @@ impl Tally {
     }
 
     /// Adds the numbers of a line such as `test result: ok. 3 passed; 0 failed; 1 ignored; ...`.
-    pub(super) fn read(&mut self, line: &str) {
+    pub(crate) fn read(&mut self, line: &str) {
         let Some((_, numbers)) = line
             .strip_prefix("test result: ")
             .and_then(|result| result.split_once(". "))

@@ -1,0 +1,210 @@
+//! Runs the steps of a suite.
+
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{env, fs};
+
+use anyhow::{Result, ensure};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use toolchain::Tool;
+
+use self::Step::{Benchmark, Call, Program, Properties, Scenarios, Tests, Tools, UnitTestsOf};
+use super::runner::{Run, TestBinary};
+use super::{END_TO_END_THREADS, suites};
+use crate::build;
+use crate::tally::Tally;
+
+/// How long one test of a suite may take before it fails.
+const TIME_LIMIT: Duration = Duration::from_mins(90);
+/// Only a [`Benchmark`] step runs a test with this in its name.
+const BENCHMARK: &str = "::benchmark_";
+
+#[derive(Debug)]
+pub(super) struct Suite {
+    pub(super) name: &'static str,
+    pub(super) about: &'static str,
+    pub(super) steps: &'static [Step],
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Size {
+    Short,
+    Full,
+}
+
+#[derive(Debug)]
+pub(super) enum Step {
+    /// The integration tests of the package in this directory whose names contain the filter, ignored ones included.
+    Tests(&'static str, &'static str, Variables),
+    /// Like `Tests`, for end-to-end tests that mostly wait, so that more can run at once.
+    Scenarios(&'static [&'static str], Variables),
+    /// Like `Tests`, for end-to-end tests that measure.
+    Benchmark(&'static str),
+    /// Like `Tests`, for unit tests.
+    UnitTestsOf(&'static str, &'static str, Variables),
+    /// The unit tests of every module that uses proptest.
+    Properties(Variables),
+    /// A program of the machine and its Debian package, which is checked before anything is built.
+    Program(&'static str, &'static str),
+    Tools(&'static [Tool]),
+    Call(fn() -> Result<()>),
+}
+
+pub(super) type Variables = &'static [(&'static str, Setting)];
+
+/// The value of an environment variable. The caller's environment overrides sizes and seeds.
+#[derive(Debug)]
+pub(super) enum Setting {
+    Fixed(u64),
+    /// The short and the full size.
+    Sizes(u64, u64),
+    /// Another one in each run. The tests print it.
+    NewSeed,
+}
+
+pub(super) fn parser(suites: &'static [Suite]) -> impl TypedValueParser<Value = &'static Suite> {
+    let names = suites
+        .iter()
+        .map(|suite| PossibleValue::new(suite.name).help(suite.about));
+    PossibleValuesParser::new(names).try_map(|name| {
+        suites
+            .iter()
+            .find(|suite| suite.name == name)
+            .ok_or("unknown suite")
+    })
+}
+
+impl Suite {
+    pub(super) fn programs(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.steps.iter().filter_map(|step| match *step {
+            Program(name, package) => Some((name, package)),
+            _ => None,
+        })
+    }
+
+    pub(super) fn run(&self, binaries: &[TestBinary], size: Size, tally: &mut Tally) -> Result<()> {
+        self.steps.iter().try_for_each(|step| match step {
+            Call(call) => call(),
+            Program(..) => Ok(()),
+            Tools(tools) => build::tools(tools).map(drop),
+            Benchmark(_) => step.run_tests(binaries, &[], tally),
+            Tests(.., variables)
+            | Scenarios(_, variables)
+            | UnitTestsOf(.., variables)
+            | Properties(variables) => {
+                step.run_tests(binaries, &environment(variables, size)?, tally)
+            }
+        })
+    }
+}
+
+impl Step {
+    fn run_tests(
+        &self,
+        binaries: &[TestBinary],
+        environment: &[(&'static str, String)],
+        tally: &mut Tally,
+    ) -> Result<()> {
+        let counted_before = tally.passed + tally.failed;
+        for binary in binaries {
+            let mut arguments = self.filters(binary)?;
+            if arguments.is_empty() {
+                continue;
+            }
+            arguments.push("--include-ignored".to_owned());
+            arguments.extend((!matches!(self, Properties(_))).then(|| "--nocapture".to_owned()));
+            arguments
+                .extend((!matches!(self, Benchmark(_))).then(|| format!("--skip={BENCHMARK}")));
+            let run = Run {
+                arguments,
+                environment: environment.to_vec(),
+                threads: if matches!(self, Scenarios(..)) {
+                    END_TO_END_THREADS
+                } else {
+                    2
+                },
+                time_limit: TIME_LIMIT,
+                streams: true,
+            };
+            binary.run(&run, tally)?;
+        }
+        ensure!(
+            tally.passed + tally.failed > counted_before,
+            "no test matches {self:?}"
+        );
+        Ok(())
+    }
+
+    /// Returns the filters for the tests of a binary; none if the step does not run it.
+    fn filters(&self, binary: &TestBinary) -> Result<Vec<String>> {
+        let is_integration = |package: &str| binary.package == package && !binary.is_unit;
+        Ok(match *self {
+            Tests(package, filter, _) if is_integration(package) => vec![filter.to_owned()],
+            Scenarios(filters, _) if is_integration("e2e") => {
+                filters.iter().map(ToString::to_string).collect()
+            }
+            Benchmark(filter) if is_integration("e2e") => vec![filter.to_owned()],
+            UnitTestsOf(package, filter, _) if binary.package == package && binary.is_unit => {
+                vec![filter.to_owned()]
+            }
+            Properties(_) if binary.is_unit => property_modules(&binary.directory.join("src"), "")?,
+            _ => Vec::new(),
+        })
+    }
+}
+
+fn environment(variables: Variables, size: Size) -> Result<Vec<(&'static str, String)>> {
+    let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+    let values = variables.iter().filter_map(|(name, setting)| {
+        let value = match (setting, size) {
+            (Setting::Sizes(..) | Setting::NewSeed, _) if env::var_os(name).is_some() => {
+                return None;
+            }
+            (Setting::Fixed(value), _)
+            | (Setting::Sizes(value, _), Size::Short)
+            | (Setting::Sizes(_, value), Size::Full) => *value,
+            (Setting::NewSeed, _) => seed,
+        };
+        Some((*name, value.to_string()))
+    });
+    Ok(values.collect())
+}
+
+/// Returns the paths of the modules below a directory that use proptest, each with a trailing `::`.
+fn property_modules(directory: &Path, parent: &str) -> Result<Vec<String>> {
+    let mut modules = Vec::new();
+    for entry in directory.read_dir()? {
+        let path = entry?.path();
+        let module = match &*path.file_stem().unwrap_or_default().to_string_lossy() {
+            "mod" | "lib" | "main" => parent.to_owned(),
+            name => format!("{parent}{name}::"),
+        };
+        if path.is_dir() {
+            modules.extend(property_modules(&path, &module)?);
+        } else if String::from_utf8_lossy(&fs::read(&path)?).contains("proptest") {
+            modules.push(module);
+        }
+    }
+    Ok(modules)
+}
+
+/// Fails when a test is ignored by default and no suite or benchmark runs it either.
+pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
+    for binary in binaries {
+        for name in binary.list(&["--ignored"])? {
+            let suites = if name.contains(BENCHMARK) {
+                suites::BENCHMARKS
+            } else {
+                suites::ALL
+            };
+            let steps = suites.iter().flat_map(|suite| suite.steps);
+            let filters: Result<Vec<_>> = steps.map(|step| step.filters(binary)).collect();
+            ensure!(
+                filters?.concat().iter().any(|filter| name.contains(filter)),
+                "{name} in {} is ignored and belongs to no suite: add it to tools/xtask/src/test/suites.rs",
+                binary.package,
+            );
+        }
+    }
+    Ok(())
+}
