@@ -63,7 +63,7 @@ jobs:
             target
           key: rust-${{ matrix.command }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.cargo/config.toml') }}
       - run: cargo xtask ${{ matrix.command }}
-      - run: cargo xtask test --suite end-to-end --suite recorded
+      - run: cargo xtask test --suite end-to-end --suite limits --suite recorded
         if: matrix.command == 'test'
       - name: Cache only the dependencies
         run: cargo clean --workspace && cargo clean --doc

@@ -51,6 +51,7 @@ fn every_edit_of_an_odd_repository_is_right_or_refused() {
 }
 
 #[test]
+#[ignore = "suite corpus"]
 fn edits_of_the_files_of_the_pinned_tools_are_right_or_refused() {
     let (mut texts, _) = module_texts().unwrap();
     let mut rng = Rng::new(SEED);

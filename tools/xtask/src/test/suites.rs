@@ -23,13 +23,14 @@ pub(super) const SLOW_END_TO_END: &[&str] = &[
     "admission::a_broken", "admission::deletions::", "admission::entries", "admission::failed",
     "admission::shared_folder::", "admission::warnings::", "adopted_folder::", "attribution::a_waiting",
     "attribution::authors_survive", "bursts::", "chart::admission::an_upgrade", "chart::cluster::an_installation",
-    "chart::cluster::the_journal", "chart::lifetime::", "claims::", "defaults::a_document", "encrypted::an_unusable",
-    "front_proxy::no_request", "github_app::", "guides::the_guide_to", "helm::operator::an_edit_in", "helm::removals::",
-    "hosts::access::", "hosts::branch_conflicts::", "hosts::broken_connections::", "hosts::evictions::",
-    "hosts::missing_refs::", "hosts::refusals::", "hosts::shutdown::", "hosts::stores::", "hosts::timeouts::",
-    "http_faults::", "informer::", "journal::an_unwritable", "journal::on_a_shared", "kubectl_edits_of_other",
-    "leader_election::a_leader", "leader_election::a_partitioned", "leader_election::shutdown", "namespaces::a_running",
-    "namespaces::deleting", "namespaces::the_namespace", "previews::clients::", "previews::omitted::",
+    "chart::cluster::the_api_server", "chart::cluster::the_journal", "chart::lifetime::", "claims::", "defaults::",
+    "encrypted::an_unusable", "front_proxy::no_request", "github_app::", "guides::the_guide_to",
+    "helm::operator::an_edit_in", "helm::removals::", "hosts::access::", "hosts::branch_conflicts::",
+    "hosts::broken_connections::", "hosts::evictions::", "hosts::missing_refs::", "hosts::refusals::",
+    "hosts::shutdown::", "hosts::stores::", "hosts::timeouts::", "http_faults::", "informer::",
+    "journal::an_unwritable", "journal::on_a_shared", "kubectl_edits_of_other", "leader_election::a_leader",
+    "leader_election::a_partitioned", "leader_election::shutdown", "namespaces::a_running", "namespaces::deleting",
+    "namespaces::the_namespace", "nothing_ignored::changing_any_value", "previews::clients::", "previews::omitted::",
     "previews::refusals::applying", "recovery::", "replicas::certificates::", "restarts::a_narrowed",
     "restarts::documents", "restarts::git_follows", "saves::a_commit_request", "saves::every_outcome",
     "signing_and_templates::commits_wait", "signing_and_templates::message", "sources::deleting_a_watched",
@@ -61,7 +62,7 @@ const PLANNER: Variables = &[
 #[rustfmt::skip]
 pub(super) static ALL: &[Suite] = &[
     Suite { name: "end-to-end", about: "the slower end-to-end tests: outages, restarts and faults of the Git host", steps: &[
-        Scenarios(SLOW_END_TO_END, &[]),
+        Scenarios(SLOW_END_TO_END, &[]), Tests("conformance", "every_documented_field_is_explained", &[]),
     ] },
     Suite { name: "node", about: "the image in real Pods: the manual's steps, then restarts and upgrades during edits", steps: &[
         Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::", &[]),
@@ -155,6 +156,9 @@ pub(super) static ALL: &[Suite] = &[
         Tests("differential", "kustomize_undo::", KUSTOMIZE),
         Tests("differential", "kustomize_base_changes::", KUSTOMIZE),
         Tests("differential", "reuse::", KUSTOMIZE),
+    ] },
+    Suite { name: "limits", about: "files and folders at their size limits", steps: &[
+        Tests("operator", "above_the_read_limit", &[]), Tests("manifests", "a_folder_that_is_too_large", &[]),
     ] },
     Suite { name: "corpus", about: "edits of every YAML file in the pinned Go modules", steps: &[
         Tests("differential", "corpus::", &[]),

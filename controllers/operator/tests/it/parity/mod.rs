@@ -84,6 +84,7 @@ fn plan_and_operator_write_the_same_tree_for_edit_vectors() {
 }
 
 #[test]
+#[ignore = "suite differential"]
 fn plan_and_operator_write_the_same_tree_for_go_module_files() {
     let (all, _) = module_texts().unwrap();
     compare_all(

@@ -30,6 +30,7 @@ struct Explained {
 }
 
 #[test]
+#[ignore = "suite end-to-end"]
 fn every_documented_field_is_explained_and_its_misspelling_refused() -> Result<()> {
     let kinds: BTreeMap<String, Vec<Field>> =
         cluster::data(include_str!("../../../data/fields.yaml"))?;

@@ -195,6 +195,7 @@ fn a_file_that_is_too_large_is_refused_by_its_name() {
 
 /// All files share one blob that is not text, so nothing has to be parsed.
 #[test]
+#[ignore = "suite limits"]
 fn a_folder_that_is_too_large_is_refused_by_its_largest_file() {
     for (count, accepted) in [(17, false), (15, true)] {
         let mut repo = support::TestRepo::new();
