@@ -16,6 +16,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: gitops-reverser
       app.kubernetes.io/instance: gitops-reverser
+
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -26,6 +27,7 @@ metadata:
     app.kubernetes.io/name: gitops-reverser
     app.kubernetes.io/instance: gitops-reverser
     app.kubernetes.io/version: "0.1.0"
+
 ---
 # Access to the Flux Kustomizations and Argo CD Applications of this cluster.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -81,6 +83,7 @@ rules:
   - apiGroups: [views.configbutler.ai]
     resources: [placementreviews]
     verbs: [create]
+
 ---
 # Permissions that the operator always needs. This role owns the APIService,
 # so it is deleted with the release even when the operator could not remove it itself.
@@ -181,6 +184,7 @@ rules:
   - apiGroups: [configbutler.ai]
     resources: [gitbranches, gittargets, watchrules, fluxclaims, argocdclaims, commitrequests]
     verbs: [get, list, watch, create, update, patch, delete]
+
 ---
 # Types that may be mirrored from this cluster. A rule for any other type fails with Forbidden.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -212,6 +216,7 @@ subjects:
   - kind: ServiceAccount
     name: gitops-reverser
     namespace: gitops-reverser
+
 ---
 # Delegated authentication and authorization.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -245,6 +250,7 @@ subjects:
   - kind: ServiceAccount
     name: gitops-reverser
     namespace: gitops-reverser
+
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -262,6 +268,7 @@ subjects:
   - kind: ServiceAccount
     name: gitops-reverser
     namespace: gitops-reverser
+
 ---
 # The Leases from which a new process reads the deletions that it missed.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -335,6 +342,7 @@ subjects:
   - kind: ServiceAccount
     name: gitops-reverser
     namespace: gitops-reverser
+
 ---
 # Read the front-proxy authentication configuration.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -370,6 +378,7 @@ subjects:
   - kind: ServiceAccount
     name: gitops-reverser
     namespace: gitops-reverser
+
 ---
 # The API server reaches the extension API through this Service.
 apiVersion: v1
@@ -411,6 +420,7 @@ spec:
       port: 8080
       targetPort: metrics
       protocol: TCP
+
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -568,6 +578,7 @@ spec:
           emptyDir: {}
         - name: tmp
           emptyDir: {}
+
 ---
 apiVersion: configbutler.ai/v1alpha3
 kind: KubeProvider
