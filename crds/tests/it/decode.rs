@@ -1,4 +1,9 @@
 //! Whatever the API server can store decodes, or is reported with its field.
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a test reports a failure by panicking"
+)]
 
 use crds::decode::{self, Lenient};
 use kube::{Resource, ResourceExt};

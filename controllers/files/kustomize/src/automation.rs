@@ -22,8 +22,10 @@ pub struct AutomatedValues<'r> {
 struct AutomatedValue {
     path: Vec<Step>,
     at: Location,
-    /// The rest of the marker's line.
+    /// The rest of the marker's line, which is the same for a tag and a digest.
     policy: String,
+    /// The rendered value as JSON.
+    text: String,
 }
 
 impl<'r> AutomatedValues<'r> {
@@ -40,7 +42,7 @@ impl<'r> AutomatedValues<'r> {
         gather_sites(&object.node, &mut Vec::new(), &mut sites);
 
         let (mut texts, mut values) = (BTreeMap::new(), Vec::new());
-        for (path, site) in sites {
+        for (path, site, node) in sites {
             let Some(file) = render.files.get(index(site.file)) else {
                 continue;
             };
@@ -60,9 +62,10 @@ impl<'r> AutomatedValues<'r> {
                     field: Some(FieldPath::of_steps(path.clone()).to_string()),
                 };
                 values.push(AutomatedValue {
+                    text: node.to_value().to_string(),
                     path,
                     at,
-                    policy: policy.trim().to_owned(),
+                    policy: policy.trim().replace(":digest", ":tag"),
                 });
             }
         }
@@ -75,10 +78,16 @@ impl<'r> AutomatedValues<'r> {
 
     /// Returns a marked line whose field a later render of the object takes from a line without that marker.
     pub fn overridden_in(&self, later: &AutomatedValues<'_>) -> Option<&Location> {
-        let later_object = later.object.node.to_value();
+        let [object, later_object] =
+            [self.object, later.object].map(|object| object.node.to_value());
         let mut unmatched = Vec::from_iter(later.values.iter().map(|value| &value.policy));
         for value in &self.values {
-            if counterpart(&self.object.node, &later_object, &value.path).is_none() {
+            // The image of a renamed container is still there, under another path.
+            let [count, later_count] = [&object, &later_object]
+                .map(|object| object.to_string().matches(&value.text).count());
+            if later_count < count
+                && counterpart(&self.object.node, &later_object, &value.path).is_none()
+            {
                 continue;
             }
             let Some(found) = unmatched.iter().position(|policy| **policy == value.policy) else {
@@ -90,8 +99,12 @@ impl<'r> AutomatedValues<'r> {
     }
 }
 
-fn gather_sites(node: &Node, path: &mut Vec<Step>, sites: &mut Vec<(Vec<Step>, Site)>) {
-    let mut descend = |step: Step, node: &Node| {
+fn gather_sites<'n>(
+    node: &'n Node,
+    path: &mut Vec<Step>,
+    sites: &mut Vec<(Vec<Step>, Site, &'n Node)>,
+) {
+    let mut descend = |step: Step, node: &'n Node| {
         path.push(step);
         gather_sites(node, path, sites);
         path.pop();
@@ -105,20 +118,20 @@ fn gather_sites(node: &Node, path: &mut Vec<Step>, sites: &mut Vec<(Vec<Step>, S
             .iter()
             .for_each(|(key, field)| descend(Step::Key(key.clone()), field)),
         Content::Scalar(_) => {
-            sites.extend(version_site(&node.supplier).map(|site| (path.clone(), site)))
+            sites.extend(version_site(&node.supplier).map(|site| (path.clone(), site, node)));
         }
     }
 }
 
-/// Of an image only the version counts, because a new name lets later releases through.
+/// Of an image only the version counts, because a new name lets later releases through. A digest wins over a tag.
 fn version_site(supplier: &Supplier) -> Option<Site> {
     let Supplier::Image(parts) = supplier else {
         return crate::supplier::site(supplier).map(|(_, site)| site);
     };
     match parts
-        .tag
+        .digest
         .as_ref()
-        .or(parts.digest.as_ref())
+        .or(parts.tag.as_ref())
         .unwrap_or(&parts.name)
     {
         ImagePart::Entry(site) => Some(*site),

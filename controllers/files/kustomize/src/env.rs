@@ -5,10 +5,15 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 /// Returns the names that a variable may refer to.
-pub(crate) fn references(variable: &Value) -> impl Iterator<Item = &str> {
+fn references(variable: &Value) -> impl Iterator<Item = &str> {
     let text = variable["value"].as_str().unwrap_or_default();
     let rests = text.split("$(").skip(1);
     rests.filter_map(|rest| Some(rest.split_once(')')?.0))
+}
+
+/// Whether a variable's value has the `$(NAME)` of another.
+pub(crate) fn refers_to(variable: &Value, other: &Value) -> bool {
+    references(variable).any(|name| other["name"] == name)
 }
 
 /// Returns the position of each variable; `None` if a name is missing or repeated.

@@ -21,7 +21,7 @@ pub(crate) async fn add_each<'a, F: Future<Output = Result<Vec<String>>>>(
         refused.push(RefusedName {
             name: name.to_owned(),
             cause: cause.to_owned(),
-        })
+        });
     };
     let mut batches = vec![names];
     while let Some(batch) = batches.pop() {

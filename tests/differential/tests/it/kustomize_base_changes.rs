@@ -34,6 +34,9 @@ fn item(list: &str, number: usize) -> Value {
         "env" => json!({"name": name, "value": path}),
         "args" => json!(name),
         "envFrom" => json!({"configMapRef": {"name": name}, "prefix": name}),
+        "ports" if number.is_multiple_of(3) => {
+            json!({"name": name, "containerPort": 1000 + number, "protocol": "UDP"})
+        }
         "ports" => json!({"name": name, "containerPort": 1000 + number}),
         "volumeMounts" => json!({"name": name, "mountPath": path, "subPath": name}),
         "volumes" => json!({"name": name, "hostPath": {"path": path}}),
@@ -180,7 +183,7 @@ fn draw(rng: &mut Rng) -> Result<(Files, Value)> {
             3 => items(&mut live, "containers", None)?.push(item("containers", number)),
             _ => {
                 *edited[at].pointer_mut(field).context(field)? =
-                    new.pointer(field).context(field)?.clone()
+                    new.pointer(field).context(field)?.clone();
             }
         }
         ensure!(
@@ -194,7 +197,16 @@ fn draw(rng: &mut Rng) -> Result<(Files, Value)> {
             items(&mut base, list, container)?,
             items(&mut live, list, container)?,
         );
-        if UNKEYED.contains(&list) && old != new {
+        let is_gone = |port: &Value| {
+            new.iter()
+                .all(|kept| kept["containerPort"] != port["containerPort"])
+        };
+        let lost_port = list == "ports"
+            && old
+                .iter()
+                .any(|port| port["protocol"].is_null() && is_gone(port));
+        // Our patch replaces these lists.
+        if lost_port || (UNKEYED.contains(&list) && old != new) {
             continue;
         }
         let untouched = old

@@ -288,25 +288,25 @@ fn git_follows_a_restored_etcd_and_keeps_what_the_backup_lacks() {
 #[test]
 fn an_unreadable_target_keeps_its_journal_and_folder_and_stops_no_other() -> anyhow::Result<()> {
     let mut env = mirror_of(&["stays", "unpushed", "paused"]);
-    let set_limit = |env: &TestEnv, limit: u64| {
+    let set_count = |env: &TestEnv, count: u64| {
         run(
             env,
             &format!(
-                r#"patch gittarget/demo --type=merge -p {{"spec":{{"prune":{{"limit":{limit}}}}}}}"#
+                r#"patch gittarget/demo --subresource=status --type=merge -p {{"status":{{"pendingWrites":{count}}}}}"#
             ),
         );
     };
     let pause = |env: &TestEnv| {
-        set_limit(env, 9_999_999_999);
+        set_count(env, 9_999_999_999);
         env.conditions(TEAM, "gittarget/demo")
-            .wait_for("InSync", ["False", "Unreadable", "spec.prune.limit"])?;
+            .wait_for("InSync", ["False", "Unreadable", "status.pendingWrites"])?;
         env.conditions(TEAM, "watchrule/configmaps")
             .wait_for("Ready", ["False", "DependencyUnreadable", "team-a/demo"])
     };
 
     pause(&env)?;
     run(&env, "delete configmap paused");
-    set_limit(&env, 10);
+    set_count(&env, 0);
     expect_documents(&env, &["stays", "unpushed"]);
 
     env.git.set_read_only(true);
@@ -343,7 +343,7 @@ fn an_unreadable_target_keeps_its_journal_and_folder_and_stops_no_other() -> any
         })?;
     assert!(env.repository.file("main", &path("new")).is_err());
 
-    set_limit(&env, 10);
+    set_count(&env, 0);
     expect_documents(&env, &["stays", "new"]);
     Ok(())
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::delta::{Delta, Difference, Item, deltas};
 use super::merge_patch::{merge_into, rebase};
-use super::mergeable::{mergeable, without_spoiled_lists};
+use super::mergeable::{append_variables, drops_items, mergeable, without_spoiled_lists};
 use super::operations::operations;
 use super::own_patches::{Content, Form, OwnPatches, Style};
 use super::route::Router;
@@ -247,11 +247,18 @@ impl<'a> Author<'a> {
         let Some(stage) = self.stage(&files, desired, cache)? else {
             return Ok(None);
         };
-        let rest = stage.deltas();
+        let mut rest = stage.deltas();
+        let appended = Vec::from_iter(rest.extract_if(.., append_variables));
 
         if let Some(fewer) = without_spoiled_lists(base.object(), &base.wanted, &merged, &rest) {
             return self.patches(base, fewer, (selection, style), desired, cache);
         }
+        if drops_items(base.object(), &rest) {
+            return Ok(None);
+        }
+
+        // First, because a later operation may move their container.
+        rest.splice(..0, appended);
         let operations = operations(
             stage.object(),
             &self.select(&stage, &rest, selection, cache)?,

@@ -2,7 +2,7 @@
 //!
 //! Kustomize puts a patch's list items before the others. To keep the order of containers, the patch also names those
 //! that must stay in front. If the base drops one of them, the API server rejects what is left of it. In other lists such
-//! a name would silently bring back an empty item, so only a variable that a patched one refers to is named too.
+//! a name would silently bring back an empty item.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +23,15 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
         let items = (0..way.len()).filter(|at| matches!(way[*at], Step::Item(_)));
         lists.extend(items.map(|at| &way[..at]));
         *slot(&mut patch, object, way)? = match &delta.difference {
+            Difference::Other(old, Value::Array(items))
+                if old.items().is_some() && keys_of(object, way).is_some() =>
+            {
+                items
+                    .iter()
+                    .cloned()
+                    .chain([json!({"$patch": "replace"})])
+                    .collect()
+            }
             Difference::Other(_, value) | Difference::Added(value) => Value::clone(value),
             // Kustomize tracks names in annotations of its own, which a null would remove too.
             Difference::Removed(all) if matches!(way, [Step::Key(top), Step::Key(key)] if top == "metadata" && key == "annotations") => {
@@ -39,6 +48,7 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
             }
         };
     }
+    lists.retain(|way| !is_env(way));
     for way in lists {
         let nodes = below(object, way)?.items()?;
         let changed = deltas.iter().find_map(|delta| match &delta.difference {
@@ -93,7 +103,7 @@ pub(super) fn is_containers(way: &[Step]) -> bool {
     matches!(way, [.., Step::Key(key)] if key == "containers" || key == "initContainers")
 }
 
-fn is_env(way: &[Step]) -> bool {
+pub(super) fn is_env(way: &[Step]) -> bool {
     matches!(way, [.., Step::Key(key)] if key == "env")
 }
 
@@ -201,12 +211,6 @@ impl List<'_> {
         }
         let needed = if is_containers(way) {
             self.in_front(&in_patch)
-        } else if is_env(way) {
-            let referenced = self.referenced(&in_patch);
-            if referenced.is_empty() {
-                return Some(());
-            }
-            referenced
         } else {
             BTreeSet::new()
         };
@@ -227,28 +231,6 @@ impl List<'_> {
         patch.retain(|item| !sorted.contains(item));
         patch.splice(..0, sorted);
         Some(())
-    }
-
-    /// Returns the variables that those in the patch refer to, also through others. A reference sees only earlier ones.
-    fn referenced(&self, in_patch: &[Option<&Value>]) -> BTreeSet<usize> {
-        let (mut names, mut referenced) = (BTreeSet::new(), BTreeSet::new());
-        for (at, item) in self.wanted.iter().enumerate().rev() {
-            let variable = match (in_patch[at], item) {
-                (Some(patched), _) => patched.clone(),
-                (None, Item::Kept(old)) => self.nodes[*old].to_value(),
-                (None, Item::New(value)) => Value::clone(value),
-            };
-            if variable["name"]
-                .as_str()
-                .is_some_and(|name| names.contains(name))
-            {
-                referenced.insert(at);
-            }
-            if in_patch[at].is_some() || referenced.contains(&at) {
-                names.extend(crate::env::references(&variable).map(str::to_owned));
-            }
-        }
-        referenced
     }
 
     /// Returns the desired items up to the last one that is in the patch or moves.

@@ -4,8 +4,9 @@ use serde_json::Value;
 use yaml::{Step, counterparts};
 
 use super::delta::{Delta, Difference, Item, counterpart};
-use super::merge_patch::{is_containers, keys_of};
+use super::merge_patch::{is_containers, is_env, keys_of};
 use super::source::below;
+use crate::env::refers_to;
 use crate::node::{Content, Node};
 
 /// The most scalars in a value that a patch repeats, and so hides from later changes of the base.
@@ -72,21 +73,48 @@ fn restate<'n>(object: &'n Node, wanted: &'n Value, delta: &Delta<'n>) -> Option
         };
         let way = delta.way[..depth].to_vec();
         let (list, wanted_list) = (below(object, &way)?, counterpart(object, wanted, &way)?);
-        let Some(keys) = keys_of(object, &way) else {
-            return may_copy(list).then_some(Delta {
-                way,
+        let whole = || {
+            may_copy(list).then(|| Delta {
+                way: way.clone(),
                 difference: Difference::Other(list, wanted_list),
-            });
+            })
         };
-        let items = items_by_key(list.items()?, wanted_list.as_array()?, keys)?;
+        let Some(keys) = keys_of(object, &way) else {
+            return whole();
+        };
+
+        let (nodes, wanted_items) = (list.items()?, wanted_list.as_array()?);
+        let mut items = items_by_key(nodes, wanted_items, keys)?;
+        // Kustomize ignores the deletion of a port without a protocol once another port has one.
+        let is_deletable = |node: &Node| keys.iter().all(|key| node.get(key).is_some());
+        if !nodes
+            .iter()
+            .enumerate()
+            .all(|(at, node)| items.contains(&Item::Kept(at)) || is_deletable(node))
+        {
+            return whole();
+        }
+        if is_env(&way) {
+            items = without_dependent_variables(nodes, wanted_items, items);
+        }
         if item.is_none_or(|at| !items.contains(&Item::Kept(at))) {
-            return Some(Delta {
+            let is_unchanged = items.iter().copied().eq((0..nodes.len()).map(Item::Kept));
+            return (!is_unchanged).then_some(Delta {
                 way,
                 difference: Difference::Items(list, items),
             });
         }
     }
-    Some(delta.clone())
+
+    let mut delta = delta.clone();
+    // A null would also hide the items that the base gains later.
+    if let Difference::Removed(list) = delta.difference
+        && list.items().is_some_and(|items| !items.is_empty())
+        && keys_of(object, &delta.way).is_some_and(|keys| keys.len() == 1)
+    {
+        delta.difference = Difference::Items(list, Vec::new());
+    }
+    Some(delta)
 }
 
 /// An item whose merge key changes is a new one. Returns `None` if it must not be copied.
@@ -101,6 +129,68 @@ fn items_by_key<'n>(nodes: &[Node], wanted: &'n [Value], keys: &[String]) -> Opt
             Some(_) | None => Some(Item::New(item)),
         });
     items.collect()
+}
+
+/// Leaves out the edited variables with a `$(NAME)`, which a merge would move before that name. An operation appends
+/// them instead, unless an unedited variable needs them where they are.
+fn without_dependent_variables<'n>(
+    nodes: &[Node],
+    wanted: &[Value],
+    items: Vec<Item<'n>>,
+) -> Vec<Item<'n>> {
+    let is_dependent = |at: usize| {
+        let is_edited = match items[at] {
+            Item::Kept(old) => nodes[old].to_value() != wanted[at] && may_copy(&nodes[old]),
+            Item::New(_) => true,
+        };
+        is_edited
+            && wanted[..at]
+                .iter()
+                .any(|earlier| refers_to(&wanted[at], earlier))
+    };
+    let (dependent, others): (Vec<_>, Vec<_>) = (0..items.len()).partition(|at| is_dependent(*at));
+    let is_needed = |at: &usize| {
+        others
+            .iter()
+            .any(|other| refers_to(&wanted[*other], &wanted[*at]))
+    };
+    match dependent.iter().any(is_needed) {
+        true => items,
+        false => others.into_iter().map(|at| items[at]).collect(),
+    }
+}
+
+/// Turns the insertion of such variables into an append. Returns whether the difference is one.
+pub(super) fn append_variables(delta: &mut Delta<'_>) -> bool {
+    let Difference::Items(list, items) = &mut delta.difference else {
+        return false;
+    };
+    let present = Vec::from_iter(list.items().into_iter().flatten().map(Node::to_value));
+    let (kept, new): (Vec<_>, Vec<_>) = items
+        .iter()
+        .copied()
+        .partition(|item| matches!(item, Item::Kept(_)));
+    let is_dependent = |item: &Item<'_>| matches!(item, Item::New(new) if present.iter().any(|old| refers_to(new, old)));
+    let is_needed = |item: &Item<'_>| matches!(item, Item::New(new) if present.iter().any(|old| refers_to(old, new)));
+    let appends = is_env(&delta.way)
+        && kept.iter().copied().eq((0..present.len()).map(Item::Kept))
+        && new.iter().any(is_dependent)
+        && !new.iter().any(is_needed);
+    if appends {
+        *items = [kept, new].concat();
+    }
+    appends
+}
+
+/// Whether the merge has dropped items of a list that it does not name, as kustomize does with duplicate keys.
+pub(super) fn drops_items(object: &Node, rest: &[Delta<'_>]) -> bool {
+    rest.iter().any(|delta| match delta.difference {
+        Difference::Items(list, _) if !is_containers(&delta.way) => {
+            let before = below(object, &delta.way).and_then(Node::items);
+            before.map(<[Node]>::len) > list.items().map(<[Node]>::len)
+        }
+        _ => false,
+    })
 }
 
 /// An operation appends without an index, while a merge would have to name every other container.

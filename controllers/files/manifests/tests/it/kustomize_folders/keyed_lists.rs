@@ -62,14 +62,38 @@ fn the_order_of_variables_is_written_only_if_a_reference_depends_on_it() {
 }
 
 #[test]
-fn a_patch_names_the_variables_that_a_patched_one_refers_to() {
-    let mut repo = overlay("A=a O=o B=$(A) C=c");
-    repo.mirror(&deployment("A=a O=o B=$(A) C=$(B)"));
-    let later = repo.with("base/web.yaml", &deployment("N=n A=new B=$(A) C=c"));
+fn a_variable_with_a_reference_stays_behind_whatever_the_base_has_later() {
+    for (live, after_base_change) in [
+        ("A=a B=$(A) C=c", "N=n A=$(N) C=c B=$(A)"),
+        ("A=a D=$(A) B=b C=new", "C=new N=n A=$(N) B=b D=$(A)"),
+    ] {
+        let mut repo = overlay("A=a B=b C=c");
+        repo.mirror(&deployment(live));
+        let later = repo.with("base/web.yaml", &deployment("N=n A=$(N) B=b C=c"));
+        assert_eq!(
+            rendered(&later),
+            manifests::yaml::values(&deployment(after_base_change)).unwrap()
+        );
+    }
+}
+
+#[test]
+fn removing_the_last_variable_hides_no_later_one() {
+    let mut repo = overlay("A=a");
+    repo.mirror(&deployment("").replace("env: []", "workingDir: /srv"));
+    let later = rendered(&repo.with("base/web.yaml", &deployment("A=a N=n")));
     assert_eq!(
-        rendered(&later),
-        manifests::yaml::values(&deployment("A=new B=$(A) C=$(B) N=n")).unwrap()
+        later[0]["spec"]["template"]["spec"]["initContainers"][1]["env"],
+        json!([{"name": "N", "value": "n"}])
     );
+}
+
+#[test]
+fn an_object_whose_duplicate_variable_a_merge_would_drop_gets_only_operations() {
+    let mut repo = overlay("A=a Z=1 Z=2");
+    repo.mirror(&deployment("A=new Z=1 Z=2"));
+    assert_eq!(repo.find(PATCH), None);
+    assert!(!repo.text("apps/deployment-web-ops.yaml").contains('Z'));
 }
 
 #[test]
