@@ -62,6 +62,7 @@ fn the_tutorial_leads_to_an_attributed_commit() {
     // Without a kubelet, the Job that upgrades the CRDs would never end.
     let adopt = [
         "--take-ownership",
+        "--force-conflicts",
         "--skip-crds",
         "--set=crds.upgrade=false",
     ];

@@ -104,7 +104,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_upgrade::", &[]),
     ] },
     Suite { name: "rolling-update", about: "upgrades from an earlier commit: a rolling one, and one with unpushed edits", steps: &[
-        FLUX, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[]),
+        FLUX, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[("HELM_MAJOR", Fixed(3))]),
     ] },
     Suite { name: "admission", about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
         Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", NewSeed)]),
