@@ -24,7 +24,7 @@ struct AutomatedValue {
     at: Location,
     /// The rest of the marker's line, which is the same for a tag and a digest.
     policy: String,
-    /// The rendered value as JSON.
+    /// The rendered value as JSON, up to the version if it is an image.
     text: String,
 }
 
@@ -62,7 +62,7 @@ impl<'r> AutomatedValues<'r> {
                     field: Some(FieldPath::of_steps(path.clone()).to_string()),
                 };
                 values.push(AutomatedValue {
-                    text: node.to_value().to_string(),
+                    text: without_version(node.to_value().to_string()),
                     path,
                     at,
                     policy: policy.trim().replace(":digest", ":tag"),
@@ -97,6 +97,12 @@ impl<'r> AutomatedValues<'r> {
         }
         None
     }
+}
+
+fn without_version(mut image: String) -> String {
+    let name_and_tag = image.split('@').next().unwrap_or_default();
+    image.truncate(name_and_tag.rfind(':').unwrap_or(name_and_tag.len()));
+    image
 }
 
 fn gather_sites<'n>(

@@ -58,7 +58,16 @@ fn sort_below(
             };
 
             if matches!(path, [.., Step::Key(key)] if UNORDERED.contains(&key.as_str())) {
-                items.sort_by_cached_key(|item| position(item).unwrap_or(usize::MAX));
+                // An item whose key changes keeps its place.
+                let mut ranked = Vec::from_iter(
+                    yaml::counterparts(rendered, items)
+                        .into_iter()
+                        .zip(items.drain(..)),
+                );
+                ranked.sort_by_cached_key(|(similar, item)| {
+                    position(item).or(*similar).unwrap_or(usize::MAX)
+                });
+                items.extend(ranked.into_iter().map(|(_, item)| item));
             }
             for item in items {
                 if let Some(at) = position(item) {

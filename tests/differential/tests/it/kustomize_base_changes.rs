@@ -205,8 +205,14 @@ fn draw(rng: &mut Rng) -> Result<(Files, Value)> {
             && old
                 .iter()
                 .any(|port| port["protocol"].is_null() && is_gone(port));
-        // Our patch replaces these lists.
-        if lost_port || (UNKEYED.contains(&list) && old != new) {
+        // Only an index addresses a port without a protocol, so the base may only append.
+        if lost_port {
+            old.push(item(list, 99));
+            new.push(item(list, 99));
+            continue;
+        }
+        // Our patch replaces such a list.
+        if UNKEYED.contains(&list) && old != new {
             continue;
         }
         let untouched = old

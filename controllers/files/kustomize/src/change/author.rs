@@ -10,7 +10,7 @@ use model::{FileTree, FolderPath, RepoPath};
 use serde_json::{Value, json};
 
 use super::delta::{Delta, Difference, Item, deltas};
-use super::merge_patch::{merge_into, rebase};
+use super::merge_patch::{delete_appended, keys_of, merge_into, rebase};
 use super::mergeable::{append_variables, drops_items, mergeable, without_spoiled_lists};
 use super::operations::operations;
 use super::own_patches::{Content, Form, OwnPatches, Style};
@@ -235,7 +235,7 @@ impl<'a> Author<'a> {
         desired: &DesiredChange,
         cache: &mut Cache,
     ) -> Result<Option<Files>, BuildError> {
-        let merge = merge_into(merge_identity(&self.own.id), base.object(), &merged)
+        let mut merge = merge_into(merge_identity(&self.own.id), base.object(), &merged)
             .filter(|_| !merged.is_empty());
         let only_merge = Content {
             merge: merge.clone(),
@@ -257,6 +257,14 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
 
+        if let Some(merge) = &mut merge {
+            for delta in appended
+                .iter()
+                .filter(|delta| keys_of(stage.object(), &delta.way).is_some())
+            {
+                delete_appended(merge, stage.object(), delta);
+            }
+        }
         // First, because a later operation may move their container.
         rest.splice(..0, appended);
         let operations = operations(

@@ -23,15 +23,6 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
         let items = (0..way.len()).filter(|at| matches!(way[*at], Step::Item(_)));
         lists.extend(items.map(|at| &way[..at]));
         *slot(&mut patch, object, way)? = match &delta.difference {
-            Difference::Other(old, Value::Array(items))
-                if old.items().is_some() && keys_of(object, way).is_some() =>
-            {
-                items
-                    .iter()
-                    .cloned()
-                    .chain([json!({"$patch": "replace"})])
-                    .collect()
-            }
             Difference::Other(_, value) | Difference::Added(value) => Value::clone(value),
             // Kustomize tracks names in annotations of its own, which a null would remove too.
             Difference::Removed(all) if matches!(way, [Step::Key(top), Step::Key(key)] if top == "metadata" && key == "annotations") => {
@@ -64,6 +55,26 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
         list.keep_order(slot(&mut patch, object, way)?.as_array_mut()?, way)?;
     }
     Some(patch)
+}
+
+/// Has a patch delete the variables that an operation appends, so that none is there twice when the base gains it too.
+pub(super) fn delete_appended(
+    patch: &mut Value,
+    object: &Node,
+    appended: &Delta<'_>,
+) -> Option<()> {
+    let Difference::Items(_, items) = &appended.difference else {
+        return None;
+    };
+    let list = or_empty(slot(patch, object, &appended.way)?, json!([])).as_array_mut()?;
+    for item in items {
+        if let Item::New(variable) = item
+            && list.iter().all(|known| known["name"] != variable["name"])
+        {
+            list.push(json!({"name": variable["name"], "$patch": "delete"}));
+        }
+    }
+    Some(())
 }
 
 /// Carries a change from `old` to `new` over to `in_file`, which is `old` as the YAML editor reads it. Kustomize reads

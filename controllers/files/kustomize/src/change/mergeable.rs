@@ -73,26 +73,21 @@ fn restate<'n>(object: &'n Node, wanted: &'n Value, delta: &Delta<'n>) -> Option
         };
         let way = delta.way[..depth].to_vec();
         let (list, wanted_list) = (below(object, &way)?, counterpart(object, wanted, &way)?);
-        let whole = || {
-            may_copy(list).then(|| Delta {
-                way: way.clone(),
-                difference: Difference::Other(list, wanted_list),
-            })
-        };
         let Some(keys) = keys_of(object, &way) else {
-            return whole();
+            return may_copy(list).then_some(Delta {
+                way,
+                difference: Difference::Other(list, wanted_list),
+            });
         };
 
         let (nodes, wanted_items) = (list.items()?, wanted_list.as_array()?);
         let mut items = items_by_key(nodes, wanted_items, keys)?;
-        // Kustomize ignores the deletion of a port without a protocol once another port has one.
-        let is_deletable = |node: &Node| keys.iter().all(|key| node.get(key).is_some());
         if !nodes
             .iter()
             .enumerate()
-            .all(|(at, node)| items.contains(&Item::Kept(at)) || is_deletable(node))
+            .all(|(at, node)| items.contains(&Item::Kept(at)) || is_deletable(node, keys))
         {
-            return whole();
+            return None;
         }
         if is_env(&way) {
             items = without_dependent_variables(nodes, wanted_items, items);
@@ -109,12 +104,18 @@ fn restate<'n>(object: &'n Node, wanted: &'n Value, delta: &Delta<'n>) -> Option
     let mut delta = delta.clone();
     // A null would also hide the items that the base gains later.
     if let Difference::Removed(list) = delta.difference
-        && list.items().is_some_and(|items| !items.is_empty())
-        && keys_of(object, &delta.way).is_some_and(|keys| keys.len() == 1)
+        && let Some(keys) = keys_of(object, &delta.way)
+        && let Some(items @ [_, ..]) = list.items()
+        && items.iter().all(|item| is_deletable(item, keys))
     {
         delta.difference = Difference::Items(list, Vec::new());
     }
     Some(delta)
+}
+
+/// Kustomize ignores the deletion of a port without a protocol once another port has one.
+fn is_deletable(item: &Node, keys: &[String]) -> bool {
+    keys.iter().all(|key| item.get(key).is_some())
 }
 
 /// An item whose merge key changes is a new one. Returns `None` if it must not be copied.
@@ -131,33 +132,35 @@ fn items_by_key<'n>(nodes: &[Node], wanted: &'n [Value], keys: &[String]) -> Opt
     items.collect()
 }
 
-/// Leaves out the edited variables with a `$(NAME)`, which a merge would move before that name. An operation appends
-/// them instead, unless an unedited variable needs them where they are.
+/// Leaves out the edited variables with a `$(NAME)`, which a merge would move before that name, and the variables that
+/// refer to those. An operation appends them instead.
 fn without_dependent_variables<'n>(
     nodes: &[Node],
     wanted: &[Value],
     items: Vec<Item<'n>>,
 ) -> Vec<Item<'n>> {
-    let is_dependent = |at: usize| {
-        let is_edited = match items[at] {
-            Item::Kept(old) => nodes[old].to_value() != wanted[at] && may_copy(&nodes[old]),
-            Item::New(_) => true,
+    let (mut appended, mut merged) = (Vec::new(), Vec::new());
+    for (at, (item, variable)) in items.iter().zip(wanted).enumerate() {
+        let old = match item {
+            Item::Kept(old) => Some(&nodes[*old]),
+            Item::New(_) => None,
         };
-        is_edited
-            && wanted[..at]
-                .iter()
-                .any(|earlier| refers_to(&wanted[at], earlier))
-    };
-    let (dependent, others): (Vec<_>, Vec<_>) = (0..items.len()).partition(|at| is_dependent(*at));
-    let is_needed = |at: &usize| {
-        others
+        let is_edited = old.is_none_or(|old| old.to_value() != *variable);
+        let predecessors = if is_edited {
+            &wanted[..at]
+        } else {
+            &appended[..]
+        };
+        match predecessors
             .iter()
-            .any(|other| refers_to(&wanted[*other], &wanted[*at]))
-    };
-    match dependent.iter().any(is_needed) {
-        true => items,
-        false => others.into_iter().map(|at| items[at]).collect(),
+            .any(|earlier| refers_to(variable, earlier))
+        {
+            false => merged.push(*item),
+            true if old.is_none_or(may_copy) => appended.push(variable.clone()),
+            true => return items,
+        }
     }
+    merged
 }
 
 /// Turns the insertion of such variables into an append. Returns whether the difference is one.

@@ -78,6 +78,20 @@ fn a_variable_with_a_reference_stays_behind_whatever_the_base_has_later() {
 }
 
 #[test]
+fn appended_variables_take_their_dependants_along_and_may_move_to_the_base() {
+    let mut repo = overlay("H=h U=$(H) V=$(U) L=l");
+    repo.mirror(&deployment("H=h U=x$(H) V=$(U) L=new W=$(H)"));
+    let later = repo.with(
+        "base/web.yaml",
+        &deployment("N=n H=h U=$(H) V=$(U) L=l W=$(H)"),
+    );
+    assert_eq!(
+        rendered(&later),
+        manifests::yaml::values(&deployment("L=new N=n H=h U=x$(H) V=$(U) W=$(H)")).unwrap()
+    );
+}
+
+#[test]
 fn removing_the_last_variable_hides_no_later_one() {
     let mut repo = overlay("A=a");
     repo.mirror(&deployment("").replace("env: []", "workingDir: /srv"));

@@ -221,7 +221,7 @@ fn an_automated_version_is_edited_on_its_line_and_never_overridden() {
         assert!(refusal.message.contains("image automation"), "{refusal}");
         assert_eq!(refusal.at.unwrap().path.as_str(), file);
 
-        repo.refused(&web(1, "nginx:1.0").replace("- name: web", "- name: renamed"));
+        repo.refused(&web(1, "nginx:1.1").replace("- name: web", "- name: renamed"));
         assert_ne!(repo.clone().mirror(&web(2, "nginx:1.0")), [""; 0]);
         let mut marked = repo.with(ROOT, &format!("{OVERLAY}{entry}"));
         marked.refused(&web(1, "nginx:1.0@sha256:aa"));
