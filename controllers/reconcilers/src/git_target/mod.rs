@@ -2,6 +2,7 @@
 
 mod admission;
 mod apply;
+mod autoscaled;
 mod coordination;
 mod decide;
 pub(crate) mod deletions;
@@ -54,6 +55,7 @@ pub(crate) struct Memory {
     /// When the reminder was last logged, in wall time.
     reminded: Option<Millis>,
     first_status: FirstStatus,
+    autoscaled: autoscaled::Recheck,
     /// Whether the supervisor was told to stop the watches.
     is_paused: bool,
 }
@@ -94,7 +96,9 @@ impl Kind for GitTargets {
         let observed = observe::observe(&self.0, object_key, object, encryption, helm, memory);
         // The stores may have changed during the requests above.
         unreadable::target(&self.0.stores, object_key)?;
-        let decision = decide::decide(&observed, &self.0.settings);
+        let mut decision = decide::decide(&observed, &self.0.settings);
+        decision.resync.extend(memory.autoscaled.due(&observed));
+        decision.next = decision.next.min(memory.autoscaled.remaining(observed.now));
         if let (None, decide::Mirror::Start(_)) = (&memory.order, &decision.mirror)
             && let Some(restore) = unwritten::restore_first(&observed)
         {

@@ -162,5 +162,7 @@ fn fields_of(entry: &Delivery, outcome: &Outcome) -> Option<FieldChanges> {
     };
     let edit = outcome.edits.iter().find(|it| it.path == *path)?;
     let is_public = matches!(edit.content, FileContent::Plain(_)) && !edit.held_secret;
-    (is_public && outcome.refusal_of(decided).is_none()).then(|| FieldChanges::of_edit(object))
+    let is_whole =
+        outcome.refusal_of(decided).is_none() && !outcome.differences.omitted.contains_key(id);
+    (is_public && is_whole).then(|| FieldChanges::of_edit(object))
 }
