@@ -374,6 +374,33 @@ impl<'a> Differ<'a> {
         let entry = before
             .or_else(|| kept_entries().next_back())
             .ok_or(Uneditable)?;
-        Ok(next_line(self.text, entry.end()))
+        Ok(self.line_after(entry))
+    }
+
+    /// Returns the line after an entry and after the items of its list that are commented out.
+    fn line_after(&self, entry: &Entry) -> usize {
+        let end = next_line(self.text, entry.end());
+        if !entry.value.is_missing()
+            && !matches!(entry.value.kind, Kind::Sequence { flow: false, .. })
+        {
+            return end;
+        }
+
+        let indent = column(self.text, entry.start());
+        let (mut at, mut dash) = (end, None);
+        for line in self.text[end..].split_inclusive('\n') {
+            let Some(comment) = line.trim_start_matches(' ').strip_prefix('#') else {
+                break;
+            };
+            let content = comment.trim_start_matches(' ');
+            let depth = line.len() - content.len();
+            if content.starts_with("- ") && depth > indent {
+                dash.get_or_insert(depth);
+            } else if dash.is_none_or(|dash| depth <= dash) {
+                break;
+            }
+            at += line.len();
+        }
+        at
     }
 }

@@ -385,3 +385,12 @@ fn a_new_key_of_json_in_lines_is_indented_as_its_neighbours_are() {
         "{\n\t\"a\": 1,\n\t\"b\": 2,\n\t\"c\": 3\n}\n"
     );
 }
+
+#[test]
+fn a_new_key_follows_the_list_items_that_are_commented_out() {
+    let text = "resources:\n- a.yaml\n# - b.yaml\n";
+    assert_eq!(
+        edit(text, "{resources: [a.yaml], tier: web}"),
+        format!("{text}tier: web\n")
+    );
+}
