@@ -1995,6 +1995,30 @@ spec:
                     items:
                       description: A Kustomization or Application that applies a folder.
                       properties:
+                        build:
+                          description: The settings that decide which objects the folder gives. They serve after a restart, until it is read again.
+                          properties:
+                            components:
+                              description: The directories of the components that it adds.
+                              items:
+                                type: string
+                              type: array
+                            defaultNamespace:
+                              description: The namespace of objects that have none.
+                              type: string
+                            namePrefix:
+                              description: What it puts before each name.
+                              type: string
+                            nameSuffix:
+                              description: What it puts after each name.
+                              type: string
+                            namespace:
+                              description: The namespace that replaces that of every document.
+                              type: string
+                            recursive:
+                              description: Whether it reads the subdirectories of a path without a kustomization.
+                              type: boolean
+                          type: object
                         kind:
                           description: Kustomization or Application.
                           type: string
@@ -2031,6 +2055,9 @@ spec:
                   baseCommit:
                     description: The last commit that the cluster matched. A resync writes only what differs from it.
                     type: string
+                  folderFound:
+                    description: Whether the folder has existed in Git. If a commit removes it, it is not created again.
+                    type: boolean
                   leftOut:
                     description: Applied objects that are not mirrored, because the folder has no document for them or another applier applies them.
                     properties:

@@ -42,9 +42,12 @@ rules:
   # Detect whether one of them applies a target's folder.
   - apiGroups: [kustomize.toolkit.fluxcd.io]
     resources: [kustomizations]
-    verbs: [get]
+    verbs: [get, list]
   - apiGroups: [source.toolkit.fluxcd.io]
-    resources: [gitrepositories]
+    resources: [gitrepositories, externalartifacts]
+    verbs: [get]
+  - apiGroups: [source.extensions.fluxcd.io]
+    resources: [artifactgenerators]
     verbs: [get]
   # A tracking annotation has the name of its Application, but not always the namespace.
   - apiGroups: [argoproj.io]

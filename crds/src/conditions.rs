@@ -227,6 +227,8 @@ words! {
         GitAhead = "GitAhead",
         /// An applier that objects name is not found, or reading it is forbidden.
         ApplierUnreadable = "ApplierUnreadable",
+        /// The repository has appliers of several clusters for the folder, so a commit changes all of them.
+        SharedByClusters = "SharedByClusters",
         /// Reading an applier failed, so writes wait.
         ApplierReadFailed = "ApplierReadFailed",
         /// An applier of the folder is deleted, or applies another folder now.

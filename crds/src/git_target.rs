@@ -23,7 +23,7 @@ mod status;
 pub use exclude::Exclusion;
 pub use helm::{Helm, HelmValues, PlainRelease, SideEffects};
 pub use status::{
-    ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
+    AppliedBuild, ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
     UnobservedDeletions, Unwritten, UnwrittenChange,
 };

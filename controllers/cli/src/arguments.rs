@@ -21,8 +21,19 @@ const PLAN_CODES: &str = "Exit codes:
   2  invalid input; nothing was planned
   3  something is refused; the rest is planned, and written with --write";
 
-/// The exit codes in `diff --help`.
-const DIFF_CODES: &str = "Exit codes:
+/// The end of `diff --help`.
+const DIFF_HELP: &str = "Examples:
+  # Compare everything that this cluster deploys from the current directory
+  kubectl reverser diff
+
+  # Compare two applications, or one object
+  kubectl reverser diff apps/web apps/worker
+  kubectl reverser diff deploy/web -n shop
+
+  # Fail a pipeline unless every document is compared and equal
+  kubectl reverser diff --strict --helm
+
+Exit codes:
   0  no differences
   1  differences
   2  invalid input or kubeconfig
@@ -30,8 +41,21 @@ const DIFF_CODES: &str = "Exit codes:
   4  failed
   5  a type or a build was not read, no build is deployed, or --strict found a skipped document; the rest is compared";
 
-/// The exit codes in `pull --help`.
-const PULL_CODES: &str = "Exit codes:
+/// The end of `pull --help`.
+const PULL_HELP: &str = "Examples:
+  # Write every edit into the files below the current directory
+  kubectl reverser pull
+
+  # Write the edits of one object
+  kubectl reverser pull deploy/web -n shop
+
+  # Also add and remove the documents of one application
+  kubectl reverser pull apps/web --new --prune
+
+  # Export a namespace into a new folder
+  kubectl reverser pull exports/shop -n shop
+
+Exit codes:
   0  everything is written, also when nothing changes
   2  invalid input or kubeconfig
   3  something is refused, or a file has uncommitted changes
@@ -40,7 +64,7 @@ const PULL_CODES: &str = "Exit codes:
 
 /// Arguments of `diff`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = DIFF_CODES)]
+#[command(after_help = DIFF_HELP)]
 pub struct Diff {
     #[command(flatten)]
     pub(crate) comparison: ComparisonFlags,
@@ -48,7 +72,7 @@ pub struct Diff {
 
 /// Arguments of `pull`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = PULL_CODES)]
+#[command(after_help = PULL_HELP)]
 pub struct Pull {
     #[command(flatten)]
     pub(crate) comparison: ComparisonFlags,
@@ -60,9 +84,10 @@ pub struct Pull {
 /// The arguments that `diff` and `pull` share.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ComparisonFlags {
-    /// A file, a folder, or a directory above several builds. An empty folder gets the whole namespace.
-    #[arg(value_name = "PATH", default_value = ".", value_hint = clap::ValueHint::AnyPath)]
-    pub(crate) path: PathBuf,
+    /// Files, folders or directories above several builds, and objects to limit them to. An empty folder gets the whole
+    /// namespace. Defaults to the current directory or, with an object, to the repository.
+    #[arg(value_name = "PATH | TYPE/NAME", value_hint = clap::ValueHint::AnyPath)]
+    pub(crate) operands: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) cluster: ClusterFlags,
     /// With an empty folder or --new: every namespace and the cluster-scoped objects, except what Kubernetes installs.
@@ -101,6 +126,9 @@ pub(crate) struct ComparisonFlags {
     pub(crate) sops: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) helm: HelmFlags,
+    /// List every build and note, also if nothing differs.
+    #[arg(short, long)]
+    pub(crate) verbose: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = ComparisonOutput::Text)]
     pub(crate) output: ComparisonOutput,

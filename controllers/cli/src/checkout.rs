@@ -95,6 +95,17 @@ impl Checkout {
             .is_ok()
     }
 
+    pub(crate) fn has_commit(&self, commit: &CommitId) -> bool {
+        // Unlike `cat-file`, this fetches nothing in a partial clone.
+        let found = self.git(&[
+            "rev-list",
+            "--missing=allow-any",
+            "--max-count=1",
+            commit.as_str(),
+        ]);
+        found.is_ok_and(|found| found == commit.as_str())
+    }
+
     /// Returns those files of the folder whose present state is not known to be committed.
     pub(crate) fn uncommitted<'a>(
         &self,

@@ -1,5 +1,6 @@
 //! Connects to the cluster of the user's kubeconfig, and discovers its types.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use anyhow::{Context as _, anyhow};
 use clap::Args;
 use client::user::UserClient;
 use manifests::TypeCatalog;
+use model::TypeId;
 use model::selector::LabelSelector;
 use model::{Namespace, Selector, Sensitivity};
 use source::{Connection, Discovery, Settings};
@@ -105,6 +107,54 @@ impl Cluster {
     /// Waits for a request.
     pub(crate) fn block_on<T>(&self, request: impl Future<Output = T>) -> T {
         self.runtime.block_on(request)
+    }
+
+    /// Resolves a resource, a kind or a short name, with or without `.GROUP`, as kubectl does.
+    pub(crate) fn types_named(&self, text: &str) -> BTreeSet<TypeId> {
+        let (name, group) = text
+            .split_once('.')
+            .map_or((text, None), |(name, group)| (name, Some(group)));
+        let all = self.discovery.catalog.view().types;
+        let types = all.iter().filter(|served| {
+            group.is_none_or(|group| {
+                *served.type_id.group == *group
+                    || format!("{}.{}", served.version, served.type_id.group) == group
+            })
+        });
+
+        let named = types.clone().filter(|served| {
+            served.type_id.resource.eq_ignore_ascii_case(name)
+                || served.kind.eq_ignore_ascii_case(name)
+        });
+        let named = BTreeSet::from_iter(named.map(|served| served.type_id.clone()));
+        if !named.is_empty() {
+            return named;
+        }
+
+        // The operator's discovery keeps no short names.
+        let groups =
+            BTreeSet::from_iter(types.map(|served| (&*served.type_id.group, served.api_version())));
+        let lookups = groups.into_iter().map(async |(group, version)| {
+            let list = match group {
+                "" => self.client.list_core_api_resources(&version).await,
+                _ => self.client.list_api_group_resources(&version).await,
+            };
+            let mut resources = list.ok()?.resources.into_iter();
+            let found = resources.find(|resource| {
+                resource
+                    .short_names
+                    .iter()
+                    .flatten()
+                    .any(|short| short == name)
+            })?;
+            Some(TypeId::new(group, found.name))
+        });
+        let limited = lookups
+            .map(async |lookup| tokio::time::timeout(DISCOVERY_TIMEOUT, lookup).await.ok()?);
+        self.block_on(futures::future::join_all(limited))
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Returns the served kinds, for matching documents with objects.

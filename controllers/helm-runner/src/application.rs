@@ -1,5 +1,6 @@
 //! Reads what Argo CD has deployed from the status of an Application.
 
+use deployed::spec::argocd::{Application, Resource};
 use helm::carrier::Release;
 use helm::{Failure, Past, Program};
 use model::{ApplierOwner, CommitId, FileTree};
@@ -23,11 +24,6 @@ fn one_or_many<'a>(parent: &'a Value, key: &str) -> &'a [Value] {
         Some(many) if !many.is_empty() => many,
         _ => std::slice::from_ref(&parent[key]),
     }
-}
-
-/// Returns the sources of a spec.
-pub fn sources(parent: &Value) -> &[Value] {
-    one_or_many(parent, "source")
 }
 
 /// Returns the applied revision, which is empty before the first sync.
@@ -65,7 +61,7 @@ pub fn revisions_since<'a>(application: &'a Value, since: Option<&str>) -> Vec<R
 }
 
 fn revision<'a>(specs: &'a Value, revisions: &'a Value) -> Revision<'a> {
-    let pairs = sources(specs)
+    let pairs = one_or_many(specs, "source")
         .iter()
         .zip(one_or_many(revisions, "revision"));
     pairs
@@ -83,17 +79,19 @@ pub fn chart_version<'a>(application: &'a Value, chart: &str) -> Option<&'a str>
 
 /// Returns the objects of an Application, as manifests without content.
 pub fn resources(application: &Value) -> Option<Vec<Value>> {
-    let resources = application["status"]["resources"].as_array()?.iter();
-    let stub = |it: &Value| {
-        let [group, version] = ["group", "version"].map(|key| it[key].as_str().unwrap_or_default());
-        json!({"apiVersion": format!("{group}/{version}"), "kind": it["kind"], "metadata": {"namespace": it["namespace"], "name": it["name"]}})
+    let resources = Application::read(application).status.resources?.into_iter();
+    let applied = resources.filter(|resource| !resource.is_hook && !resource.requires_pruning);
+    let stub = |Resource {
+                    group,
+                    version,
+                    kind,
+                    namespace,
+                    name,
+                    ..
+                }| {
+        json!({"apiVersion": format!("{group}/{version}"), "kind": kind, "metadata": {"namespace": namespace, "name": name}})
     };
-    Some(
-        resources
-            .filter(|it| it["hook"] != true && it["requiresPruning"] != true)
-            .map(stub)
-            .collect(),
-    )
+    Some(applied.map(stub).collect())
 }
 
 /// Renders a release as Argo CD does for a revision.
@@ -111,12 +109,15 @@ pub fn render(
     let mut then = application.clone();
     then["spec"]["sources"] = Value::from_iter(revision.iter().filter_map(|(source, revision)| {
         let mut source = source.as_object()?.clone();
-        source.insert("targetRevision".to_owned(), (*revision).into());
+        // A branch keeps its name, which says whether its files are ours.
+        if CommitId::new(*revision).is_err() {
+            source.insert("targetRevision".to_owned(), (*revision).into());
+        }
         Some(source)
     }));
     let failed = |message| render_failed(message, "sync the Application");
     let mut render = |tree: FileTree<'_>| {
-        let all = helm::carrier::of_application(&then, tree).unwrap_or_default();
+        let all = helm::carrier::of_application(&then, release, tree).unwrap_or_default();
         let same = all.iter().find(|it| it.name.name == release.name.name);
         same.ok_or_else(|| failed("the applied revision lacks the release".to_owned()))?
             .render(program, tree)

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use deployed::spec::flux_helm::ChartObject;
 use helm::{ChartSource, Failure};
 use helm_runner::is_pinned;
 use model::{Content, FileEntry, FileTree, FolderPath};
@@ -9,7 +10,7 @@ use reqwest::Url;
 use serde_json::Value;
 
 use crate::cluster::CHECK_RELEASE;
-use crate::{ChartPrefix, http, lasting, passing, text};
+use crate::{ChartPrefix, http, lasting, passing};
 
 pub(crate) struct Artifact {
     url: Url,
@@ -23,11 +24,11 @@ impl Artifact {
         source: &ChartSource,
         tree: FileTree<'_>,
     ) -> Result<Self, Failure> {
-        let (metadata, artifact) = (&object["metadata"], &object["status"]["artifact"]);
-        let [kind, namespace, name] =
-            [&object["kind"], &metadata["namespace"], &metadata["name"]].map(text);
+        let object = &ChartObject::read(object);
+        let (kind, metadata, artifact) = (&object.kind, &object.metadata, &object.status.artifact);
+        let (namespace, name) = (&metadata.namespace, &metadata.name);
         let subject = format!("{kind} {namespace}/{name}");
-        let Ok(url) = Url::parse(text(&artifact["url"])) else {
+        let Ok(url) = Url::parse(&artifact.url) else {
             return Err(passing(format!("{subject} has no artifact"), CHECK_RELEASE));
         };
         // Whoever can write this status must not get the artifact of another object.
@@ -38,20 +39,20 @@ impl Artifact {
                 CHECK_RELEASE,
             ));
         }
-        if object["status"]["observedGeneration"] != metadata["generation"]
+        if object.status.observed_generation != metadata.generation
             || !is_named(object, source, tree)
         {
             return Err(passing(
                 format!(
                     "{subject} has the revision {}, and Git names another chart or version",
-                    text(&artifact["revision"])
+                    artifact.revision
                 ),
                 "let Flux apply the newest commit",
             ));
         }
         Ok(Self {
             url,
-            digest: text(&artifact["digest"]).to_owned(),
+            digest: artifact.digest.clone(),
         })
     }
 
@@ -64,11 +65,8 @@ impl Artifact {
     }
 }
 
-fn is_named(object: &Value, source: &ChartSource, tree: FileTree<'_>) -> bool {
-    let (spec, revision) = (
-        &object["spec"],
-        text(&object["status"]["artifact"]["revision"]),
-    );
+fn is_named(object: &ChartObject, source: &ChartSource, tree: FileTree<'_>) -> bool {
+    let (spec, revision) = (&object.spec, &object.status.artifact.revision);
     // The revision is `VERSION`, `VERSION+BUILD`, `TAG@DIGEST` or `DIGEST`.
     let has = |version: &str| {
         revision.split('@').any(|it| {
@@ -81,33 +79,23 @@ fn is_named(object: &Value, source: &ChartSource, tree: FileTree<'_>) -> bool {
     let is_live = |in_git: &str, live: &str| in_git == live || in_git.contains("${");
     match source {
         ChartSource::Remote { name, version, .. } => {
-            let chart = spec["chart"]
-                .as_str()
-                .or(text(&spec["url"]).rsplit('/').next());
-            let asked = [
-                &spec["version"],
-                &spec["ref"]["digest"],
-                &spec["ref"]["semver"],
-                &spec["ref"]["tag"],
-            ]
-            .into_iter()
-            .find_map(Value::as_str);
+            let chart = deployed::spec::first(&[&spec.chart]).or(spec.url.rsplit('/').next());
             is_live(name, chart.unwrap_or_default())
                 && match version.as_deref().unwrap_or("*") {
                     version if is_pinned(version) => has(version),
-                    range => is_live(range, asked.unwrap_or("*")),
+                    range => is_live(range, spec.wanted_version().unwrap_or("*")),
                 }
         }
         ChartSource::Git(folder) | ChartSource::GitTemplates(folder) => {
             let steps = |path: &str| {
                 Vec::from_iter(path.split('/').filter(|it| !["", "."].contains(it))).join("/")
             };
-            steps(text(&spec["chart"])) == steps(folder.as_str())
+            steps(&spec.chart) == steps(folder.as_str())
                 && version_in(tree, folder).is_some_and(|it| has(&it))
         }
         // Only a chart in another Git repository or a bucket has no version that Git could pin.
         ChartSource::Unknown(_) => {
-            ["GitRepository", "Bucket"].contains(&text(&spec["sourceRef"]["kind"]))
+            ["GitRepository", "Bucket"].contains(&spec.source_ref.kind.as_str())
         }
     }
 }

@@ -3,15 +3,16 @@
 use applier_api::client::{
     Api, ApiError, HELM_CHART, HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY, Reference, Resource,
 };
-use applier_api::source::Source;
 use applier_api::{describe, locate};
+use deployed::spec::argocd::Application;
+use deployed::spec::flux_helm::{ChartObject, HelmRelease};
 use helm::Failure;
-use helm_runner::{Capabilities, application};
-use model::{ApplierOwner, Namespace, RepositoryId, RepositoryUrl, ServedType};
+use helm_runner::Capabilities;
+use model::{ApplierOwner, Namespace, RepositoryId, ServedType};
 use policy::SourceScope;
 use serde_json::Value;
 
-use crate::{block_on, lasting, passing, text, unless_passing};
+use crate::{block_on, lasting, passing, unless_passing};
 
 const CHECK_CLUSTER: &str = "check the target's KubeProvider";
 pub(crate) const CHECK_RELEASE: &str = "check the status of the HelmRelease and its source";
@@ -86,7 +87,7 @@ impl Cluster {
                     &owner.to_string(),
                     &[
                         &applier.namespace,
-                        text(&it["spec"]["destination"]["namespace"]),
+                        &Application::read(&it).spec.destination.namespace,
                     ],
                 )?;
                 Ok(it)
@@ -108,22 +109,21 @@ impl Cluster {
 
     /// Returns the HelmChart or OCIRepository of a HelmRelease.
     pub(crate) fn chart_of(&self, namespace: &str, name: &str) -> Result<Value, Failure> {
-        let release = self.get(HELM_RELEASE, namespace, name).map_err(failure)?;
-        let (spec, subject) = (&release["spec"], format!("HelmRelease {namespace}/{name}"));
-        self.check_grant(&subject, &[namespace, text(&spec["targetNamespace"])])?;
-        let reference = spec
-            .get("chartRef")
-            .unwrap_or(&spec["chart"]["spec"]["sourceRef"]);
-        let home = reference["namespace"].as_str().unwrap_or(namespace);
+        let release = HelmRelease::read(&self.get(HELM_RELEASE, namespace, name).map_err(failure)?);
+        let (spec, subject) = (&release.spec, format!("HelmRelease {namespace}/{name}"));
+        self.check_grant(&subject, &[namespace, &spec.target_namespace])?;
+
+        let reference = spec.source_ref();
+        let home = reference.namespace_from(namespace);
         let missing = || passing(format!("{subject} has no chart yet"), CHECK_RELEASE);
-        let read = if spec.get("chartRef").is_some() {
+        let read = if spec.chart_ref.is_some() {
             // Flux attempts a generation only if it lets the release use that source.
             if home != namespace
-                && release["status"]["lastAttemptedGeneration"] != release["metadata"]["generation"]
+                && release.status.last_attempted_generation != release.metadata.generation
             {
                 self.check_grant(&subject, &[home]).map_err(|_| missing())?;
             }
-            let resource = match text(&reference["kind"]) {
+            let resource = match reference.kind.as_str() {
                 "OCIRepository" => OCI_REPOSITORY,
                 "HelmChart" => HELM_CHART,
                 other => {
@@ -133,11 +133,11 @@ impl Cluster {
                     ));
                 }
             };
-            self.get(resource, home, text(&reference["name"]))
+            self.get(resource, home, &reference.name)
         } else {
             // Flux creates this HelmChart only if it lets the release use that source.
             let chart = format!("{namespace}-{name}");
-            if release["status"]["helmChart"] != format!("{home}/{chart}") {
+            if release.status.helm_chart != format!("{home}/{chart}") {
                 return Err(missing());
             }
             self.get(HELM_CHART, home, &chart)
@@ -152,30 +152,25 @@ impl Cluster {
     pub(crate) fn objects_of(&self, owner: &ApplierOwner) -> Result<Vec<Value>, Failure> {
         match owner {
             ApplierOwner::ArgoCd { .. } => {
-                let is_ours = |source: &Value| {
-                    let url = RepositoryUrl::new(&Source::new(text(&source["repoURL"]), "").url);
-                    url.is_ok_and(|url| self.repository.as_ref().is_some_and(|it| url.reaches(it)))
+                let own = deployed::OwnSources {
+                    repositories: Vec::from_iter(self.repository.clone()),
+                    ..Default::default()
                 };
-                Ok(Vec::from_iter(self.application(owner)?.filter(|it| {
-                    application::sources(&it["spec"]).iter().any(is_ours)
-                })))
+                Ok(Vec::from_iter(
+                    self.application(owner)?
+                        .filter(|live| own.is_read_by(&Application::read(live))),
+                ))
             }
             ApplierOwner::HelmRelease { namespace, name } => {
                 let chart = self.chart_of(namespace, name)?;
-                let source = &chart["spec"]["sourceRef"];
-                let mut objects = Vec::new();
-                if source["kind"] == HELM_REPOSITORY.kind {
-                    objects.push(
-                        self.get(
-                            HELM_REPOSITORY,
-                            text(&chart["metadata"]["namespace"]),
-                            text(&source["name"]),
-                        )
-                        .map_err(failure)?,
-                    );
-                }
-                objects.push(chart);
-                Ok(objects)
+                let ChartObject { metadata, spec, .. } = ChartObject::read(&chart);
+                let get = |resource| self.get(resource, &metadata.namespace, &spec.source_ref.name);
+                let source = match spec.source_ref.kind.as_str() {
+                    "HelmRepository" => Some(get(HELM_REPOSITORY).map_err(failure)?),
+                    "GitRepository" => get(applier_api::client::GIT_REPOSITORY).ok(),
+                    _ => None,
+                };
+                Ok(source.into_iter().chain([chart]).collect())
             }
             ApplierOwner::Flux { .. } | ApplierOwner::Manager { .. } => Ok(Vec::new()),
         }

@@ -4,9 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::applier_build::ApplierBuild;
 use crate::applier_owner::ApplierOwner;
 use crate::name::{Namespace, ObjectName};
-use crate::{DesiredObject, FieldPath, FolderPath, Secret};
+use crate::{FolderPath, Secret};
 
 /// The field manager of every patch that the operator sends to an applier.
 pub const FIELD_MANAGER: &str = "gitops-reverser";
@@ -131,64 +132,12 @@ pub struct Sharing {
     /// Whether people own the folder although no applier is known, as `capture: Edits` says.
     #[serde(default)]
     pub has_no_applier: bool,
-}
-
-/// What one applier reads, and what its own spec sets.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApplierBuild {
-    pub owner: ApplierOwner,
-    /// The directory that it builds, which may be outside of the target's folder.
-    pub path: FolderPath,
-    /// Whether it reads the subfolders of a directory that has no kustomization.
-    pub is_recursive: bool,
-    /// The names in its `images`, before and after renaming.
-    pub images: Vec<String>,
-    /// The names in its `replicas`.
-    pub replicas: Vec<String>,
-}
-
-impl Sharing {
-    /// Returns whether the `images` or `replicas` of the object's applier would replace the live value of this field.
-    pub fn overrides(&self, object: &DesiredObject, field: &FieldPath) -> bool {
-        let Some(build) = self
-            .builds
-            .iter()
-            .find(|it| Some(&it.owner) == object.applier())
-        else {
-            return false;
-        };
-        let path = field.to_string();
-        if path == ".spec.replicas" {
-            let kinds = [
-                "Deployment",
-                "StatefulSet",
-                "ReplicaSet",
-                "ReplicationController",
-            ];
-            return kinds.contains(&object.served().kind.as_str())
-                && build
-                    .replicas
-                    .iter()
-                    .any(|it| it == object.id().name.as_str());
-        }
-        let is_image = path.ends_with("].image")
-            && (path.contains(".containers[") || path.contains(".initContainers["));
-        if !is_image || build.images.is_empty() {
-            return false;
-        }
-        let live = serde_json::Value::Object(object.value());
-        let image = field.get(&live).and_then(serde_json::Value::as_str);
-        image.is_some_and(|image| build.images.iter().any(|it| it == image_name(image)))
-    }
-}
-
-/// Returns an image without its tag and digest.
-pub fn image_name(image: &str) -> &str {
-    let image = image.split('@').next().unwrap_or_default();
-    match image.rsplit_once(':') {
-        Some((name, tag)) if !tag.contains('/') => name,
-        _ => image,
-    }
+    /// Whether its appliers take only Helm values from the folder, so that none would apply a new document.
+    #[serde(default)]
+    pub has_only_values: bool,
+    /// Whether `spec.appliedBy` vouches for sources that are not the target's branch.
+    #[serde(default)]
+    pub trusts_other_sources: bool,
 }
 
 /// What a Kustomization substitutes from Secrets. It cannot be serialized, so no message or record can have it.
@@ -247,17 +196,6 @@ pub struct Unlisted {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_image_name_keeps_the_port_of_its_registry() {
-        for image in [
-            "host:5000/web",
-            "host:5000/web:1",
-            "host:5000/web:1@sha256:ab",
-        ] {
-            assert_eq!(image_name(image), "host:5000/web");
-        }
-    }
 
     #[test]
     fn an_applier_owns_only_objects_with_its_tracking_mark() {

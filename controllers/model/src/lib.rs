@@ -5,6 +5,7 @@
 //! [`name`] and [`path`], then [`resource`], [`object`] and [`delivery`]. [`refusal`] describes decisions not to write.
 
 pub mod applier;
+pub mod applier_build;
 mod applier_owner;
 pub mod author;
 pub mod capture;
@@ -31,6 +32,7 @@ pub mod selector;
 pub mod time;
 
 pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Leftover, Sharing, Writer};
+pub use applier_build::{ApplierBuild, Naming};
 pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature, trailers_start};
 pub use capture::Capture;

@@ -356,6 +356,18 @@ impl DesiredObject {
         .finish()
     }
 
+    /// Returns the object with these fields as another state has them.
+    #[must_use]
+    pub fn with_fields_of(&self, other: &Value, fields: &[FieldPath]) -> Self {
+        let mut value = Value::Object(self.value());
+        crate::fields::copy_fields(&mut value, other, fields);
+        Self {
+            content: value.as_object().map(text_of).unwrap_or_default(),
+            ..self.clone()
+        }
+        .finish()
+    }
+
     /// Returns the digest of the desired content, with withheld and filled fields and without kept ones. States with
     /// equal digests need no write.
     pub fn digest(&self) -> ObjectDigest {

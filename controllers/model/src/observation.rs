@@ -44,8 +44,12 @@ pub struct Reading {
     pub is_incomplete: bool,
     /// Whether it has applied nothing from its path yet, so that objects with its mark are from a predecessor or another path.
     pub is_new: bool,
-    /// Whether its spec or a kustomization outside of the folder may drop fields that the folder has.
-    pub may_drop_fields: bool,
+    /// Whether its source does not say which commit it has.
+    #[serde(default)]
+    pub lacks_commit: bool,
+    /// Whether it applies to another cluster, where it may have any username.
+    #[serde(default)]
+    pub is_remote: bool,
 }
 
 /// An applier's current or last apply.

@@ -131,6 +131,34 @@ impl FolderPath {
         }
     }
 
+    /// Whether it is the other folder, or lies below it.
+    pub fn is_in(&self, other: &Self) -> bool {
+        self == other || self.as_repo_path().is_some_and(|path| other.contains(path))
+    }
+
+    /// Returns the folder and those above it, nearest first.
+    pub fn ancestors(&self) -> impl Iterator<Item = Self> + use<> {
+        std::iter::successors(Some(self.clone()), |folder| {
+            Some(folder.as_repo_path()?.parent())
+        })
+    }
+
+    /// Follows a relative path. Returns `None` if it leaves the repository.
+    pub fn resolve(&self, relative: &str) -> Option<Self> {
+        let mut parts = Vec::new();
+        for part in self.as_str().split('/').chain(relative.split('/')) {
+            match part {
+                "" | "." => {}
+                ".." => drop(parts.pop()?),
+                part => parts.push(part),
+            }
+        }
+        match parts[..] {
+            [] => Some(Self::root()),
+            _ => Self::new(&parts.join("/")).ok(),
+        }
+    }
+
     /// Returns whether one of the two folders is the other or lies in it.
     pub fn overlaps(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {

@@ -85,6 +85,10 @@ vocabulary!(
         NoDocument = "NoDocument",
         /// A skipped file cannot be read, and may hold any object that has no other document.
         UnreadableFile = "UnreadableFile",
+        /// A commit has removed a folder that people own.
+        FolderRemoved = "FolderRemoved",
+        /// Several targets watch a new object, and nothing shows whose application it belongs to.
+        AmbiguousTarget = "AmbiguousTarget",
         /// The kind is not known.
         UnknownType = "UnknownType",
         /// A controller owns the object, so its document is not updated.

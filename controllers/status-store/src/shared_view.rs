@@ -9,6 +9,8 @@ use crate::applier_view::Leftover;
 /// What a branch writer knows about a shared folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SharedView {
+    /// Whether this process has found the folder in Git.
+    pub has_had_folder: bool,
     /// The last commit that the cluster was known to match.
     pub base_commit: Option<CommitId>,
     /// The oldest commit that an applier has last applied.

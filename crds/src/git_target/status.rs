@@ -197,6 +197,9 @@ pub struct Sharing {
     /// Applied objects that are not mirrored, because the folder has no document for them or another applier applies them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out: Option<LeftOut>,
+    /// Whether the folder has existed in Git. If a commit removes it, it is not created again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder_found: Option<bool>,
 }
 
 /// The leftovers and refused fields of one watch that are only counted.
@@ -233,6 +236,33 @@ pub struct FolderApplier {
     /// Whether it substitutes ${VAR} tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub substitutes: Option<bool>,
+    /// The settings that decide which objects the folder gives. They serve after a restart, until it is read again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<AppliedBuild>,
+}
+
+/// How an applier builds its path.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AppliedBuild {
+    /// The namespace that replaces that of every document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// The namespace of objects that have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_namespace: Option<String>,
+    /// What it puts before each name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name_prefix: Option<String>,
+    /// What it puts after each name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name_suffix: Option<String>,
+    /// Whether it reads the subdirectories of a path without a kustomization.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recursive: Option<bool>,
+    /// The directories of the components that it adds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub components: Vec<String>,
 }
 
 words! {

@@ -3,6 +3,7 @@
 //! `remote` and `folder` read the checkout, `releases` its Helm releases, `mirror` and `rules` build the objects, and `setup` reads the cluster to
 //! list the remaining steps in a `script`.
 
+mod appliers;
 mod collisions;
 mod credential;
 mod folder;
@@ -23,10 +24,12 @@ use serde_json::Value;
 use sops::Recipient;
 
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
+pub(crate) use self::folder::default_types;
 use self::mirror::{Mirror, Reference, repository_name, slug};
 use self::script::Script;
 use crate::checkout::Checkout;
 use crate::cluster::ClusterFlags;
+use crate::deployments::Deployments;
 use crate::disk::Disk;
 use crate::{Problem, Verdict, complain, print};
 
@@ -59,6 +62,9 @@ pub struct Arguments {
     /// Write to the side branch reverser/NAME, and propose its commits in pull requests.
     #[arg(long)]
     pull_request: bool,
+    /// Commit to a folder although it is deployed several times, and to files that several builds read.
+    #[arg(long)]
+    shared: bool,
     /// The kind of a self-hosted Git server; Gitea also stands for Forgejo.
     #[arg(long, value_name = "KIND", requires = "pull_request")]
     #[arg(value_parser = ["GitHub", "GitLab", "Gitea", "AzureDevOps", "BitbucketCloud"])]
@@ -131,7 +137,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         checkout.folder
     ));
     let disk = Disk::read_around(&checkout.root, &checkout.folder)?;
+    let urls = [checkout.remote_urls(), vec![url.to_string()]].concat();
+    let deployments = Deployments::read(&cluster, &checkout, disk.tree(), &urls)?;
+    let appliers = appliers::Appliers::of(&deployments, disk.tree(), &checkout.folder);
+    let applied = appliers.builds(flags.namespace.as_ref())?;
+    if let Some(problem) = deployments
+        .shared_by_clusters(disk.tree(), &checkout.folder)?
+        .or_else(|| appliers.shared_by_instances())
+    {
+        if !arguments.shared && !arguments.pull_request {
+            return Err(format!(
+                "{problem}; use an overlay for each, or pass --pull-request or --shared"
+            )
+            .into());
+        }
+        script.note(&format!("Note: {problem}."));
+    }
+
     let options = folder::Options {
+        applied,
         path: checkout.folder,
         catalog: cluster.catalog(),
         namespace: flags.namespace.clone(),
@@ -140,9 +164,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         recipients,
     };
     let releases = (!arguments.no_helm)
-        .then(|| releases::Releases::read(&cluster, &url))
+        .then(|| releases::Releases::read(&cluster, &deployments))
         .transpose()?;
-    let target = folder::target(disk.tree(), options, releases.as_ref(), &mut script)?;
+    let mut target = folder::target(disk.tree(), options, releases.as_ref(), &mut script)?;
+    if arguments.shared {
+        target.spec["kustomize"]["sharedFiles"] = "Edit".into();
+    }
+
     let mut mirror = Mirror {
         name,
         prefix: repository_name(&url),

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use applier_api::installer::{applications, sources};
-use applier_api::source::Source;
+use applier_api::installer::applications;
+use deployed::spec::argocd::Application;
 use helm::carrier::{Release, Settings};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use manifests::folder::{Folder, TypeCatalog};
-use model::{ApplierOwner, FileTree, Namespace, RepositoryUrl, TypeId};
+use model::{ApplierOwner, FileTree, Namespace, TypeId};
 use serde_json::Value;
 
 use super::folder::default_types;
@@ -31,19 +31,20 @@ pub(super) struct Releases<'a> {
 type Kind = [String; 3];
 
 impl<'a> Releases<'a> {
-    pub(super) fn read(cluster: &'a Cluster, url: &RepositoryUrl) -> Result<Self, Problem> {
+    pub(super) fn read(
+        cluster: &'a Cluster,
+        deployments: &crate::deployments::Deployments,
+    ) -> Result<Self, Problem> {
         let api = applier_api::client::Api(Some(cluster.client.clone()));
         let applications = cluster
             .block_on(applications(&api))
             .map_err(anyhow::Error::msg)?;
-        let is_ours = |source: &Value| {
-            let source = Source::new(&text(&source["repoURL"]), "");
-            RepositoryUrl::new(&source.url).is_ok_and(|it| it.id() == url.id())
-        };
         let ours = applications
             .iter()
-            .filter(|it| sources(it).iter().any(|it| is_ours(it.1)));
+            .filter(|live| deployments.sources.is_read_by(&Application::read(live)));
         let settings = Settings {
+            sources: deployments.sources.clone(),
+            index: deployments.index.clone(),
             cluster_objects: ours.cloned().collect(),
             ..Settings::default()
         };
@@ -131,13 +132,12 @@ impl<'a> Releases<'a> {
         let named = self
             .applications
             .iter()
-            .filter(|it| it["metadata"]["name"] == **instance);
-        let resources = named
-            .filter_map(|it| it["status"]["resources"].as_array())
-            .flatten();
+            .map(Application::read)
+            .filter(|live| live.metadata.name == *instance);
+        let resources = named.filter_map(|live| live.status.resources).flatten();
         resources
-            .filter(|it| it["hook"] != true)
-            .map(|it| ["group", "kind", "namespace"].map(|key| text(&it[key])))
+            .filter(|resource| !resource.is_hook)
+            .map(|resource| [resource.group, resource.kind, resource.namespace])
             .collect()
     }
 }

@@ -1,6 +1,7 @@
 //! Plans each build alone, and joins the results into one report.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use manifests::plan::{Counts, ObjectDecision, Omission};
 use manifests::{
@@ -9,9 +10,9 @@ use manifests::{
 use model::{FileTree, Files, FolderPath, Layout, RepoPath};
 use planning::{HelmReport, Planner};
 
-use super::builds::{Build, Builds, Neighbours, first_issue};
+use super::builds::{Build, Builds, LOCKED, Neighbours, first_issue, is_locked, stable};
 use super::live::Live;
-use super::output::listed;
+use super::output::{Detail, Gaps, Summary, listed};
 use super::planning::Planning;
 use super::releases::{self, Released};
 use super::scope::{self, Guess, Selection};
@@ -31,9 +32,38 @@ pub(super) struct Comparison {
     pub(super) checkout: Checkout,
     pub(super) files: Files,
     pub(super) edits: Vec<FileEdit>,
-    pub(super) counts: Counts,
+    counts: Counts,
+    gaps: Gaps,
+    /// Whether a known difference is left out, or the cluster has nothing of what was compared.
+    has_omissions: bool,
     pub(super) is_complete: bool,
     pub(super) report: DiffReport,
+}
+
+impl Comparison {
+    /// Whether everything was compared, and nothing differs.
+    pub(super) fn is_clean(&self) -> bool {
+        let (plan, mut changes) = (&self.report.plan, self.report.changes.iter());
+        self.is_complete
+            && plan.folder.accepted
+            && plan.edits.is_empty()
+            && plan.refusals.is_empty()
+            && changes.all(|change| change.change != crate::report::Change::GitAhead)
+    }
+
+    pub(super) fn summary(&self, flags: &crate::arguments::ComparisonFlags) -> Summary {
+        let declines_request = (flags.new || flags.prune) && self.counts.left_out > 0;
+        let detail = match self.is_clean() && !declines_request && !self.has_omissions {
+            _ if flags.verbose => Detail::Everything,
+            true => Detail::Counts,
+            false => Detail::Findings,
+        };
+        Summary {
+            counts: self.counts,
+            gaps: self.gaps,
+            detail,
+        }
+    }
 }
 
 /// The plan of one build, or of several.
@@ -45,105 +75,200 @@ struct Part {
     appliers: Appliers,
     released: Released,
     helm: Vec<HelmReport>,
+    /// The files that git-crypt has encrypted.
+    locked: Vec<RepoPath>,
     is_complete: bool,
 }
 
+/// Compares each of the `paths`, which are parts of `run`.
 pub(super) fn compare(
     run: &Run<'_>,
-    is_one_folder: bool,
+    paths: &[Run<'_>],
     notes: Vec<String>,
 ) -> Result<Comparison, Problem> {
-    let is_targets = is_one_folder && !run.flags.all_namespaces && !run.flags.prune;
-    let builds = if run.file.is_some() {
-        None
-    } else {
-        Builds::below(run)?
-    };
-    let is_open =
-        |it: &ComparedBuild| matches!(it.state, BuildState::Ambiguous | BuildState::Unreadable);
-    let builds = builds.filter(|it| !is_targets || it.others.iter().any(is_open));
-    if is_one_folder && builds.is_some() {
-        let problem = "-A with --new, and spec.placement, need one folder; pass the path of a build, or a new folder";
-        return Err(problem.to_owned().into());
-    }
-    let elsewhere = || Builds::of_repository(run).map(|it| it.neighbours.documented);
-    let elsewhere = (run.flags.new && run.checkout.folder != FolderPath::root())
-        .then(elsewhere)
-        .transpose()?
-        .unwrap_or_default();
-    let (folder, mut part, builds) = match builds {
-        Some(mut builds) => {
-            builds.neighbours.documented.extend(elsewhere);
-            let (part, builds) = plan_each(run, builds)?;
-            (run.checkout.folder.clone(), part, builds)
-        }
-        None => {
-            let (mut build, mut neighbours) = (Build::of_path(run)?, Neighbours::default());
-            neighbours.documented = elsewhere;
-            let part = plan(run, &mut build, &neighbours)?;
-            (build.folder, part, Vec::new())
+    let (folder, (mut part, builds)) = match paths {
+        [only] if run.objects.is_empty() => compare_one(only)?,
+        _ => {
+            let mut all = Vec::new();
+            for path in paths {
+                let builds = match builds_below(path)? {
+                    Some(builds) => builds,
+                    None => Builds {
+                        deployed: vec![Build::of_path(path)?],
+                        ..Builds::default()
+                    },
+                };
+                all.push((path, builds));
+            }
+            (run.checkout.folder.clone(), plan_each(run, all)?)
         }
     };
+
     part.notes.splice(..0, notes);
     part.finish(run, folder, builds)
 }
 
-fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>), Problem> {
-    let nothing = FileTree {
-        files: &Files::default(),
-        ..run.tree
+type Compared = (Part, Vec<ComparedBuild>);
+
+fn compare_one(run: &Run<'_>) -> Result<(FolderPath, Compared), Problem> {
+    let builds = builds_below(run)?;
+    let mut neighbours = Neighbours::default();
+    if run.flags.new && run.checkout.folder != FolderPath::root() {
+        neighbours.documented = Builds::of_repository(run)?.neighbours.documented;
+    }
+
+    let mut builds = match builds {
+        Some(builds) => builds,
+        None => {
+            let mut build = Build::of_path(run)?;
+            let part = plan(run, &mut build, &neighbours)?.map_or_else(|| Part::empty(run), Ok)?;
+            let has_duplicates = part
+                .outcome
+                .folder
+                .issues()
+                .iter()
+                .any(|issue| issue.issue == Some(model::IssueKind::DuplicateIdentity));
+            let alternatives =
+                (has_duplicates && run.files.is_empty()).then(|| Builds::of_alternatives(run));
+            match alternatives.transpose()?.flatten() {
+                Some(builds) => builds,
+                None => return Ok((build.folder, (part, Vec::new()))),
+            }
+        }
     };
-    let mut empty = Folder::new(run.policy.folder.clone());
-    let planner = Planner {
-        mode: |_| Mode::Inspect,
-        ..Planner::new(&mut empty, nothing)
+
+    builds.neighbours.documented.extend(neighbours.documented);
+    Ok((
+        run.checkout.folder.clone(),
+        plan_each(run, vec![(run, builds)])?,
+    ))
+}
+
+/// Returns `None` if the path is one folder. A placement and an export of the cluster are relative to one.
+fn builds_below(run: &Run<'_>) -> Result<Option<Builds>, Problem> {
+    let flags = run.flags;
+    let needs_one_folder = (flags.all_namespaces && flags.new)
+        || run
+            .target
+            .is_some_and(|target| target.spec.placement.is_some());
+    let is_open = |other: &ComparedBuild| {
+        matches!(other.state, BuildState::Ambiguous | BuildState::Unreadable)
     };
-    let mut all = Part {
-        outcome: plan_live_objects(planner, &[], &run.policy, None)?.outcome,
-        live: Live::default(),
-        changes: Vec::new(),
-        notes: Vec::new(),
-        appliers: Appliers::default(),
-        released: Released::default(),
-        helm: Vec::new(),
-        is_complete: true,
-    };
-    let (mut reports, mut written, mut unpruned, mut roots) =
-        (builds.others, BTreeSet::new(), Vec::new(), Vec::new());
-    let mut add = |mut build: Build| {
-        let planned = match plan(run, &mut build, &builds.neighbours) {
-            Ok(part) => obstacle(run, &build, &part.outcome, &written).map_or(Ok(part), Err),
+
+    match Builds::below(run)? {
+        Some(builds)
+            if needs_one_folder
+                && (flags.all_namespaces || flags.prune || builds.others.iter().any(is_open)) =>
+        {
+            let problem = "-A with --new, and spec.placement, need one folder; pass the path of a build, or a new folder";
+            Err(problem.to_owned().into())
+        }
+        builds => Ok(builds.filter(|_| !needs_one_folder)),
+    }
+}
+
+/// The plans of several builds, as far as they are made.
+struct Joined {
+    all: Part,
+    reports: Vec<ComparedBuild>,
+    written: BTreeSet<RepoPath>,
+    unpruned: Vec<FolderPath>,
+    roots: Vec<FolderPath>,
+}
+
+impl Joined {
+    fn add(
+        &mut self,
+        run: &Run<'_>,
+        mut build: Build,
+        neighbours: &Neighbours,
+    ) -> Result<(), Problem> {
+        let planned = match plan(run, &mut build, neighbours) {
+            Ok(None) => return Ok(()),
+            Ok(Some(part)) => {
+                obstacle(run, &build, &part.outcome, &self.written).map_or(Ok(part), Err)
+            }
             Err(Problem::Input(problems)) => Err(problems.join("; ")),
             Err(failure) => return Err(failure),
         };
+
         match planned {
             Ok(part) => {
-                written.extend(part.outcome.edits.iter().map(|it| it.path.clone()));
-                unpruned.extend(
-                    (!build.may_prune && !part.outcome.retained.is_empty())
-                        .then(|| build.folder.clone()),
-                );
-                roots.extend((part.outcome.layout != Layout::Plain).then(|| build.folder.clone()));
-                reports.push(ComparedBuild {
+                let is_unpruned = !build.may_prune
+                    && build.deployed_by.is_empty()
+                    && !part.outcome.retained.is_empty();
+                self.written
+                    .extend(part.outcome.edits.iter().map(|edit| edit.path.clone()));
+                self.unpruned
+                    .extend(is_unpruned.then(|| build.folder.clone()));
+                self.roots
+                    .extend((part.outcome.layout != Layout::Plain).then(|| build.folder.clone()));
+                self.reports.push(ComparedBuild {
                     appliers: part.appliers.names(),
                     ..ComparedBuild::new(&build.folder, BuildState::Compared, "")
                 });
-                all.add(part);
+                self.all.add(part);
             }
-            Err(problem) => reports.push(ComparedBuild::new(
+            Err(problem) => self.reports.push(ComparedBuild::new(
                 &build.folder,
                 BuildState::Unreadable,
                 &problem,
             )),
         }
         Ok(())
+    }
+}
+
+fn plan_each(run: &Run<'_>, mut paths: Vec<(&Run<'_>, Builds)>) -> Result<Compared, Problem> {
+    let mut joined = Joined {
+        all: Part::empty(run)?,
+        reports: Vec::new(),
+        written: BTreeSet::new(),
+        unpruned: Vec::new(),
+        roots: Vec::new(),
     };
-    builds.deployed.into_iter().try_for_each(&mut add)?;
-    if let Some(releases) = run.releases {
-        releases::builds_for_the_rest(run, releases)?
-            .into_iter()
-            .try_for_each(add)?;
-        reports.retain(|it| it.state != BuildState::Skipped || !releases.covers(run, &it.path));
+
+    // Of a base and its overlay, only the overlay takes their objects.
+    paths.sort_by_key(|(_, builds)| builds.deployed.iter().any(Build::is_base));
+    for (path, builds) in paths {
+        let taken = Rc::new(BTreeSet::from_iter(
+            joined
+                .all
+                .outcome
+                .decisions
+                .iter()
+                .map(|one| stable(&one.id)),
+        ));
+        joined.reports.extend(builds.others);
+        for mut build in builds.deployed {
+            build.taken = Rc::clone(&taken);
+            joined.add(path, build, &builds.neighbours)?;
+        }
+
+        if let Some(releases) = run.releases.filter(|_| path.files.is_empty()) {
+            for build in releases::builds_for_the_rest(path, releases)? {
+                joined.add(path, build, &builds.neighbours)?;
+            }
+            joined.reports.retain(|report| {
+                report.state != BuildState::Skipped || !releases.covers(run, &report.path)
+            });
+        }
+    }
+    Ok(conclude(run, joined))
+}
+
+fn conclude(run: &Run<'_>, joined: Joined) -> Compared {
+    let Joined {
+        mut all,
+        mut reports,
+        unpruned,
+        roots,
+        ..
+    } = joined;
+    for (owner, reason) in run.deployments.untraced.iter().filter(|_| run.is_at_root()) {
+        all.notes.push(format!(
+            "the files of {owner} are not known, because {reason}"
+        ));
     }
     if !roots.is_empty() {
         all.outcome.layout = Layout::Ambiguous { roots };
@@ -168,8 +293,15 @@ fn plan_each(run: &Run<'_>, builds: Builds) -> Result<(Part, Vec<ComparedBuild>)
             || has(BuildState::Unreadable)
             || (run.flags.strict && has_skipped));
     reports.sort_by(|a, b| a.path.cmp(&b.path));
-    reports.dedup_by(|a, b| (&a.path, a.state) == (&b.path, b.state));
-    Ok((all, reports))
+    reports.dedup_by(|later, first| {
+        let is_same = (&later.path, later.state) == (&first.path, first.state);
+        if is_same {
+            first.appliers.append(&mut later.appliers);
+            keep_first(&mut first.appliers, Clone::clone);
+        }
+        is_same
+    });
+    (all, reports)
 }
 
 /// Returns why the plan of one among several builds cannot be used.
@@ -190,7 +322,12 @@ fn obstacle(
     ))
 }
 
-fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Part, Problem> {
+/// Returns `None` for a build that has none of the requested objects.
+fn plan(
+    run: &Run<'_>,
+    build: &mut Build,
+    neighbours: &Neighbours,
+) -> Result<Option<Part>, Problem> {
     let (flags, cluster) = (run.flags, run.cluster);
     run.progress.set(format!("comparing {}", build.folder));
     let checkout = Checkout {
@@ -208,9 +345,24 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     } else {
         PruneMode::Never
     };
-    let mut folder = run.read_folder(tree, &build.folder)?;
-    let mut notes = Vec::from_iter(folder.unreadable_file().map(|it| it.to_string()));
-    let is_unreadable = !notes.is_empty();
+    policy.read_elsewhere = run
+        .deployments
+        .read_elsewhere(&build.folder, &build.deployed_by);
+    policy.deployed_by = Some(build.deployed_by.clone()).filter(|builds| !builds.is_empty());
+
+    let mut folder = run.read_folder(tree, &build.folder, &build.deployed_by)?;
+    let unreadable = folder
+        .unreadable_files()
+        .filter_map(|issue| Some(issue.at.as_ref()?.path.clone()));
+    let (locked, broken): (Vec<_>, Vec<_>) = unreadable.partition(|file| is_locked(tree, file));
+    let is_unreadable = !broken.is_empty() || (flags.strict && !locked.is_empty());
+    let mut notes = Vec::from_iter(
+        folder
+            .unreadable_file()
+            .filter(|_| !broken.is_empty())
+            .map(|report| report.to_string()),
+    );
+
     let given = flags
         .cluster
         .namespace
@@ -219,6 +371,20 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     let guess = scope::assume_namespace(&mut folder, tree, &mut policy, given, cluster)?;
     notes.extend(guess.iter().map(Guess::note));
     let releases = select(run, build, &folder)?;
+    let has_objects = || {
+        scope::objects(&folder)
+            .iter()
+            .chain(&build.read_only)
+            .any(|id| build.compares(id))
+    };
+    let is_taken = || !build.taken.is_empty() && !scope::objects(&folder).is_empty();
+    let is_unrequested = !run.objects.is_empty()
+        && build.read_only.is_empty()
+        && build.only.as_ref().is_some_and(BTreeSet::is_empty);
+    if releases.is_empty() && (is_unrequested || (is_taken() && !has_objects())) {
+        return Ok(None);
+    }
+
     let tree = FileTree {
         files: &build.files,
         ..run.tree
@@ -239,10 +405,10 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
         helm: Vec::new(),
     };
     let mut live = Live::read(selection, &mut planning, neighbours)?;
-    if let Some(guess) = &guess {
+    if let Some(guess) = guess.filter(|guess| guess.concerns(build)) {
         guess.check(&live, flags)?;
     }
-    let appliers = Appliers::find(&live, &planning)?;
+    let appliers = Appliers::find(&live, &mut planning)?;
     planning.released = Released::read(run, releases, &appliers, &mut live);
     let groups = planning
         .released
@@ -252,20 +418,47 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
     planning.policy.defaults = run.lists.defaults(groups.collect());
     let outcome = planning.run(&mut live, &appliers)?;
     let is_absent = live.documented.is_empty() && !outcome.retained.is_empty();
-    let is_renamed = is_absent && !build.appliers.is_empty();
-    if is_renamed {
-        notes.push(format!("the cluster has none of the objects in {}; they were deleted, or its applier changes their names or namespace", build.folder));
-    } else if is_absent {
+    let is_unapplied = is_absent && !build.appliers().is_empty() && !run.is_narrowed();
+    if is_unapplied {
+        notes.push(format!(
+            "the cluster has none of the objects in {}; they were deleted, or are not applied yet",
+            build.folder
+        ));
+    } else if is_absent && run.objects.is_empty() {
         notes.push(format!(
             "the cluster has none of the objects in {}; check --context and -n",
             build.folder
         ));
     }
-    Ok(Part {
+    if flags.prune
+        && !build.may_prune
+        && !build.deployed_by.is_empty()
+        && !outcome.retained.is_empty()
+    {
+        notes.push(format!(
+            "--prune keeps the documents of {}, which is deployed several times",
+            build.folder
+        ));
+    }
+    for (id, reason) in &build.contested {
+        if run.releases.is_some() && scope::installs_charts(id) && build.compares(id) {
+            notes.push(format!("the release of {id} is not compared: {reason}"));
+            live.is_ambiguous = true;
+        }
+    }
+    if !outcome.edits.is_empty() {
+        notes.extend(
+            run.deployments
+                .shared_by_clusters(run.tree, &build.folder)?,
+        );
+    }
+
+    Ok(Some(Part {
+        locked,
         is_complete: live.unlisted.is_empty()
             && !live.is_ambiguous
             && !is_unreadable
-            && !is_renamed
+            && !is_unapplied
             && !planning.released.has_failed
             && !(flags.strict
                 && (skips || planning.released.has_skipped() || has_skipped(&live, &outcome))),
@@ -276,27 +469,43 @@ fn plan(run: &Run<'_>, build: &mut Build, neighbours: &Neighbours) -> Result<Par
         appliers,
         released: planning.released,
         helm: planning.helm,
-    })
+    }))
 }
 
-/// Narrows a build to the path's file, and returns its releases, whose files it gains.
+/// Narrows a build to the requested files and objects, and returns its releases, whose files it gains.
 fn select(
     run: &Run<'_>,
     build: &mut Build,
     folder: &Folder,
 ) -> Result<Vec<helm::carrier::Release>, Problem> {
-    let only = run
-        .file
-        .as_ref()
-        .map(|file| scope::objects_of_file(folder, run.tree, file, run.types));
-    let mut problem = None;
-    match only {
-        Some(Ok(only)) => build.only = only,
-        // A values file has no objects.
-        Some(Err(error)) => (build.only, problem) = (Some(BTreeSet::new()), Some(error)),
-        None => {}
+    let (mut problem, mut selected) = (None, Vec::new());
+    for file in &run.files {
+        match scope::objects_of_file(folder, run.tree, file, run.types) {
+            Ok(only) => selected.push(only),
+            // A values file has no objects.
+            Err(error) => problem = Some(error),
+        }
     }
-    let releases = releases::of_build(run, build, folder)?;
+    if !run.files.is_empty() {
+        build.only = selected
+            .into_iter()
+            .try_fold(BTreeSet::new(), |all, only| Some(&all | &only?));
+    }
+
+    let mut releases = releases::of_build(run, build, folder)?;
+    if !run.objects.is_empty() {
+        let mut only = build
+            .only
+            .take()
+            .unwrap_or_else(|| scope::objects(folder).iter().map(stable).collect());
+        only.retain(|id| run.objects.select(id, run.flags));
+        build.only = Some(only);
+        build
+            .read_only
+            .retain(|id| run.objects.select(id, run.flags));
+        releases.retain(|_| run.releases.is_some());
+    }
+
     if run.releases.is_some() && !releases.is_empty() {
         build.files = releases::with_inputs(run, build, &releases);
     }
@@ -328,6 +537,29 @@ fn has_skipped(live: &Live, outcome: &Outcome) -> bool {
 }
 
 impl Part {
+    fn empty(run: &Run<'_>) -> Result<Self, Problem> {
+        let nothing = FileTree {
+            files: &Files::default(),
+            ..run.tree
+        };
+        let mut folder = Folder::new(run.policy.folder.clone());
+        let planner = Planner {
+            mode: |_| Mode::Inspect,
+            ..Planner::new(&mut folder, nothing)
+        };
+        Ok(Self {
+            outcome: plan_live_objects(planner, &[], &run.policy, None)?.outcome,
+            live: Live::default(),
+            changes: Vec::new(),
+            notes: Vec::new(),
+            appliers: Appliers::default(),
+            released: Released::default(),
+            helm: Vec::new(),
+            locked: Vec::new(),
+            is_complete: true,
+        })
+    }
+
     /// Adds what the report shows of another plan.
     fn add(&mut self, part: Self) {
         let (all, one) = (&mut self.outcome, part.outcome);
@@ -360,6 +592,9 @@ impl Part {
         self.appliers.extend(part.appliers);
         self.released.extend(part.released);
         self.helm.extend(part.helm);
+        self.locked.extend(part.locked);
+        self.live.has_unwritten |= part.live.has_unwritten;
+        self.live.without_key += part.live.without_key;
         self.is_complete &= part.is_complete;
     }
 
@@ -377,6 +612,7 @@ impl Part {
             appliers,
             released,
             helm,
+            locked,
             is_complete,
         } = self;
         if let FolderVerdict::Accepted(facts) = &mut outcome.folder {
@@ -394,6 +630,9 @@ impl Part {
         }
         plan.diagnostics.extend([notes, appliers.notes()].concat());
         plan.diagnostics.extend(released.notes());
+        plan.diagnostics.extend(
+            (!locked.is_empty()).then(|| format!("not compared: {}: {LOCKED}", listed(&locked))),
+        );
         if helm
             .iter()
             .any(|it| !it.values.is_empty() && released.server_side.contains(&title(&it.release)))
@@ -429,7 +668,28 @@ impl Part {
                 ..run.checkout.clone()
             },
             files: run.tree.files.clone(),
+            has_omissions: live.has_unwritten
+                || !outcome.differences.omitted.is_empty()
+                || counts.retained > 0
+                || counts.unchanged == 0,
             edits: outcome.edits,
+            gaps: Gaps {
+                releases: released.skipped_count(),
+                encrypted: live.without_key
+                    + outcome
+                        .decisions
+                        .iter()
+                        .filter(|one| {
+                            matches!(
+                                one.decision,
+                                Decision::LeftOut {
+                                    why: Omission::KeyUnavailable(_)
+                                }
+                            )
+                        })
+                        .count(),
+                unverified_appliers: appliers.unverified_count(),
+            },
             counts,
             is_complete,
             report: DiffReport {

@@ -47,6 +47,10 @@ pub(super) struct Live {
     uncompared: Vec<ResourceId>,
     /// Whether a change is left out because several builds could take it.
     pub(super) is_ambiguous: bool,
+    /// Whether an edit is left out because it repeats a secret.
+    pub(super) has_unwritten: bool,
+    /// How many encrypted objects are left out for lack of a private key.
+    pub(super) without_key: usize,
 }
 
 /// What decides about a listed object.
@@ -107,12 +111,25 @@ impl Live {
         );
         for ((collection, _), list) in collections.iter().zip(lists) {
             for (id, object) in list.iter().flat_map(|it| it.iter()) {
-                live.add(id, object, collection, folder.contains(id), &filter);
+                live.add(
+                    id,
+                    object,
+                    collection,
+                    folder.contains(id) || build.read_only.contains(id),
+                    &filter,
+                );
             }
             live.finish(collection, list.map(drop));
         }
         drop(folder);
-        for (kind, name) in planning.folder.unidentified(namespace.as_ref()) {
+        live.name_further(&filter);
+
+        for (kind, name) in planning
+            .folder
+            .unidentified(namespace.as_ref())
+            .into_iter()
+            .filter(|_| run.objects.is_empty())
+        {
             live.left_out.push(LeftOutReport {
                 object: None,
                 kind: kind.to_owned(),
@@ -130,6 +147,44 @@ impl Live {
         groups.dedup();
         planning.policy.defaults = run.lists.defaults(groups);
         Ok(live)
+    }
+
+    /// Names the objects that a person has created, and that `--new` skips for their kind.
+    fn name_further(&mut self, filter: &Filter<'_>) {
+        let Filter {
+            run,
+            neighbours,
+            selection,
+            ..
+        } = *filter;
+        let lists = run.lists.get(
+            selection
+                .further
+                .iter()
+                .map(|(scope, served)| (served, scope.clone())),
+        );
+        let listed = lists.iter().flatten().flat_map(|list| list.iter());
+
+        for (id, entry) in listed.filter(|(id, _)| {
+            !neighbours.has_kind_of(id) && !neighbours.documented.contains(&stable(id))
+        }) {
+            let (live, capture) = (entry.object(), &run.policy.capture);
+            let is_wanted = unwanted::reason(&live, true, true).is_none()
+                && left_out_by_wildcard(&live).is_none()
+                && run
+                    .flags
+                    .cluster
+                    .selector
+                    .as_ref()
+                    .is_none_or(|selector| selector.matches(|key| label(&live, key)))
+                && capture.sanitize(&live, true).is_ok_and(|object| {
+                    object.applier().is_none() && capture.bars_document(&object).is_none()
+                });
+            if is_wanted {
+                let reason = "no document has its kind; --new adds it with -n".to_owned();
+                self.left_out.push(left_out(id, &live.served.kind, reason));
+            }
+        }
     }
 
     fn add(
@@ -160,7 +215,7 @@ impl Live {
         {
             return;
         }
-        if has_document && matches!(&*id.type_id.resource, "helmreleases" | "applications") {
+        if has_document && super::scope::installs_charts(id) {
             self.appliers
                 .extend(entry.applier().map(|it| (id.clone(), it.clone())));
         }
@@ -169,7 +224,7 @@ impl Live {
             true => build.compares(id),
             // Of several builds that could take it, the first reports it.
             false => {
-                run.file.is_none()
+                !run.is_narrowed()
                     && !neighbours.documented.contains(&stable(id))
                     && homes().is_none_or(|it| it.first() == Some(&build.folder))
             }

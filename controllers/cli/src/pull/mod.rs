@@ -1,6 +1,6 @@
 //! `diff` and `pull`: plan the live objects into a folder, then show or write the edits.
 //!
-//! `builds` finds what to compare, and `compare` plans each build: `scope` chooses the collections, `lists` reads them,
+//! `operands` reads the arguments, `builds` finds what to compare, and `compare` plans each build: `scope` chooses the collections, `lists` reads them,
 //! `live` and `unwanted` select the objects, `sharing` finds the appliers, `keys` the keys, `history` the earlier commits,
 //! `releases` the objects of Helm releases; `planning` runs the planner, and `changes` names the results. `output` prints them.
 
@@ -11,6 +11,7 @@ mod history;
 mod keys;
 mod lists;
 mod live;
+mod operands;
 mod output;
 mod planning;
 mod releases;
@@ -22,45 +23,48 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use applier_api::Deployment;
-use applier_api::source::Source;
 use crds::GitTarget;
 use manifests::folder::Joining;
 use manifests::kustomize::PatchMode;
 use manifests::{Encryption, Folder, Policy};
-use model::{FileTree, FolderPath, RepoPath, RepositoryUrl};
+use model::{FileTree, FolderPath, RepoPath};
 
 use self::builds::Kinds;
 use self::compare::Comparison;
 use self::lists::Lists;
+use self::operands::{Objects, Paths};
+pub(crate) use self::output::listed;
 use self::releases::Releases;
 use crate::analyze::read_folder;
 use crate::arguments::{ComparisonFlags, ComparisonOutput, Diff, Pull};
 use crate::checkout::Checkout;
 use crate::cluster::Cluster;
-use crate::disk::{Disk, check_folder, unread};
+use crate::deployments::Deployments;
+use crate::disk::{Disk, unread};
 use crate::objects::{Types, parse_sensitivity, read_standard_input_once};
 use crate::plan::print_json;
 use crate::progress::Progress;
-use crate::report::{Change, PullReport};
+use crate::report::PullReport;
 use crate::write::write_all;
 use crate::{Problem, Verdict, interrupt, question};
 
 /// What the builds of one command share.
+#[derive(Clone)]
 struct Run<'a> {
     flags: &'a ComparisonFlags,
     target: Option<&'a GitTarget>,
-    checkout: &'a Checkout,
-    /// The path, if it is a file.
-    file: Option<RepoPath>,
-    remotes: Vec<RepositoryUrl>,
+    /// Its folder is the path, or has the files.
+    checkout: Checkout,
+    /// The files of one folder that the command is limited to.
+    files: Vec<RepoPath>,
+    objects: &'a Objects,
     disk: &'a Disk,
     tree: FileTree<'a>,
     cluster: &'a Cluster,
     types: &'a Types,
-    kinds: Kinds<'a>,
-    lists: Lists<'a>,
-    deployments: Vec<Deployment>,
+    kinds: &'a Kinds<'a>,
+    lists: &'a Lists<'a>,
+    deployments: &'a Deployments,
     policy: Policy,
     encryption: Encryption,
     progress: &'a Progress,
@@ -69,17 +73,58 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn has_remote(&self, url: Option<&str>) -> bool {
-        url.and_then(repository)
-            .is_some_and(|url| self.remotes.iter().any(|it| url.reaches(&it.id())))
+    fn is_at_root(&self) -> bool {
+        self.checkout.is_repository && self.checkout.folder == FolderPath::root()
     }
 
-    /// Whether an applier is known to apply this repository to this cluster.
-    fn is_ours(&self, deployment: &Deployment) -> bool {
-        deployment.is_local && self.has_remote(deployment.url.as_deref())
+    /// Whether files or objects select a part of a folder.
+    fn is_narrowed(&self) -> bool {
+        !self.files.is_empty() || !self.objects.is_empty()
     }
 
-    fn read_folder(&self, tree: FileTree<'_>, path: &FolderPath) -> anyhow::Result<Folder> {
+    /// Returns a run for each folder among the paths, and for the files of each other folder.
+    fn split(&self, paths: Paths) -> anyhow::Result<Vec<Self>> {
+        let mut groups = std::collections::BTreeMap::<_, Vec<_>>::new();
+        let graph = if paths.files.len() > 1 {
+            builds::graph(self)?
+        } else {
+            Default::default()
+        };
+        for file in paths.files {
+            let kustomization = builds::kustomization_of(&graph, &file);
+            groups
+                .entry((
+                    kustomization.is_some(),
+                    kustomization.unwrap_or_else(|| file.parent()),
+                ))
+                .or_default()
+                .push(file);
+        }
+
+        let folders = paths.folders.into_iter().map(|folder| (folder, Vec::new()));
+        let all = folders.chain(
+            groups
+                .into_iter()
+                .map(|((_, folder), files)| (folder, files)),
+        );
+        Ok(all
+            .map(|(folder, files)| Self {
+                checkout: Checkout {
+                    folder,
+                    ..self.checkout.clone()
+                },
+                files,
+                ..self.clone()
+            })
+            .collect())
+    }
+
+    fn read_folder(
+        &self,
+        tree: FileTree<'_>,
+        path: &FolderPath,
+        applied: &[model::ApplierBuild],
+    ) -> anyhow::Result<Folder> {
         let joining = Joining {
             catalog: self.policy.catalog.clone(),
             namespace: None,
@@ -88,38 +133,28 @@ impl Run<'_> {
             true => read_folder(self.disk, path, &joining).map_err(unread)?,
             false => Folder::new(path.clone()),
         };
-        folder.set_usage(self.policy.usage());
+        folder.set_usage(manifests::folder::Usage {
+            applied: applied.to_vec(),
+            ..self.policy.usage()
+        });
         folder.update(tree, &joining).map_err(unread)?;
         Ok(folder)
     }
 }
 
-fn repository(url: &str) -> Option<RepositoryUrl> {
-    RepositoryUrl::new(&Source::new(url, "").url).ok()
-}
-
 pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
-    let Comparison {
-        report,
-        counts,
-        is_complete,
-        ..
-    } = compare(&arguments.comparison)?;
-    match arguments.comparison.output {
-        ComparisonOutput::Json => print_json(&report, &report.plan.helm)?,
-        ComparisonOutput::Text => output::diff(&report, counts)?,
+    let (flags, comparison) = (&arguments.comparison, compare(&arguments.comparison)?);
+    let (report, summary) = (&comparison.report, comparison.summary(flags));
+    match flags.output {
+        ComparisonOutput::Json => print_json(report, &report.plan.helm)?,
+        ComparisonOutput::Text => output::diff(report, summary)?,
     }
+
     Ok(if !report.plan.folder.accepted {
         Verdict::Refused
-    } else if !is_complete {
+    } else if !comparison.is_complete {
         Verdict::Incomplete
-    } else if report.plan.edits.is_empty()
-        && report.plan.refusals.is_empty()
-        && report
-            .changes
-            .iter()
-            .all(|it| it.change != Change::GitAhead)
-    {
+    } else if comparison.is_clean() {
         Verdict::Fine
     } else {
         Verdict::Different
@@ -127,14 +162,17 @@ pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
 }
 
 pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
+    let comparison = compare(&arguments.comparison)?;
+    let summary = comparison.summary(&arguments.comparison);
     let Comparison {
         checkout,
         files,
         edits,
-        counts,
         is_complete,
         report,
-    } = compare(&arguments.comparison)?;
+        ..
+    } = comparison;
+
     let paths: Vec<_> = edits.iter().map(|edit| &edit.path).collect();
     checkout.check_case(&files, &paths)?;
     let uncommitted = match arguments.force {
@@ -152,7 +190,7 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     };
     match arguments.comparison.output {
         ComparisonOutput::Json => print_json(&report, &report.diff.plan.helm)?,
-        ComparisonOutput::Text => output::pull(&report, counts)?,
+        ComparisonOutput::Text => output::pull(&report, summary)?,
     }
     let plan = &report.diff.plan;
     Ok(
@@ -166,91 +204,143 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     )
 }
 
-/// Returns the directory of the path, and the path if it is a file.
-fn locate(flags: &ComparisonFlags) -> Result<(Checkout, Option<RepoPath>), Problem> {
-    let path = &flags.path;
-    if !path.is_file() {
-        if flags.cluster.namespace.is_none() && !flags.all_namespaces && !path.exists() {
-            check_folder(path)
-                .map_err(|problem| format!("{problem}; pass -n or -A to export into a new one"))?;
-        }
-        return Ok((Checkout::find(path)?, None));
-    }
-    let invalid = |problem: &dyn std::fmt::Display| format!("{}: {problem}", path.display());
-    if flags.new {
-        return Err(invalid(&"--new needs a folder, not a file").into());
-    }
-    let path = path.canonicalize().map_err(|error| invalid(&error))?;
-    let checkout = Checkout::find(path.parent().unwrap_or(Path::new(".")))?;
-    let file = checkout
-        .folder
-        .join(&path.file_name().unwrap_or_default().to_string_lossy());
-    Ok((checkout, Some(file.map_err(|error| invalid(&error))?)))
-}
-
 fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
     interrupt::install()?;
     read_standard_input_once([
         ("--target", flags.target.as_slice()),
         ("--age-identity", &flags.age_identity[..]),
     ])?;
-    let (checkout, file) = locate(flags)?;
-    let mut target = flags
-        .target
-        .as_deref()
-        .map(|file| question::target(file, Some(checkout.folder.as_str())))
-        .transpose()?;
-    if let Some(target) = &mut target {
-        // `--new` also imports the objects that are older than the target.
-        target.metadata.creation_timestamp = None;
-    }
-    let mut notes = Vec::new();
-    let encryption = keys::read(flags, target.as_ref(), &checkout, &mut notes)?;
-    let sensitivity = parse_sensitivity(&flags.sensitive)?;
-    let cluster = flags.cluster.connect(sensitivity.clone())?;
-    let types = Types::discovered(cluster.discovery.catalog.view().types, sensitivity)?;
 
-    let mut policy = Policy::new(checkout.folder.clone(), cluster.catalog());
-    policy.kustomize.patches = PatchMode::Author;
-    if let Some(target) = &target {
-        question::apply_target(&mut policy, target, &types)?;
+    // Bad paths and keys are reported without a cluster, unless only its types can tell what the paths are.
+    let connect = || flags.cluster.connect(parse_sensitivity(&flags.sensitive)?);
+    if flags
+        .operands
+        .iter()
+        .all(|operand| operands::split(operand).is_none())
+    {
+        let paths = Paths::locate(flags, &flags.operands)?;
+        let settings = Settings::read(flags, &paths.checkout)?;
+        return compare_in(&connect()?, &settings, paths, &Objects::default());
     }
-    policy.is_working_copy = true;
-    policy.edits_helm_values |= flags.helm.is_on();
-    // `--new` imports objects of any age.
-    Arc::make_mut(&mut policy.capture).since = None;
+
+    let cluster = connect()?;
+    let (objects, mut others) = Objects::among(&flags.operands, &cluster);
+    if others.is_empty() {
+        others.push(Checkout::find(Path::new("."))?.root);
+    }
+    let paths = Paths::locate(flags, &others)?;
+    let mut settings = Settings::read(flags, &paths.checkout)?;
+    let result = compare_in(&cluster, &settings, paths, &objects);
+
+    match objects
+        .first_unknown()
+        .filter(|_| !matches!(result, Err(Problem::Failure(_))))
+    {
+        None => result,
+        Some(path) if flags.operands.len() == 1 => {
+            settings.notes.push(format!(
+                "no build gives an object {}, so it is taken for a new folder",
+                path.display()
+            ));
+            compare_in(
+                &cluster,
+                &settings,
+                Paths::locate(flags, &flags.operands)?,
+                &Objects::default(),
+            )
+        }
+        Some(unknown) => Err(format!(
+            "{}: there is no such path, and no build gives such an object",
+            unknown.display()
+        )
+        .into()),
+    }
+}
+
+/// What the flags name. Standard input can be read only once.
+struct Settings<'a> {
+    flags: &'a ComparisonFlags,
+    target: Option<GitTarget>,
+    encryption: Encryption,
+    notes: Vec<String>,
+}
+
+impl<'a> Settings<'a> {
+    fn read(flags: &'a ComparisonFlags, checkout: &Checkout) -> Result<Self, Problem> {
+        let target = flags
+            .target
+            .as_deref()
+            .map(|file| question::target(file, Some(checkout.folder.as_str())));
+        let mut target = target.transpose()?;
+        if let Some(target) = &mut target {
+            // `--new` also imports the objects that are older than the target.
+            target.metadata.creation_timestamp = None;
+        }
+
+        let mut notes = Vec::new();
+        let encryption = keys::read(flags, target.as_ref(), checkout, &mut notes)?;
+        Ok(Self {
+            flags,
+            target,
+            encryption,
+            notes,
+        })
+    }
+
+    fn policy(
+        &self,
+        folder: &FolderPath,
+        cluster: &Cluster,
+        types: &Types,
+    ) -> Result<Policy, Problem> {
+        let mut policy = Policy::new(folder.clone(), cluster.catalog());
+        policy.kustomize.patches = PatchMode::Author;
+        if let Some(target) = &self.target {
+            question::apply_target(&mut policy, target, types)?;
+        }
+
+        policy.is_working_copy = true;
+        policy.edits_helm_values |= self.flags.helm.is_on();
+        // `--new` imports objects of any age.
+        Arc::make_mut(&mut policy.capture).since = None;
+        Ok(policy)
+    }
+}
+
+fn compare_in(
+    cluster: &Cluster,
+    settings: &Settings<'_>,
+    paths: Paths,
+    objects: &Objects,
+) -> Result<Comparison, Problem> {
+    let (flags, checkout) = (settings.flags, &paths.checkout);
+    let types = Types::discovered(
+        cluster.discovery.catalog.view().types,
+        parse_sensitivity(&flags.sensitive)?,
+    )?;
+    let policy = settings.policy(&checkout.folder, cluster, &types)?;
 
     let progress = Rc::new(Progress::start("reading the folder".to_owned()));
     let disk = match checkout.root.exists() {
         true => Disk::read_around(&checkout.root, &checkout.folder)?,
         false => Disk::default(),
     };
-    // A placement and an export of the cluster are relative to one folder.
-    let is_one_folder = (flags.all_namespaces && flags.new)
-        || target
-            .as_ref()
-            .is_some_and(|it| it.spec.placement.is_some());
+
     let run = Run {
         flags,
-        target: target.as_ref(),
-        checkout: &checkout,
-        file,
-        remotes: checkout
-            .remote_urls()
-            .iter()
-            .filter_map(|it| repository(it))
-            .collect(),
+        target: settings.target.as_ref(),
+        checkout: checkout.clone(),
+        files: Vec::new(),
+        objects,
         disk: &disk,
         tree: disk.tree(),
-        cluster: &cluster,
+        cluster,
         types: &types,
-        kinds: builds::kinds(&cluster),
-        lists: Lists::new(&cluster, &progress),
-        deployments: cluster
-            .block_on(applier_api::deployments(&cluster.client))
-            .map_err(anyhow::Error::msg)?,
+        kinds: &builds::kinds(cluster),
+        lists: &Lists::new(cluster, &progress),
+        deployments: &Deployments::read(cluster, checkout, disk.tree(), &checkout.remote_urls())?,
         policy,
-        encryption,
+        encryption: settings.encryption.clone(),
         progress: &progress,
         releases: None,
     };
@@ -263,5 +353,8 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
         releases: releases.as_ref(),
         ..run
     };
-    compare::compare(&run, is_one_folder, notes)
+
+    let comparison = compare::compare(&run, &run.split(paths)?, settings.notes.clone())?;
+    objects.check(&run)?;
+    Ok(comparison)
 }

@@ -46,6 +46,30 @@ const TARGET_SETTINGS: [&str; 6] = [
     "serializeNamespace",
 ];
 
+/// What is printed after the edits.
+#[derive(Clone, Copy)]
+pub(super) struct Summary {
+    pub(super) counts: Counts,
+    pub(super) gaps: Gaps,
+    pub(super) detail: Detail,
+}
+
+/// What a clean result has not compared.
+#[derive(Clone, Copy)]
+pub(super) struct Gaps {
+    pub(super) releases: usize,
+    pub(super) encrypted: usize,
+    pub(super) unverified_appliers: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    Counts,
+    /// All but the lists of the builds that need no attention.
+    Findings,
+    Everything,
+}
+
 fn with_flags(line: String) -> String {
     let line = FLAG_ADVICE
         .iter()
@@ -60,7 +84,7 @@ fn with_flags(line: String) -> String {
 }
 
 /// Joins the first names, and counts the rest.
-pub(super) fn listed(names: impl IntoIterator<Item = impl Display>) -> String {
+pub(crate) fn listed(names: impl IntoIterator<Item = impl Display>) -> String {
     let mut names = names.into_iter().fuse();
     let first = Vec::from_iter(names.by_ref().take(MAX_NAMED).map(|it| it.to_string())).join(", ");
     match names.count() {
@@ -101,12 +125,15 @@ fn heading(change: &ChangeReport) -> Option<String> {
 }
 
 /// Returns everything but the edits. Names with the same message share a line.
-fn remarks(report: &DiffReport) -> Vec<String> {
+fn remarks(report: &DiffReport, detail: Detail) -> Vec<String> {
     let plan = &report.plan;
     let mut groups = BTreeMap::<(&str, &str), Vec<String>>::new();
     let mut add = |label, name, message| groups.entry((label, message)).or_default().push(name);
     for build in &report.builds {
         let label = match build.state {
+            BuildState::Compared | BuildState::NotDeployed if detail != Detail::Everything => {
+                continue;
+            }
             BuildState::Compared => "compared",
             BuildState::NotDeployed => "not deployed",
             BuildState::Ambiguous => "ambiguous",
@@ -166,7 +193,12 @@ fn remarks(report: &DiffReport) -> Vec<String> {
     }
     let grouped = groups.into_iter().map(|((label, message), names)| {
         let colon = if message.is_empty() { "" } else { ": " };
-        format!("{label}: {}{colon}{message}", listed(names))
+        let names = if detail == Detail::Everything {
+            names.join(", ")
+        } else {
+            listed(names)
+        };
+        format!("{label}: {names}{colon}{message}")
     });
     let mut issues = BTreeMap::<_, Vec<_>>::new();
     for issue in &plan.folder.issues {
@@ -196,7 +228,7 @@ fn remarks(report: &DiffReport) -> Vec<String> {
         .collect()
 }
 
-pub(super) fn diff(report: &DiffReport, counts: Counts) -> Result<(), Problem> {
+pub(super) fn diff(report: &DiffReport, summary: Summary) -> Result<(), Problem> {
     let has_colour = io::stdout().is_terminal()
         && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && env::var_os("TERM").is_none_or(|name| name != "dumb");
@@ -217,13 +249,13 @@ pub(super) fn diff(report: &DiffReport, counts: Counts) -> Result<(), Problem> {
         };
     }
     print(&headings.into_values().chain([text]).collect::<String>())?;
-    summarize(report, counts, "would change");
+    summarize(report, summary, "would change");
     Ok(())
 }
 
-pub(super) fn pull(report: &PullReport, counts: Counts) -> Result<(), Problem> {
+pub(super) fn pull(report: &PullReport, summary: Summary) -> Result<(), Problem> {
     if !report.uncommitted.is_empty() {
-        summarize(&report.diff, counts, "would change");
+        summarize(&report.diff, summary, "would change");
         for file in &report.uncommitted {
             complain(&format!("refused: {file} has uncommitted changes"));
         }
@@ -240,12 +272,21 @@ pub(super) fn pull(report: &PullReport, counts: Counts) -> Result<(), Problem> {
     for edit in &report.diff.plan.edits {
         print(&format!("{} {}\n", edit.action, edit.path))?;
     }
-    summarize(&report.diff, counts, "written");
+    summarize(&report.diff, summary, "written");
     Ok(())
 }
 
-fn summarize(report: &DiffReport, counts: Counts, verb: &str) {
-    remarks(report).iter().for_each(|it| complain(it));
+fn summarize(report: &DiffReport, summary: Summary, verb: &str) {
+    let (counts, detail) = (summary.counts, summary.detail);
+    if detail != Detail::Counts {
+        remarks(report, detail)
+            .iter()
+            .for_each(|line| complain(line));
+    }
+    if let Some(line) = overview(report, summary) {
+        complain(&line);
+    }
+
     if !report.plan.folder.accepted {
         complain(&format!(
             "the folder is refused; {} analyze lists the subfolders that can be used",
@@ -275,6 +316,54 @@ fn summarize(report: &DiffReport, counts: Counts, verb: &str) {
         }
     }
     complain(&summary);
+}
+
+/// Counts what is not listed without `--verbose`.
+fn overview(report: &DiffReport, summary: Summary) -> Option<String> {
+    let builds = |state| {
+        report
+            .builds
+            .iter()
+            .filter(|build| build.state == state)
+            .count()
+    };
+    let mut counts = vec![
+        (builds(BuildState::Compared), "build(s) compared"),
+        (builds(BuildState::NotDeployed), "not deployed"),
+    ];
+    match summary.detail {
+        Detail::Everything => return None,
+        Detail::Findings => {}
+        Detail::Counts => counts.extend([
+            (builds(BuildState::Skipped), "not compared"),
+            (summary.gaps.releases, "Helm release(s) not compared"),
+            (
+                summary.gaps.encrypted,
+                "object(s) not compared without the private key",
+            ),
+            (
+                summary.gaps.unverified_appliers,
+                "applier(s) not checked for removed fields",
+            ),
+            (
+                report
+                    .changes
+                    .iter()
+                    .filter(|change| change.change == Change::OnlyInCluster)
+                    .count(),
+                "object(s) without a document",
+            ),
+            (report.plan.diagnostics.len(), "note(s)"),
+        ]),
+    }
+
+    let parts = Vec::from_iter(
+        counts
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, what)| format!("{count} {what}")),
+    );
+    (!parts.is_empty()).then(|| format!("{}; --verbose lists them", parts.join(", ")))
 }
 
 /// Colours the diff of one file as Git does.

@@ -3,8 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use deployed::spec::argocd::APPLICATION;
+use deployed::spec::flux::KUSTOMIZATION;
 use manifests::plan::EncryptReason;
 use manifests::{Decision, Encryption, Folder, Intent, Outcome, Policy};
+use model::Scope;
 use model::{DesiredObject, FileTree, FolderPath, Layout, Namespace, RefusalCode, ServedType};
 use planning::{HelmReport, Plan, Planner, SecretGuard, Withheld, WithheldReason};
 
@@ -42,6 +45,9 @@ impl Planning<'_> {
         let (mut outcome, withheld) = self.plan_all(live, guard)?;
         live.left_out
             .splice(listed..listed, withheld.iter().map(report));
+        live.has_unwritten = withheld
+            .iter()
+            .any(|one| one.reason == WithheldReason::RepeatsSecret);
         if self.keep_unapplied(&outcome, live, appliers) | self.leave_out_contested(&outcome, live)
         {
             (outcome, _) = self.plan_all(live, guard)?;
@@ -60,12 +66,7 @@ impl Planning<'_> {
         let builds: BTreeMap<_, _> = changed
             .filter_map(|it| Some((&it.id, self.build.contested.get(&stable(&it.id))?)))
             .collect();
-        live.leave_out(|it| {
-            Some(format!(
-                "it differs, and may come from any of {}; pass the path of one",
-                builds.get(it.id())?
-            ))
-        });
+        live.leave_out(|it| Some(format!("it differs, and {}", builds.get(it.id())?)));
         live.is_ambiguous |= !builds.is_empty();
         !builds.is_empty()
     }
@@ -131,6 +132,8 @@ impl Planning<'_> {
                     .to_owned(),
             );
         }
+        live.without_key = reasons.len();
+
         for refusal in outcome.refusals() {
             if let Some(id) = &refusal.object
                 && refusal.code == RefusalCode::EncryptionNotConfigured
@@ -161,6 +164,46 @@ impl Planning<'_> {
         Ok((outcome, withheld))
     }
 
+    /// Returns whether an applier that cannot be listed, or traced to its files, may have moved or renamed an object.
+    fn may_run_elsewhere(&self, id: &model::ResourceId, served: &ServedType) -> bool {
+        let run = self.run;
+        let is_unknown =
+            |owner: &model::ApplierOwner| owner.kind().is_some() && !run.deployments.traces(owner);
+
+        let scopes = match id.namespace.clone() {
+            Some(own) if served.sensitive => vec![Scope::Namespace(own)],
+            Some(own) => vec![Scope::Namespace(own), Scope::AllNamespaces],
+            None => vec![Scope::Cluster],
+        };
+        let lists = run
+            .lists
+            .get(scopes.into_iter().map(|scope| (served, scope)));
+        let mut objects = lists.iter().flatten().flat_map(|list| list.iter());
+        objects.any(|(other, listed)| {
+            other.name.as_str().contains(stable(id).name.as_str())
+                && listed.applier().is_some_and(is_unknown)
+        })
+    }
+
+    /// Returns whether an applier may leave out the whole folder, or move it without our knowledge.
+    fn may_be_undeployed(&self) -> bool {
+        let run = self.run;
+        let kinds =
+            [KUSTOMIZATION, APPLICATION].map(|(group, kind)| (group.to_owned(), kind.to_owned()));
+        let served = kinds
+            .iter()
+            .filter_map(|kind| run.kinds.get(kind)?.first().copied());
+
+        run.deployments
+            .ours()
+            .any(|applied| self.build.folder.is_in(applied.path()))
+            || run
+                .lists
+                .get(served.map(|served| (served, Scope::AllNamespaces)))
+                .iter()
+                .any(Result::is_err)
+    }
+
     /// Protects the pruned documents whose objects no user deleted. Returns whether there are any.
     fn keep_unapplied(&self, outcome: &Outcome, live: &mut Live, appliers: &Appliers) -> bool {
         let (cluster, before) = (self.cluster, live.documented.len());
@@ -171,11 +214,26 @@ impl Planning<'_> {
         gone.retain(|namespace| {
             cluster.block_on(cluster.connection.is_terminating(namespace)) != Ok(false)
         });
+        let present = BTreeSet::from_iter(
+            live.objects
+                .iter()
+                .map(|object| object.id().namespace.clone()),
+        );
+
         for id in outcome.decided.removals.iter().map(|removal| &removal.id) {
             let served = types.iter().find(|it| it.type_id == id.type_id);
             let kind = served.map_or("", |it| it.kind.as_str());
             let reason = if self.policy.sharing.is_some() && !appliers.has_applied(id, kind) {
                 "its document stays, because it is not known to have been applied"
+            } else if self.build.appliers().is_empty()
+                && served.is_some_and(|served| self.may_run_elsewhere(id, served))
+            {
+                "its document stays, because an applier whose settings are not known has an object of that name"
+            } else if self.build.appliers().is_empty()
+                && !present.contains(&id.namespace)
+                && self.may_be_undeployed()
+            {
+                "its document stays, because no applier is known to deploy it, and none of the path's objects is there"
             } else if id.namespace.as_ref().is_some_and(|it| gone.contains(it)) {
                 "its document stays, because its whole namespace is missing or being deleted"
             } else {

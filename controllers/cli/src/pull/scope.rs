@@ -25,6 +25,8 @@ const NO_RELEASE: &str = "the folder has no documents, and no Application of you
 #[derive(Default)]
 pub(super) struct Selection {
     pub(super) collections: Vec<(Collection, Arc<ServedType>)>,
+    /// The usual kinds of an application that the folder lacks. `--new` names their objects, and does not add them.
+    pub(super) further: Vec<(Scope, ServedType)>,
     /// The value of `-n`.
     pub(super) namespace: Option<Namespace>,
     /// Whether objects without a document get one.
@@ -80,12 +82,13 @@ impl Guess {
         format!("documents without a namespace are compared with {namespace}; -n chooses another")
     }
 
+    pub(super) fn concerns(&self, build: &Build) -> bool {
+        self.objects.iter().any(|id| build.compares(id))
+    }
+
     /// Fails where a wrong guess would pass for "no differences", or remove documents. An overlay or an applier may put
     /// them into any namespace.
     pub(super) fn check(&self, live: &Live, flags: &ComparisonFlags) -> Result<(), Problem> {
-        if self.objects.is_empty() {
-            return Ok(());
-        }
         let problem = if flags.prune {
             "--prune needs -n, because the folder has documents without a namespace"
         } else if live.unlisted.is_empty() && live.documented.is_disjoint(&self.objects) {
@@ -97,7 +100,7 @@ impl Guess {
     }
 }
 
-fn objects(folder: &Folder) -> BTreeSet<ResourceId> {
+pub(super) fn objects(folder: &Folder) -> BTreeSet<ResourceId> {
     let accepted = folder.accept();
     accepted
         .map(|it| it.objects().cloned().collect())
@@ -147,6 +150,23 @@ pub(super) fn objects_of_file(
     }))
 }
 
+fn is_usual(type_id: &model::TypeId) -> bool {
+    let others = [
+        "horizontalpodautoscalers",
+        "poddisruptionbudgets",
+        "networkpolicies",
+        "persistentvolumeclaims",
+        "serviceaccounts",
+    ];
+    others.contains(&&*type_id.resource)
+        || crate::init::default_types().any(|usual| usual == *type_id)
+}
+
+/// Whether an object is a HelmRelease or an Application.
+pub(super) fn installs_charts(id: &ResourceId) -> bool {
+    matches!(&*id.type_id.resource, "helmreleases" | "applications")
+}
+
 fn namespaces(folder: &Folder) -> BTreeSet<Namespace> {
     objects(folder)
         .into_iter()
@@ -187,10 +207,21 @@ impl Selection {
         let (kinds, only) = (kinds(folder), flags.cluster.namespace.as_ref());
         let held: BTreeSet<_> = accepted
             .objects()
-            .filter(|id| build.compares(id))
+            .chain(&build.read_only)
+            .filter(|id| {
+                build.compares(id)
+                    || (has_releases && !run.objects.is_empty() && installs_charts(id))
+            })
             .map(|id| (&id.type_id, id.namespace.as_ref()))
             .collect();
         let is_export = kinds.is_empty() && build.only.is_none() && !has_releases;
+        if is_export && flags.operands.len() > 1 {
+            return Err(
+                "the folder has no documents; pass it alone to export into it"
+                    .to_owned()
+                    .into(),
+            );
+        }
         if is_export && run.releases.is_some() {
             return Err(NO_RELEASE.to_owned().into());
         }
@@ -202,7 +233,10 @@ impl Selection {
             None if is_export && !reads_cluster => {
                 BTreeSet::from([cluster.default_namespace.clone()])
             }
-            None => namespaces(folder),
+            None => namespaces(folder)
+                .into_iter()
+                .chain(build.read_only.iter().filter_map(|id| id.namespace.clone()))
+                .collect(),
         };
         let selector = flags
             .cluster
@@ -210,7 +244,7 @@ impl Selection {
             .clone()
             .unwrap_or_else(Selector::everything);
 
-        let (mut collections, mut skips_kinds) = (Vec::new(), false);
+        let (mut collections, mut further, mut skips_kinds) = (Vec::new(), Vec::new(), false);
         for (type_id, versions) in cluster.discovery.catalog.types() {
             let is_held = held.iter().any(|(held, _)| *held == type_id);
             let usable = versions.iter().filter(|it| it.followability.is_watched());
@@ -226,6 +260,13 @@ impl Selection {
             };
             let is_everywhere = (flags.new && is_held)
                 || (reads_all_types && !is_excluded_from_wildcard(type_id, &[]));
+            if flags.new && !is_everywhere && !run.is_narrowed() && is_usual(type_id) {
+                further.extend(
+                    namespaces
+                        .iter()
+                        .map(|namespace| (Scope::Namespace(namespace.clone()), served.clone())),
+                );
+            }
             let scopes = if reads_cluster && is_everywhere {
                 vec![if served.namespaced {
                     Scope::AllNamespaces
@@ -298,6 +339,7 @@ impl Selection {
         }
         Ok(Self {
             collections,
+            further,
             namespace: only.cloned(),
             adds_new: flags.new || is_export,
             reads_cluster,

@@ -28,14 +28,14 @@ struct Found {
     /// Whether it substitutes `${…}` tokens, or cannot be shown not to.
     substitutes: bool,
     /// Why a field that the cluster lacks need not be a user's removal.
-    doubt: Option<&'static str>,
+    doubt: Option<String>,
 }
 
 impl Appliers {
-    pub(super) fn find(live: &Live, planning: &Planning<'_>) -> Result<Self> {
-        let (run, named) = (planning.run, &planning.build.appliers);
+    pub(super) fn find(live: &Live, planning: &mut Planning<'_>) -> Result<Self> {
+        let (run, named) = (planning.run, planning.build.appliers());
         let applied_by = run.target.and_then(|it| it.spec.applied_by.as_ref());
-        let mut marks: BTreeMap<_, _> = named.keys().map(|it| (it, true)).collect();
+        let mut marks: BTreeMap<_, _> = named.iter().map(|owner| (*owner, true)).collect();
         for object in &live.objects {
             if let Some(owner) = object.applier() {
                 *marks.entry(owner).or_default() |= live.documented.contains(object.id());
@@ -57,20 +57,26 @@ impl Appliers {
             let secrets = secrets.cloned().collect();
 
             let is_unread = builds.is_empty();
-            let substitutes = builds.iter().any(|it| it.substitutes)
+            let is_untraced = run
+                .deployments
+                .untraced
+                .iter()
+                .any(|(other, _)| other == owner);
+            let substitutes = builds.iter().any(|build| build.deployment.substitutes)
                 || (is_unread && owner.kind() == Some(ApplierKind::Flux));
-            let may_inject =
-                substitutes || builds.iter().any(|it| it.has_plugin) || (is_unread && !is_ignored);
-            let decrypts = !is_ignored && builds.iter().any(|it| it.decrypts);
+            let may_inject = substitutes
+                || builds.iter().any(|build| build.deployment.has_plugin)
+                || (is_unread && !is_ignored);
+            let decrypts = !is_ignored && builds.iter().any(|build| build.deployment.decrypts);
             let is_assumed = has_documents
                 && !matches!(owner, ApplierOwner::HelmRelease { .. })
-                && (is_unread || (declared.is_some() && declared == owner.kind()));
-            let build = match named.contains_key(owner) {
+                && (is_unread || is_untraced || (declared.is_some() && declared == owner.kind()));
+            let build = match named.contains(owner) {
                 true if builds.len() == 1 => builds.into_iter().next(),
                 false if !named.is_empty() => None,
                 _ => own_build(builds, has_documents, planning)?,
             };
-            let doubt = doubt(build.as_deref(), planning, named.get(owner) == Some(&true));
+            let doubt = doubt(build.as_deref(), live, planning)?;
             let facts = ApplierFacts {
                 is_own: !is_ignored && (is_assumed || build.is_some()),
                 is_verified: doubt.is_none(),
@@ -98,12 +104,17 @@ impl Appliers {
     pub(super) fn sharing(&self) -> Option<Sharing> {
         (!self.own.is_empty()).then(|| Sharing {
             substitutes: self.own.values().any(|found| found.substitutes),
-            builds: self.builds().filter_map(|it| it.build.clone()).collect(),
-            has_no_applier: false,
+            builds: self
+                .builds()
+                .flat_map(|described| described.deployment.build.clone())
+                .collect(),
+
             paths: self
                 .builds()
-                .filter_map(|build| build.path.folder())
+                .flat_map(|described| &described.deployment.build)
+                .map(|build| build.path.clone())
                 .collect(),
+            ..Sharing::default()
         })
     }
 
@@ -112,7 +123,7 @@ impl Appliers {
         let readings = self
             .builds()
             .map(|build| &build.reading)
-            .filter(|it| !it.is_new);
+            .filter(|reading| !reading.is_new && !reading.lacks_commit);
         readings
             .filter_map(|it| it.inventory.as_ref())
             .any(|it| it.contains(id, kind))
@@ -127,18 +138,29 @@ impl Appliers {
     }
 
     /// Adds those of another build, for the report.
+    /// Counts those beside which a removed field is not noticed.
+    pub(super) fn unverified_count(&self) -> usize {
+        self.own
+            .values()
+            .filter(|found| found.doubt.is_some())
+            .count()
+    }
+
     pub(super) fn extend(&mut self, other: Self) {
         for (owner, found) in other.own {
-            let doubt = found.doubt;
+            let doubt = found.doubt.clone();
             let known = self.own.entry(owner).or_insert(found);
-            known.doubt = known.doubt.or(doubt);
+            known.doubt = known.doubt.take().or(doubt);
         }
     }
 
     pub(super) fn notes(&self) -> Vec<String> {
         let mut owners = BTreeMap::<_, Vec<_>>::new();
         for (owner, found) in &self.own {
-            owners.entry(found.doubt).or_default().push(owner);
+            owners
+                .entry(found.doubt.as_deref())
+                .or_default()
+                .push(owner);
         }
         let note = |(doubt, owners): (Option<&str>, Vec<_>)| {
             let doubt = doubt.map(|doubt| format!("; removed fields do not, because {doubt}"));
@@ -160,44 +182,87 @@ fn own_build(
     planning: &Planning<'_>,
 ) -> Result<Option<Rc<Described>>> {
     let Planning { run, checkout, .. } = planning;
-    for build in builds {
-        let exists = build
-            .path
-            .folder()
-            .is_some_and(|at| run.tree.files.folder(&at).is_some());
-        if build
-            .path
-            .reads(run.tree, &checkout.folder)
-            .map_err(unread)?
-            && ((exists && has_documents) || run.has_remote(build.url.as_deref()))
-        {
-            return Ok(Some(build));
+    for described in builds {
+        let Ok(build) = described.deployment.build.clone() else {
+            continue;
+        };
+        let exists = run.tree.files.folder(&build.path).is_some();
+        let has_our_url = described
+            .deployment
+            .source
+            .as_ref()
+            .is_some_and(|source| run.deployments.sources.contains(source));
+
+        if ((exists && has_documents) || has_our_url) && reads(run, build, &checkout.folder)? {
+            return Ok(Some(described));
         }
     }
     Ok(None)
 }
 
+fn reads(
+    run: &super::Run<'_>,
+    build: model::ApplierBuild,
+    folder: &model::FolderPath,
+) -> Result<bool> {
+    let reach = deployed::Reach::of(run.tree, build, &mut Default::default()).map_err(unread)?;
+    Ok(reach.reads(run.tree.files, folder))
+}
+
 fn doubt(
-    build: Option<&Described>,
-    planning: &Planning<'_>,
-    is_direct: bool,
-) -> Option<&'static str> {
-    let checkout = planning.checkout;
-    let Some(Described { path, reading, .. }) = build else {
-        return Some("its build cannot be read");
+    described: Option<&Described>,
+    live: &Live,
+    planning: &mut Planning<'_>,
+) -> Result<Option<String>> {
+    let Some((Ok(build), reading)) =
+        described.map(|described| (&described.deployment.build, &described.reading))
+    else {
+        return Ok(Some("its build cannot be read".to_owned()));
     };
-    let folder = &checkout.folder;
-    let is_inside = path
-        .folder()
-        .is_some_and(|at| at == *folder || at.as_repo_path().is_some_and(|at| folder.contains(at)));
-    if reading.may_drop_fields || !(is_inside || is_direct) {
-        return Some("its build may drop them");
+    if let Some(setting) = unmodelled(build, live, planning)? {
+        return Ok(Some(format!("it uses {setting}, whose output is unknown")));
     }
-    let inputs = planning.inputs();
+
+    let has_further_inputs =
+        !build.components.is_empty() || planning.folder.is_included_elsewhere();
+    let inputs = if has_further_inputs {
+        model::FolderPath::root()
+    } else {
+        planning.inputs()
+    };
     // An apply that failed or still runs may have removed fields too.
-    let mut commits = reading.applied.iter().chain(&reading.attempt.commits);
+    let commits = std::collections::BTreeSet::from_iter(
+        reading.applied.iter().chain(&reading.attempt.commits),
+    );
     let is_applied = !reading.is_new
         && reading.applied.is_some()
-        && commits.all(|commit| checkout.matches(commit, &inputs));
-    (!is_applied).then_some("the working copy differs from the applied commit")
+        && commits
+            .iter()
+            .all(|commit| planning.checkout.matches(commit, &inputs));
+    Ok((!is_applied).then(|| "the working copy differs from the applied commit".to_owned()))
+}
+
+fn unmodelled(
+    build: &model::ApplierBuild,
+    live: &Live,
+    planning: &mut Planning<'_>,
+) -> Result<Option<String>> {
+    // An applier that could not be listed is known only now, and its objects are already selected.
+    let known = planning.policy.deployed_by.get_or_insert_default();
+    if known.iter().all(|other| other.owner != build.owner) {
+        known.push(build.clone());
+    }
+
+    let folder = manifests::plan::RenderedFolder::read(
+        &mut planning.folder,
+        planning.tree,
+        &planning.policy,
+    )
+    .map_err(unread)?;
+    let mut objects = live
+        .objects
+        .iter()
+        .filter(|object| object.applier() == Some(&build.owner));
+    Ok(folder
+        .and_then(|folder| objects.find_map(|object| folder.unmodelled(object).map(str::to_owned))))
 }

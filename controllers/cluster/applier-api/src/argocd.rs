@@ -24,25 +24,24 @@ const NO_MIGRATION: &str = "ClientSideApplyMigration=false";
 
 /// Returns the branch that an Application follows.
 pub fn source(application: &Value) -> Result<Source, Problem> {
-    let spec = &application["spec"];
-    let revision = text(&spec["source"]["targetRevision"]).unwrap_or("HEAD");
-    let branch = revision.strip_prefix("refs/heads/").unwrap_or(revision);
+    let spec = deployed::spec::argocd::Application::read(application).spec;
+    let source = spec.source.source();
+    let branch = source.branch.as_str();
     let is_branch = BranchName::new(branch).is_ok()
         && CommitId::new(branch).is_err()
         && branch != "HEAD"
         && !branch.starts_with("refs/")
         && !branch.starts_with(['<', '>', '=']);
-    let found = if items(&spec["sources"]).next().is_some() {
+    let found = if !spec.sources.is_empty() {
         "has spec.sources".to_owned()
-    } else if !spec["sourceHydrator"].is_null() {
+    } else if spec.hydrator.is_some() {
         "has spec.sourceHydrator".to_owned()
-    } else if text(&spec["source"]["chart"]).is_some() {
+    } else if !spec.source.chart.is_empty() {
         "installs a chart".to_owned()
     } else if !is_branch {
-        format!("follows {revision:?}")
+        format!("follows {branch:?}")
     } else {
-        let url = spec["source"]["repoURL"].as_str().unwrap_or_default();
-        return Ok(Source::new(url, branch));
+        return Ok(source.into());
     };
     let message =
         format!("the Application {found}; use one spec.source whose targetRevision names a branch");

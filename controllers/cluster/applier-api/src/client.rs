@@ -26,10 +26,20 @@ pub(crate) const KUSTOMIZATION: Resource = Resource {
     api_version: "kustomize.toolkit.fluxcd.io/v1",
     plural: "kustomizations",
 };
-pub(crate) const GIT_REPOSITORY: Resource = Resource {
+pub const GIT_REPOSITORY: Resource = Resource {
     kind: "GitRepository",
     api_version: "source.toolkit.fluxcd.io/v1",
     plural: "gitrepositories",
+};
+pub(crate) const EXTERNAL_ARTIFACT: Resource = Resource {
+    kind: "ExternalArtifact",
+    api_version: "source.toolkit.fluxcd.io/v1",
+    plural: "externalartifacts",
+};
+pub(crate) const ARTIFACT_GENERATOR: Resource = Resource {
+    kind: "ArtifactGenerator",
+    api_version: "source.extensions.fluxcd.io/v1beta1",
+    plural: "artifactgenerators",
 };
 pub const HELM_CHART: Resource = Resource {
     kind: "HelmChart",
@@ -86,6 +96,19 @@ pub struct Reference {
 }
 
 impl Reference {
+    /// Resolves a reference from an object in this namespace, if it names that type.
+    pub(crate) fn to(
+        resource: Resource,
+        named: &deployed::spec::ObjectRef,
+        from: &str,
+    ) -> Option<Self> {
+        (named.kind == resource.kind).then(|| Self {
+            resource,
+            namespace: named.namespace_from(from).to_owned(),
+            name: named.name.clone(),
+        })
+    }
+
     pub fn of_applier(applier: &Applier) -> Self {
         Self {
             resource: match applier.kind {

@@ -1,119 +1,133 @@
-//! Lists the paths that a cluster's Kustomizations and Applications apply, for a command that starts from a repository.
+//! Reads what Kustomizations and Applications deploy, and follows their sources.
 
-use manifests::kustomize::AppliedPath;
-use model::{Applier, ApplierKind, ApplierOwner, Namespace};
+use std::collections::BTreeMap;
+
+use deployed::spec::ObjectRef;
+use deployed::spec::argocd::Application;
+use deployed::spec::flux::{ArtifactGenerator, ExternalArtifact, GitRepository, Kustomization};
+use deployed::{Deployment, FluxSource};
+use model::ApplierKind;
 use serde_json::Value;
 
-use crate::client::{APPLICATION, Api, GIT_REPOSITORY, KUSTOMIZATION, text};
+use crate::client::{
+    APPLICATION, ARTIFACT_GENERATOR, Api, ApiError, EXTERNAL_ARTIFACT, GIT_REPOSITORY,
+    KUSTOMIZATION, Reference, Resource,
+};
+use crate::describe;
 use crate::once::readable;
-use crate::{describe, flux};
 
-/// One path of an applier.
-pub struct Deployment {
-    pub owner: ApplierOwner,
-    /// The repository, if the applier is known to fetch one.
-    pub url: Option<String>,
-    pub path: AppliedPath,
-    /// Where it puts documents without a namespace.
-    pub namespace: Option<Namespace>,
-    /// Whether it is known to apply to the cluster that it is in.
-    pub is_local: bool,
-}
-
-/// Returns the paths of the appliers that may be listed.
+/// Returns the deployments of the appliers that may be listed, each with its applied commit.
 ///
 /// # Errors
 /// Returns why a request failed for another reason.
-pub async fn deployments(client: &kube::Client) -> Result<Vec<Deployment>, String> {
+pub async fn deployments(
+    client: &kube::Client,
+) -> Result<Vec<(Deployment, Option<model::CommitId>)>, String> {
     let api = Api(Some(client.clone()));
-    let repositories =
-        readable(api.list(GIT_REPOSITORY, |it| Some(it.clone())).await)?.unwrap_or_default();
-    let mut found = Vec::new();
-    for (kind, resource) in [
-        (ApplierKind::Flux, KUSTOMIZATION),
-        (ApplierKind::ArgoCd, APPLICATION),
-    ] {
-        let listed = readable(api.list(resource, |it| of(kind, it, &repositories)).await)?;
-        found.extend(listed.into_iter().flatten().flatten());
+    let (mut found, mut sources) = (Vec::new(), BTreeMap::new());
+
+    let kustomizations = api
+        .list(KUSTOMIZATION, |object| {
+            Some((
+                Kustomization::read(object),
+                describe::flux_reading(object).applied,
+            ))
+        })
+        .await;
+    for (kustomization, commit) in readable(kustomizations)?.unwrap_or_default() {
+        let named = &kustomization.spec.source_ref;
+        let key = [
+            &named.kind,
+            named.namespace_from(&kustomization.metadata.namespace),
+            &named.name,
+        ]
+        .join("/");
+        if !sources.contains_key(&key) {
+            sources.insert(
+                key.clone(),
+                readable(source_of(&api, &kustomization).await)?.unwrap_or_default(),
+            );
+        }
+        found.push((kustomization.deployment(&sources[&key]), commit));
     }
+
+    let applications = api
+        .list(APPLICATION, |object| {
+            let with_commit = |deployment| {
+                let commit = describe::reading(object, &deployment).applied;
+                (deployment, commit)
+            };
+            Some(Vec::from_iter(
+                Application::read(object)
+                    .deployments()
+                    .into_iter()
+                    .map(with_commit),
+            ))
+        })
+        .await;
+    found.extend(readable(applications)?.into_iter().flatten().flatten());
     Ok(found)
 }
 
-fn of(kind: ApplierKind, object: &Value, repositories: &[Value]) -> Option<Vec<Deployment>> {
-    let (metadata, spec) = (&object["metadata"], &object["spec"]);
-    let applier = Applier {
-        kind,
-        namespace: text(&metadata["namespace"])?.to_owned(),
-        name: text(&metadata["name"])?.to_owned(),
-    };
-    let (builds, namespace, is_local) = match kind {
+/// Returns the deployments of one applier.
+///
+/// # Errors
+/// Fails if the source of a Kustomization exists and cannot be read.
+pub async fn deployments_of(
+    api: &Api,
+    kind: ApplierKind,
+    applier: &Value,
+) -> Result<Vec<Deployment>, ApiError> {
+    match kind {
+        ApplierKind::ArgoCd => Ok(Application::read(applier).deployments()),
         ApplierKind::Flux => {
-            let read = flux::source_of(object).ok().and_then(|reference| {
-                let is_named = |it: &&Value| {
-                    it["metadata"]["name"] == reference.name
-                        && it["metadata"]["namespace"] == reference.namespace
-                };
-                let repository = repositories.iter().find(is_named)?;
-                Some((flux::source(&reference, repository).ok(), repository))
-            });
-            let (source, repository) = read.unwrap_or((None, &Value::Null));
-            (
-                vec![describe::flux_build(object, source, repository)],
-                &spec["targetNamespace"],
-                spec["kubeConfig"].is_null(),
-            )
+            let kustomization = Kustomization::read(applier);
+            Ok(vec![
+                kustomization.deployment(&source_of(api, &kustomization).await?),
+            ])
         }
-        ApplierKind::ArgoCd => {
-            let to = &spec["destination"];
-            let is_local = to["name"] == "in-cluster"
-                || text(&to["server"])
-                    .is_some_and(|it| it.starts_with("https://kubernetes.default.svc"));
-            (describe::argocd_builds(object), &to["namespace"], is_local)
-        }
-    };
-    // The root of a chart or an OCI artifact is not that of a repository.
-    let builds = builds.into_iter().filter(|it| {
-        it.source.is_some()
-            || it
-                .path
-                .folder()
-                .is_some_and(|it| it.as_repo_path().is_some())
-    });
-    let deployment = |build: describe::Build| Deployment {
-        owner: describe::mark(&applier, object),
-        url: build.source.map(|it| it.url),
-        path: build.path,
-        namespace: text(namespace).and_then(|it| Namespace::new(it).ok()),
-        is_local,
-    };
-    Some(builds.map(deployment).collect())
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
+async fn source_of(api: &Api, kustomization: &Kustomization) -> Result<FluxSource, ApiError> {
+    let namespace = &kustomization.metadata.namespace;
+    let (mut named, mut artifact) = (kustomization.spec.source_ref.clone(), None);
 
-    use super::*;
+    if let Some(external) = follow(api, EXTERNAL_ARTIFACT, &named, namespace)
+        .await?
+        .as_ref()
+        .map(ExternalArtifact::read)
+        && let Some(generator) = follow(
+            api,
+            ARTIFACT_GENERATOR,
+            &external.spec.source_ref,
+            &external.metadata.namespace,
+        )
+        .await?
+        && let Some((generated, source)) = ArtifactGenerator::read(&generator).artifact(&named.name)
+    {
+        (named, artifact) = (source, Some(generated.clone()));
+    }
 
-    #[test]
-    fn an_application_names_its_paths_and_its_cluster() {
-        for (cluster, is_local) in [("in-cluster", true), ("prod", false)] {
-            let url = "https://example.com/shop";
-            let spec = json!({"destination": {"name": cluster, "namespace": "shop"}, "sources": [{"repoURL": url, "chart": "db"}, {"repoURL": url, "path": "web"}]});
-            let application =
-                json!({"metadata": {"name": "web", "namespace": "argocd"}, "spec": spec});
-            let found = of(ApplierKind::ArgoCd, &application, &[]).unwrap();
-            let found: Vec<_> = found
-                .iter()
-                .map(|it| {
-                    (
-                        &*it.path.path,
-                        it.namespace.as_ref().unwrap().as_str(),
-                        it.is_local,
-                    )
-                })
-                .collect();
-            assert_eq!(found, [("web", "shop", is_local)]);
-        }
+    let repository = follow(api, GIT_REPOSITORY, &named, namespace).await?;
+    Ok(FluxSource {
+        repository: repository.as_ref().map(GitRepository::read),
+        artifact,
+    })
+}
+
+/// Reads the object that a reference names, if it is of this type and exists.
+async fn follow(
+    api: &Api,
+    resource: Resource,
+    named: &ObjectRef,
+    from: &str,
+) -> Result<Option<Value>, ApiError> {
+    let Some(reference) = Reference::to(resource, named, from) else {
+        return Ok(None);
+    };
+    match api.get(&reference).await {
+        Err(ApiError::NotFound(_)) => Ok(None),
+        read => read.map(Some),
     }
 }

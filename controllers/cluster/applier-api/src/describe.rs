@@ -1,159 +1,42 @@
-//! What a Kustomization or an Application says about its build and its applies. Pure.
+//! What a Kustomization or an Application says about its applies. Pure.
 
 use std::sync::Arc;
 
-use manifests::kustomize::AppliedPath;
-use model::applier::{ApplierBuild, image_name};
+use deployed::Deployment;
+use deployed::spec::argocd::Application;
+use deployed::spec::flux::Kustomization;
 use model::observation::{Attempt, Inventory, Reading};
 use model::{Applier, ApplierKind, ApplierOwner};
 use serde_json::Value;
 
 use crate::client::{items, text};
 use crate::operation::commit_of;
-use crate::source::Source;
 use crate::{argocd, flux, hold};
 
-/// One path that an applier builds.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Build {
-    /// `None` unless it reads a Git repository. The branch `HEAD` is the default one; a pinned source has its tag or commit there.
-    pub source: Option<Source>,
-    pub path: AppliedPath,
-    /// The index among an Application's `spec.sources`.
-    pub index: Option<usize>,
-    /// The names in the applier's own `images` and `replicas`.
-    images: Vec<String>,
-    replicas: Vec<String>,
-}
-
-impl Build {
-    /// Returns `None` if the path leaves the repository.
-    pub fn for_planner(&self, owner: &ApplierOwner) -> Option<ApplierBuild> {
-        Some(ApplierBuild {
-            owner: owner.clone(),
-            path: self.path.folder()?,
-            is_recursive: self.path.is_recursive,
-            images: self.images.clone(),
-            replicas: self.replicas.clone(),
-        })
-    }
-}
-
-/// Returns the names in a list of Flux's entries, or of Argo CD's `[NAME=]IMAGE`.
-fn names(list: &Value) -> Vec<String> {
-    let names = items(list).flat_map(|entry| [entry, &entry["name"], &entry["newName"]]);
-    let names = names.filter_map(text).flat_map(|name| name.split('='));
-    names.map(|name| image_name(name).to_owned()).collect()
-}
-
-fn strings(list: &Value) -> Vec<String> {
-    items(list).filter_map(text).map(str::to_owned).collect()
-}
-
-fn has_any(object: &Value, keys: &[&str]) -> bool {
-    keys.iter()
-        .any(|key| !object[key].is_null() && object[key] != Value::Array(Vec::new()))
-}
-
-/// `repository` is its GitRepository, or null.
-pub fn flux_build(kustomization: &Value, source: Option<Source>, repository: &Value) -> Build {
-    let spec = &kustomization["spec"];
-    Build {
-        source: source.or_else(|| flux::pinned_source(repository)),
-        images: names(&spec["images"]),
-        replicas: Vec::new(),
-        path: AppliedPath {
-            path: text(&spec["path"]).unwrap_or_default().to_owned(),
-            is_recursive: true,
-            components: strings(&spec["components"]),
-            reads_sourceignore: true,
-            excluded: text(&repository["spec"]["ignore"])
-                .unwrap_or_default()
-                .to_owned(),
-        },
-        index: None,
-    }
-}
-
-pub(crate) fn argocd_branch(revision: &Value) -> &str {
-    let revision = text(revision).unwrap_or("HEAD");
-    revision.strip_prefix("refs/heads/").unwrap_or(revision)
-}
-
-pub fn argocd_builds(application: &Value) -> Vec<Build> {
-    let spec = &application["spec"];
-    let build = |source: &Value, url: &Value, revision: &Value, index| {
-        let branch = argocd_branch(revision);
-        let path = AppliedPath {
-            path: text(&source["path"]).unwrap_or_default().to_owned(),
-            is_recursive: source["directory"]["recurse"] == true,
-            components: strings(&source["kustomize"]["components"]),
-            ..AppliedPath::default()
-        };
-        let prefix = path
-            .folder()
-            .and_then(|it| Some(format!("/{}", it.as_repo_path()?)))
-            .unwrap_or_default();
-        let globs = text(&source["directory"]["exclude"])
-            .into_iter()
-            .flat_map(|it| it.trim_matches(['{', '}']).split(','));
-        let excluded: Vec<_> = globs
-            .map(|glob| format!("{prefix}/{}", glob.trim()))
-            .collect();
-        let path = AppliedPath {
-            excluded: excluded.join("\n"),
-            ..path
-        };
-        // A chart has no path, and neither has a source that only lends its files to another.
-        let has_path = text(&source["chart"]).is_none()
-            && (text(&source["ref"]).is_none() || !path.path.is_empty());
-        let kustomize = &source["kustomize"];
-        let source = text(url)
-            .filter(|_| has_path)
-            .map(|url| Source::new(url, branch));
-        Build {
-            source,
-            path,
-            index,
-            images: names(&kustomize["images"]),
-            replicas: names(&kustomize["replicas"]),
-        }
+/// Returns the state of the applier of a deployment.
+pub fn reading(applier: &Value, deployment: &Deployment) -> Reading {
+    let reading = match deployment.owner {
+        ApplierOwner::Flux { .. } => flux_reading(applier),
+        _ => argocd_reading(applier, deployment.index),
     };
-    let plain =
-        |source: &Value, index| build(source, &source["repoURL"], &source["targetRevision"], index);
-    let hydrator = &spec["sourceHydrator"];
-    if !hydrator.is_null() {
-        let synced = &hydrator["syncSource"];
-        vec![build(
-            synced,
-            &hydrator["drySource"]["repoURL"],
-            &synced["targetBranch"],
-            None,
-        )]
-    } else if items(&spec["sources"]).next().is_some() {
-        items(&spec["sources"])
-            .enumerate()
-            .map(|(index, source)| plain(source, Some(index)))
-            .collect()
-    } else {
-        vec![plain(&spec["source"], None)]
+    Reading {
+        is_remote: deployment.remote_cluster.is_some(),
+        ..reading
     }
 }
 
-/// Returns the mark of an applier's objects. Only an Application in Argo CD's own namespace is tracked by its name
-/// alone.
+/// Returns how an applier's objects name it. `object` is null if it cannot be read.
 pub fn mark(applier: &Applier, object: &Value) -> ApplierOwner {
     let Applier {
         namespace, name, ..
     } = applier.clone();
     match applier.kind {
         ApplierKind::Flux => ApplierOwner::Flux { namespace, name },
-        ApplierKind::ArgoCd => ApplierOwner::ArgoCd {
-            instance: match text(&object["status"]["controllerNamespace"]) {
-                Some(own) if own != namespace => format!("{namespace}_{name}"),
-                _ => name,
-            },
-        },
+        ApplierKind::ArgoCd => {
+            let mut application = Application::read(object);
+            (application.metadata.namespace, application.metadata.name) = (namespace, name);
+            application.owner()
+        }
     }
 }
 
@@ -166,10 +49,6 @@ pub fn lacks_revision(applier: &Value) -> bool {
     let mut errors =
         items(&applier["status"]["conditions"]).filter(|it| it["type"] == "ComparisonError");
     errors.any(|it| text(&it["message"]).is_some_and(|it| it.contains("to a commit SHA")))
-}
-
-pub fn substitutes(applier: &Value) -> bool {
-    !applier["spec"]["postBuild"].is_null()
 }
 
 /// Returns whether an applier fails to build or apply; `None` while it has no new result. Health does not count.
@@ -201,7 +80,7 @@ pub fn is_failing(kind: ApplierKind, applier: &Value) -> Option<bool> {
     }
 }
 
-pub fn flux_reading(kustomization: &Value) -> Reading {
+pub(crate) fn flux_reading(kustomization: &Value) -> Reading {
     let status = &kustomization["status"];
     let is_unknown = |type_: &str| {
         items(&status["conditions"]).any(|it| it["type"] == type_ && it["status"] == "Unknown")
@@ -213,18 +92,37 @@ pub fn flux_reading(kustomization: &Value) -> Reading {
             .filter_map(|entry| Some(text(&entry["id"])?.replace(':', "__")))
             .collect()
     });
+
+    let spec = Kustomization::read(kustomization).spec;
+    let commit = |revision: &Value| text(revision).and_then(commit_of);
+    // The revision of a generated artifact is a digest of its content.
+    let is_generated = spec.source_ref.kind == "ExternalArtifact";
+    let (applied, attempted) = match is_generated {
+        true => {
+            let applied = commit(&status["lastAppliedOriginRevision"]);
+            (
+                applied.clone(),
+                commit(&status["history"][0]["metadata"]["originRevision"]).or(applied),
+            )
+        }
+        false => (
+            commit(&status["lastAppliedRevision"]),
+            flux::last_attempted(kustomization),
+        ),
+    };
+
     Reading {
         // Health checks begin after the apply and the pruning.
         is_running: is_unknown("Ready") && !is_unknown("Healthy"),
         is_stopped: flux::is_suspended(kustomization),
-        force: kustomization["spec"]["force"] == true,
-        applied: text(&status["lastAppliedRevision"]).and_then(commit_of),
+        force: spec.force,
+        lacks_commit: is_generated && applied.is_none(),
+        applied,
         attempt: Attempt {
-            commits: Vec::from_iter(flux::last_attempted(kustomization)),
+            commits: Vec::from_iter(attempted),
             started_at: None,
         },
         is_new: ids.is_none() && text(&status["lastAppliedRevision"]).is_none(),
-        may_drop_fields: has_any(&kustomization["spec"], &["patches", "components"]),
         inventory: ids.map(Arc::new),
         is_incomplete: items(&status["conditions"]).any(|it| {
             it["type"] == "Ready"
@@ -275,7 +173,7 @@ fn argocd_entry(resource: &Value) -> String {
     Inventory::entry(part("group"), part("kind"), part("namespace"), part("name"))
 }
 
-pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
+fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
     let (status, state) = (
         &application["status"],
         &application["status"]["operationState"],
@@ -294,8 +192,6 @@ pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
         argocd::outcome(application, false),
         crate::operation::Outcome::Applied(_)
     );
-    let spec = &application["spec"];
-    let source = index.map_or(&spec["source"], |index| &spec["sources"][index]);
     // The comparison then lists objects that it has not created yet.
     let has_moved = has_new_source(application, index);
     let is_matched =
@@ -312,9 +208,6 @@ pub fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
                 .zip(revision(it))
         }),
         is_new: (commits.is_empty() || has_moved) && !is_matched,
-        may_drop_fields: has_any(spec, &["ignoreDifferences"])
-            || has_any(source, &["plugin", "helm"])
-            || has_any(&source["kustomize"], &["patches", "components"]),
         attempt: Attempt {
             commits,
             started_at: text(&state["startedAt"]).map(str::to_owned),
@@ -478,52 +371,21 @@ mod tests {
     }
 
     #[test]
-    fn only_sources_with_a_path_are_builds_of_a_branch() {
-        let sources = json!([
-            {"repoURL": "u", "chart": "web"}, {"repoURL": "u", "ref": "values"},
-            {"repoURL": "u", "path": "apps"}, {"repoURL": "u", "path": "apps", "targetRevision": "refs/heads/main"},
-        ]);
-        let builds = argocd_builds(&json!({"spec": {"sources": sources}}));
-        let branches: Vec<_> = builds
-            .iter()
-            .map(|it| Some(it.source.as_ref()?.branch.as_str()))
-            .collect();
-        assert_eq!(branches, [None, None, Some("HEAD"), Some("main")]);
-    }
+    fn a_generated_artifact_has_only_the_commit_of_its_origin() {
+        let mut kustomization = json!({
+            "spec": {"sourceRef": {"kind": "ExternalArtifact"}},
+            "status": {"lastAppliedRevision": format!("latest@sha256:{}", "c".repeat(64))},
+        });
+        let reading = flux_reading(&kustomization);
+        assert_eq!((reading.applied, reading.lacks_commit), (None, true));
 
-    #[test]
-    fn a_build_has_the_names_that_the_applier_overrides() {
-        let kustomize = json!({"images": ["web:1", "db=host/db@sha256:ab"], "replicas": [{"name": "web", "count": 2}]});
-        let build = argocd_builds(&json!({"spec": {"source": {"kustomize": kustomize}}})).remove(0);
-        assert_eq!(build.images, ["web", "db", "host/db"]);
-        assert_eq!(build.replicas, ["web"]);
-        let spec = json!({"spec": {"images": [{"name": "db", "newName": "host/db"}]}});
+        kustomization["status"]["lastAppliedOriginRevision"] =
+            json!(format!("main@sha1:{}", commit("a")));
+        let reading = flux_reading(&kustomization);
         assert_eq!(
-            flux_build(&spec, None, &Value::Null).images,
-            ["db", "host/db"]
+            (reading.applied, reading.lacks_commit),
+            (Some(commit("a")), false)
         );
-    }
-
-    #[test]
-    fn tags_and_commits_pin_a_source_and_other_refs_do_not() {
-        for (git_ref, expected) in [
-            (json!({"branch": "main", "tag": "v1"}), true),
-            (json!({"semver": "1.x"}), true),
-            (json!({"commit": commit("a")}), true),
-            (json!({"name": "refs/pull/1/head"}), false),
-        ] {
-            let build = flux_build(
-                &Value::Null,
-                None,
-                &json!({"spec": {"url": "u", "ref": git_ref}}),
-            );
-            assert_eq!(
-                build.source.unwrap().is_pinned(),
-                Some(expected),
-                "{git_ref}"
-            );
-        }
-        assert_eq!(Source::new("u", "v1").is_pinned(), None);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 use crds::applier_claim::Operation;
 use crds::conditions::Reason;
 use crds::references::FullReference;
+use deployed::spec::flux::{GitRepository, Kustomization};
 use model::CommitId;
 use serde_json::{Value, json};
 
@@ -64,64 +65,36 @@ pub fn ready_message(object: &Value) -> Option<String> {
     )))
 }
 
-/// Returns the GitRepository that a `sourceRef` in this object names.
-pub(crate) fn git_repository(object: &Value, source_ref: &Value) -> Option<Reference> {
-    (source_ref["kind"] == GIT_REPOSITORY.kind).then_some(())?;
-    let namespace = text(&source_ref["namespace"]).or(text(&object["metadata"]["namespace"]));
-    Some(Reference {
-        resource: GIT_REPOSITORY,
-        namespace: namespace?.to_owned(),
-        name: text(&source_ref["name"])?.to_owned(),
-    })
-}
-
 /// Returns the GitRepository of a Kustomization.
 pub fn source_of(kustomization: &Value) -> Result<Reference, Problem> {
-    let source_ref = &kustomization["spec"]["sourceRef"];
-    git_repository(kustomization, source_ref).ok_or_else(|| {
+    let Kustomization { metadata, spec, .. } = Kustomization::read(kustomization);
+    Reference::to(GIT_REPOSITORY, &spec.source_ref, &metadata.namespace).ok_or_else(|| {
         let message = format!(
-            "the Kustomization's source is of kind {}; use a GitRepository that follows a branch",
-            source_ref["kind"]
+            "the Kustomization's source is of kind {:?}; use a GitRepository that follows a branch",
+            spec.source_ref.kind
         );
         Problem::new(Reason::UnsupportedSource, message)
     })
 }
 
-/// Returns the branch that a GitRepository follows. The fields are checked in Flux's order of precedence.
+/// Returns the branch that a GitRepository follows.
 pub fn source(reference: &Reference, repository: &Value) -> Result<Source, Problem> {
-    let git_ref = &repository["spec"]["ref"];
-    let mut fields = ["commit", "name", "semver", "tag", "branch"].into_iter();
-    let branch = match fields.find_map(|field| Some((field, text(&git_ref[field])?))) {
-        None => "master",
-        Some(("branch", branch)) => branch,
-        Some((field, value)) => match value.strip_prefix("refs/heads/") {
-            Some(branch) if field == "name" => branch,
-            _ => {
-                let message = format!(
-                    "{reference} follows spec.ref.{field} {value:?}; let it follow a branch instead"
-                );
-                return Err(Problem::new(Reason::UnsupportedSource, message));
-            }
-        },
-    };
-    let url = repository["spec"]["url"].as_str().unwrap_or_default();
+    let source = GitRepository::read(repository).spec.source();
+    if !source.is_branch {
+        let message = format!(
+            "{reference} follows {:?}; let its spec.ref name a branch instead",
+            source.branch
+        );
+        return Err(Problem::new(Reason::UnsupportedSource, message));
+    }
+
     Ok(Source {
         git_repository: Some(FullReference {
             namespace: reference.namespace.clone(),
             name: reference.name.clone(),
         }),
-        ..Source::new(url, branch)
+        ..source.into()
     })
-}
-
-/// Returns the source of a GitRepository that is pinned to a commit, a tag or a range of tags.
-pub(crate) fn pinned_source(repository: &Value) -> Option<Source> {
-    let field = |name: &str| text(&repository["spec"]["ref"][name]);
-    let revision = match field("commit").or(field("name")) {
-        Some(revision) => revision.to_owned(),
-        None => format!("refs/tags/{}", field("semver").or(field("tag"))?),
-    };
-    Some(Source::new(text(&repository["spec"]["url"])?, &revision))
 }
 
 /// Returns the commit of a GitRepository's artifact.

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use crds::GoDuration;
+use deployed::spec::flux::Kustomization;
 use model::{ApplierKind, CommitId};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::client::{Api, ApiError, CONFIG_MAP, Reference, SECRET, items, text};
+use crate::client::{Api, ApiError, CONFIG_MAP, Reference, SECRET};
 
 /// Every apply patches the Kustomization twice, so a shorter interval is raised to this.
 const MIN_INTERVAL: Duration = Duration::from_secs(10);
@@ -39,7 +40,7 @@ impl Inputs {
             ..Self::default()
         };
         let mut versions = Vec::new();
-        for source in variable_sources(object) {
+        for (source, _) in variable_sources(object) {
             match api.get_metadata(&source).await {
                 Ok(mut found) => versions.push(found["metadata"]["resourceVersion"].take()),
                 Err(ApiError::NotFound(_)) => versions.push(Value::Null),
@@ -84,23 +85,26 @@ fn digest(value: &Value) -> String {
 }
 
 fn interval(object: &Value) -> Option<Duration> {
-    let millis = GoDuration::new(text(&object["spec"]["interval"])?)
+    let millis = GoDuration::new(Kustomization::read(object).spec.interval)
         .ok()?
         .millis();
     (millis > 0).then(|| Duration::from_millis(millis).max(MIN_INTERVAL))
 }
 
-pub(crate) fn variable_sources(object: &Value) -> Vec<Reference> {
-    let reference = |source: &Value| {
-        let mut resources = [CONFIG_MAP, SECRET].into_iter();
-        Some(Reference {
-            resource: resources.find(|resource| source["kind"] == resource.kind)?,
-            namespace: text(&object["metadata"]["namespace"])?.to_owned(),
-            name: text(&source["name"])?.to_owned(),
-        })
-    };
-    let sources = items(&object["spec"]["postBuild"]["substituteFrom"]);
-    sources.filter_map(reference).collect()
+/// Returns each `substituteFrom` source, and whether it is optional.
+pub(crate) fn variable_sources(object: &Value) -> Vec<(Reference, bool)> {
+    let Kustomization { metadata, spec, .. } = Kustomization::read(object);
+    let sources = spec.variable_sources().iter().filter_map(|source| {
+        let reference = Reference {
+            resource: [CONFIG_MAP, SECRET]
+                .into_iter()
+                .find(|resource| source.kind == resource.kind)?,
+            namespace: metadata.namespace.clone(),
+            name: source.name.clone(),
+        };
+        Some((reference, source.is_optional))
+    });
+    sources.collect()
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 use crds::conditions::Reason;
 use crds::flux_claim::OtherApplier;
 use crds::references::FullReference;
+use deployed::spec::flux::Kustomization;
+use deployed::spec::flux_helm::HelmRelease;
 use model::{Applier, ApplierKind};
 use serde_json::Value;
 
@@ -116,17 +118,18 @@ pub async fn other_appliers(
 ) -> Vec<OtherApplier> {
     let api = Api(Some(client.clone()));
     let mut found = Vec::new();
-    for (resource, path) in [
-        (HELM_RELEASE, "/spec/chart/spec/sourceRef"),
-        (KUSTOMIZATION, "/spec/sourceRef"),
-    ] {
+    for resource in [HELM_RELEASE, KUSTOMIZATION] {
         let select = |object: &Value| {
-            let source = flux::git_repository(object, object.pointer(path)?)?;
+            let named = match resource {
+                HELM_RELEASE => HelmRelease::read(object).spec.chart.spec.source_ref,
+                _ => Kustomization::read(object).spec.source_ref,
+            };
             let other = OtherApplier {
                 kind: resource.kind.to_owned(),
                 namespace: text(&object["metadata"]["namespace"])?.to_owned(),
                 name: text(&object["metadata"]["name"])?.to_owned(),
             };
+            let source = Reference::to(crate::client::GIT_REPOSITORY, &named, &other.namespace)?;
             let is_own = resource == KUSTOMIZATION
                 && (&other.namespace, &other.name) == (&own.namespace, &own.name);
             let is_same =

@@ -1,4 +1,4 @@
-//! The objects of Flux and Argo CD, without any knowledge of a branch writer.
+//! Reads and controls Flux and Argo CD. What their specs deploy is described by the crate `deployed`.
 //!
 //! [`flux`], [`argocd`], [`describe`] and [`hold`] are pure: they read an applier's JSON, decide the next step and build
 //! patches. [`client`] sends the requests, and [`locate`] finds an applier. [`inspection`] reads one for a claim, and
@@ -19,5 +19,5 @@ pub mod operation;
 pub mod secrets;
 pub mod source;
 
-pub use deployments::{Deployment, deployments};
+pub use deployments::{deployments, deployments_of};
 pub use once::{Described, describe_marked};

@@ -1,11 +1,8 @@
-//! Finds the applier that an object's mark names, and its source.
+//! Finds the applier that an object's mark names.
 
 use model::{Applier, ApplierKind, ApplierOwner};
-use serde_json::Value;
 
 use crate::client::{APPLICATION, Api, ApiError, text};
-use crate::flux;
-use crate::source::Source;
 
 /// Where Argo CD is looked for if Applications cannot be listed.
 const ARGOCD_NAMESPACES: [&str; 3] = ["argocd", "openshift-gitops", "argo-cd"];
@@ -44,21 +41,6 @@ async fn namespaces_of_application(api: &Api, name: &str) -> Result<Vec<String>,
             .filter_map(|it| Some(text(&it["metadata"]["namespace"])?.to_owned()))
             .collect()),
         Err(ApiError::Forbidden(..)) => Ok(ARGOCD_NAMESPACES.map(str::to_owned).into()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Returns the branch and the GitRepository of a Kustomization, if it has them.
-pub async fn source_of_kustomization(
-    api: &Api,
-    kustomization: &Value,
-) -> Result<(Option<Source>, Value), ApiError> {
-    let Ok(reference) = flux::source_of(kustomization) else {
-        return Ok((None, Value::Null));
-    };
-    match api.get(&reference).await {
-        Ok(repository) => Ok((flux::source(&reference, &repository).ok(), repository)),
-        Err(ApiError::NotFound(_)) => Ok((None, Value::Null)),
         Err(error) => Err(error),
     }
 }

@@ -1,29 +1,19 @@
 //! Reads an applier once, for a command that has a working copy instead of a target.
 
-use manifests::kustomize::AppliedPath;
-use model::applier::ApplierBuild;
+use deployed::spec::flux::Kustomization;
+use deployed::{Deployment, FluxSource};
+use model::ApplierOwner;
 use model::observation::Reading;
-use model::{ApplierKind, ApplierOwner};
 use serde_json::Value;
 
-use crate::client::{Api, ApiError, Reference, items};
-use crate::describe;
-use crate::locate::{candidates, source_of_kustomization};
+use crate::client::{Api, ApiError, Reference};
+use crate::locate::candidates;
+use crate::{deployments_of, describe};
 
 /// One build of an applier. Not `Debug`, because it has values of Secrets.
 pub struct Described {
-    /// The repository, if the applier is known to fetch one.
-    pub url: Option<String>,
-    pub path: AppliedPath,
-    /// `None` if the path leaves the repository.
-    pub build: Option<ApplierBuild>,
+    pub deployment: Deployment,
     pub reading: Reading,
-    /// Whether it substitutes `${…}` tokens.
-    pub substitutes: bool,
-    /// Whether it decrypts SOPS files, which may be of any kind.
-    pub decrypts: bool,
-    /// Whether an Argo CD plugin renders it, which may fill in secrets.
-    pub has_plugin: bool,
     /// The values of the Secrets that it substitutes from, as far as they may be read.
     pub secret_values: Vec<String>,
 }
@@ -46,29 +36,16 @@ pub async fn describe_marked(
         let Some(object) = object.filter(is_named) else {
             continue;
         };
-        let builds = match applier.kind {
-            ApplierKind::Flux => {
-                let read = readable(source_of_kustomization(&api, &object).await)?;
-                let (source, repository) = read.unwrap_or_default();
-                vec![describe::flux_build(&object, source, &repository)]
-            }
-            ApplierKind::ArgoCd => describe::argocd_builds(&object),
-        };
-        let status = &object["status"];
+
+        let without_source =
+            || vec![Kustomization::read(&object).deployment(&FluxSource::default())];
+        let deployments = readable(deployments_of(&api, applier.kind, &object).await)?
+            .unwrap_or_else(without_source);
         let secrets = crate::secrets::of_applier(&api, &object).await?;
-        for build in builds {
+        for deployment in deployments {
             described.push(Described {
-                build: build.for_planner(owner),
-                url: build.source.map(|source| source.url),
-                path: build.path,
-                reading: match applier.kind {
-                    ApplierKind::Flux => describe::flux_reading(&object),
-                    ApplierKind::ArgoCd => describe::argocd_reading(&object, build.index),
-                },
-                substitutes: describe::substitutes(&object),
-                decrypts: !object["spec"]["decryption"].is_null(),
-                has_plugin: status["sourceType"] == "Plugin"
-                    || items(&status["sourceTypes"]).any(|it| it == "Plugin"),
+                reading: describe::reading(&object, &deployment),
+                deployment,
                 secret_values: secrets
                     .values
                     .iter()

@@ -6,7 +6,7 @@ use model::applier::SubstitutedSecrets;
 use model::{ApplierOwner, Secret};
 use serde_json::{Map, Value};
 
-use crate::client::{Api, ApiError, Reference, SECRET, items};
+use crate::client::{Api, ApiError, Reference, SECRET};
 use crate::inputs::variable_sources;
 use crate::locate::candidates;
 use crate::once::readable;
@@ -33,16 +33,12 @@ pub(crate) async fn of_applier(api: &Api, applier: &Value) -> Result<Substituted
         namespaces: entries.map(|all| all.iter().filter_map(namespace).collect()),
         ..SubstitutedSecrets::default()
     };
-    let is_required = |name: &str| {
-        items(&applier["spec"]["postBuild"]["substituteFrom"])
-            .any(|it| it["name"] == name && it["optional"] != true)
-    };
-    for source in variable_sources(applier) {
+    for (source, is_optional) in variable_sources(applier) {
         if source.resource == SECRET {
             match api.get(&source).await {
                 Err(ApiError::Forbidden(name, _)) => secrets.unreadable.push(name),
                 // Objects keep its values, because Flux applies nothing without it.
-                Err(ApiError::NotFound(name)) if is_required(&source.name) => {
+                Err(ApiError::NotFound(name)) if !is_optional => {
                     secrets.unreadable.push(name);
                 }
                 read => secrets
@@ -67,7 +63,7 @@ fn values(secret: &Value) -> impl Iterator<Item = Secret<String>> {
 
 /// Returns the strings of a value once it is read as YAML, which takes off quotes, spaces and comments.
 fn as_yaml(text: &str) -> Vec<String> {
-    let mut open = manifests::yaml::values(&format!("value: {text}\n")).unwrap_or_default();
+    let mut open = yaml::values(&format!("value: {text}\n")).unwrap_or_default();
     let mut strings = vec![text.trim().to_owned()];
     while let Some(value) = open.pop() {
         match value {

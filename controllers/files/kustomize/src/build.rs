@@ -41,6 +41,7 @@ pub(crate) struct Builder<'b, 'a> {
     pub(super) subset: Option<Subset<'b>>,
     /// Whether a step removed an object, or let it depend on more of another one than its name and namespace.
     pub(super) is_coupled: bool,
+    pub(super) additions: Arc<crate::Additions>,
 }
 
 /// Limits a build to the objects of some files. Entries that match none of them are skipped, and so are generators.
@@ -63,7 +64,7 @@ pub(super) struct Accumulated<'b> {
 
 /// The result of a build.
 pub(crate) struct Built {
-    pub(crate) objects: Vec<Object>,
+    pub(crate) objects: Vec<crate::Rendered>,
     pub(crate) tables: Arc<Tables>,
     pub(crate) unrendered: Unrendered,
     /// The targets of references; `None` unless that is all that an object needs to know of the others.
@@ -94,6 +95,10 @@ impl<'b, 'a> Builder<'b, 'a> {
             unrendered: Unrendered::default(),
             subset: None,
             is_coupled: false,
+            additions: graph
+                .get(root)
+                .map(|reader| Arc::clone(&reader.additions))
+                .unwrap_or_default(),
         }
     }
 
@@ -102,6 +107,9 @@ impl<'b, 'a> Builder<'b, 'a> {
         let root = self.root;
         let mut all = self.folder(root, 0, Accumulated::default())?;
         let tables = all.tables.take().unwrap_or_else(Tables::builtin);
+        if let Some(reader) = self.graph.get(root) {
+            self.apply_outer_naming(reader, &tables, &mut all)?;
+        }
         for object in &mut all.objects {
             if object.needs_hash {
                 fill(&mut object.node, &self.empties);
@@ -132,6 +140,7 @@ impl<'b, 'a> Builder<'b, 'a> {
         }
         self.is_coupled |= !all.vars.is_empty()
             || !all.hidden.is_empty()
+            || (self.subset.is_none() && self.unrendered.assumed > 0)
             || all.objects.iter().any(|object| is_local(&object.node));
         self.substitute(&mut all, &tables)?;
         let mut objects = all.objects;
@@ -146,7 +155,10 @@ impl<'b, 'a> Builder<'b, 'a> {
             .iter_mut()
             .for_each(|object| finish(&mut object.node));
         Ok(Built {
-            objects,
+            objects: objects
+                .into_iter()
+                .map(|object| crate::Rendered::new(object, &self.additions))
+                .collect(),
             tables,
             unrendered: self.unrendered,
             targets: (!self.is_coupled).then_some(targets),

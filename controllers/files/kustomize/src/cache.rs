@@ -1,9 +1,9 @@
 //! Cache of parsed files and recent renders, shared between builds.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use model::{ContentId, RepoPath};
+use model::{ContentId, FolderPath, RepoPath};
 
 use super::lines::offset;
 use super::manifest::Manifests;
@@ -11,6 +11,7 @@ use super::node::FileId;
 use super::parse::Kustomization;
 use super::read::Purpose;
 use super::reuse::Recent;
+use crate::Additions;
 
 /// Parsed files by path and content, for successive builds of one repository. An unchanged file is parsed once, however
 /// many builds read it. Stores parsed values, not source text.
@@ -20,6 +21,7 @@ pub struct Cache {
     ids: HashMap<RepoPath, FileId>,
     kept: HashMap<FileId, Kept>,
     pub(super) recent: Recent,
+    pub(crate) additions: BTreeMap<FolderPath, Arc<Additions>>,
 }
 
 /// A cache entry, valid while the file's content is unchanged.
@@ -32,6 +34,23 @@ struct Kept {
 }
 
 impl Cache {
+    /// Sets what appliers add to the builds of these folders from now on. Returns whether that is a change.
+    pub fn set_additions(
+        &mut self,
+        additions: impl IntoIterator<Item = (FolderPath, Additions)>,
+    ) -> bool {
+        let additions = BTreeMap::from_iter(
+            additions
+                .into_iter()
+                .map(|(root, added)| (root, Arc::new(added))),
+        );
+        let is_change = self.additions != additions;
+        if is_change {
+            (self.additions, self.recent) = (additions, Recent::default());
+        }
+        is_change
+    }
+
     /// Evicts the files that are no longer needed, and the renders that read them.
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&RepoPath) -> bool) {
         self.recent.retain(&mut is_wanted);

@@ -43,8 +43,9 @@ pub struct Reader {
     pub patches: Vec<PatchFile>,
     /// The files of its patches that are not understood.
     pub unread: Vec<RepoPath>,
-    /// The files and kustomizations that its unmodelled fields name.
+    /// The files and kustomizations that its unmodelled fields name, and the components of its applier.
     pub(crate) mentioned: Vec<Resource>,
+    pub(crate) additions: Arc<crate::Additions>,
     /// Whether it lists a resource that does not exist, so that kustomize itself cannot build it.
     pub(crate) lacks_resource: bool,
     /// The files that its generators read, one generator after the other.
@@ -138,13 +139,14 @@ pub fn graph_of(
 }
 
 /// Finds the kustomizations outside a folder that read something in it. Returns their graph, and the folders of those
-/// that no other outside kustomization includes.
+/// that no other outside kustomization includes. The `ignored` kustomizations of the folder count as outside.
 ///
 /// # Errors
 /// Fails if a file cannot be read.
 pub fn readers_of(
     tree: FileTree<'_>,
     folder: &FolderPath,
+    ignored: &BTreeSet<FolderPath>,
     cache: &mut Cache,
 ) -> Result<(Graph, Vec<FolderPath>), ReadError> {
     let mut starts = BTreeSet::new();
@@ -152,9 +154,13 @@ pub fn readers_of(
         let is_other = |path: &str| folder.as_repo_path().is_none_or(|it| it.as_str() != path);
         find_folders(&root.nodes, "", &is_other, &mut starts);
     }
-    starts.retain(|start| !is_in(start, folder));
+    starts.retain(|start| !start.is_in(folder));
+    starts.extend(ignored.iter().cloned());
     let graph = Graph::survey(&mut Loader::new(tree, cache), starts)?;
-    let outside = graph.nodes.iter().filter(|(at, _)| !is_in(at, folder));
+    let outside = graph
+        .nodes
+        .iter()
+        .filter(|(at, _)| !at.is_in(folder) || ignored.contains(at));
     let read: BTreeSet<&FolderPath> = outside
         .clone()
         .flat_map(|(_, reader)| reader.folders())
@@ -163,7 +169,7 @@ pub fn readers_of(
     let reads_in = |root: &&FolderPath| {
         graph.reached_from(root).iter().any(|at| {
             let reader = graph.get(at);
-            is_in(at, folder)
+            at.is_in(folder)
                 || reader
                     .is_some_and(|reader| reader.possible_files().any(|path| folder.contains(path)))
         })
@@ -223,6 +229,15 @@ impl Graph {
         Ok(graph)
     }
 
+    /// Reads the kustomizations of one build.
+    pub(crate) fn of_build(loader: &mut Loader<'_>, root: &FolderPath) -> Result<Self, ReadError> {
+        let mut graph = Self::survey(loader, [root.clone()])?;
+        if let Some(reader) = graph.nodes.get_mut(root) {
+            reader.make_root();
+        }
+        Ok(graph)
+    }
+
     /// Returns the kustomization of a folder.
     pub fn get(&self, folder: &FolderPath) -> Option<&Reader> {
         self.nodes.get(folder)
@@ -235,7 +250,7 @@ impl Graph {
 
     /// Returns the render roots below a folder: the kustomizations that no other one below it includes.
     pub fn roots(&self, below: &FolderPath) -> Vec<&FolderPath> {
-        let inside = |folder: &FolderPath| is_in(folder, below);
+        let inside = |folder: &FolderPath| folder.is_in(below);
         let readers = self.nodes.iter().filter(|(folder, _)| inside(folder));
         let read: BTreeSet<&FolderPath> =
             readers.flat_map(|(_, reader)| reader.folders()).collect();
@@ -328,7 +343,7 @@ impl Graph {
                 let entry = reader.entry_to(|next| circle.contains(next));
                 found.push((folder.clone(), entry, "leads back to this kustomization"));
                 in_circles.extend(circle);
-            } else if let Some(above) = below.iter().find(|below| is_in(folder, below)) {
+            } else if let Some(above) = below.iter().find(|below| folder.is_in(below)) {
                 let entry = reader.entry_to(|next| self.reached_from(next).contains(above));
                 let what = "leads to a folder that contains this kustomization";
                 found.push((folder.clone(), entry, what));
@@ -356,14 +371,6 @@ pub(crate) fn spelled(mut issue: Issue, from: &FolderPath) -> Issue {
         issue.message = format!("{} (read as {spelled})", issue.message);
     }
     issue
-}
-
-/// Says whether a folder is another one or lies in it.
-pub(crate) fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
-    folder == above
-        || folder
-            .as_repo_path()
-            .is_some_and(|path| above.contains(path))
 }
 
 impl Reader {

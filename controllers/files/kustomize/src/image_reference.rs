@@ -2,17 +2,17 @@
 
 /// A reference in its parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ImageReference {
-    pub(crate) name: String,
+pub struct ImageReference {
+    pub name: String,
     /// The tag; an empty one is none.
-    pub(crate) tag: Option<String>,
+    pub tag: Option<String>,
     /// The digest; an empty one is none.
-    pub(crate) digest: Option<String>,
+    pub digest: Option<String>,
 }
 
 impl ImageReference {
     /// Splits a reference. A colon before the first slash belongs to the host.
-    pub(crate) fn read(text: &str) -> Self {
+    pub fn read(text: &str) -> Self {
         let path = text.find('/').unwrap_or(0);
         let find = |sign: char| text[path..].find(sign).map(|at| path + at);
         let (name, tag, digest) = match (find(':'), find('@')) {
@@ -32,7 +32,7 @@ impl ImageReference {
     }
 
     /// Puts the parts together.
-    pub(crate) fn write(&self) -> String {
+    pub fn write(&self) -> String {
         let mut text = self.name.clone();
         if let Some(tag) = &self.tag {
             text.push(':');

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use model::FolderPath;
 
-use super::graph::{Graph, Reader, Resource, is_in};
+use super::graph::{Graph, Reader, Resource};
 use super::path::spell_folder;
 
 pub use model::{Layout, LayoutMode, RenderRoot};
@@ -42,13 +42,13 @@ fn read_only_bases(graph: &Graph, folder: &FolderPath, root: &FolderPath) -> Vec
             continue;
         };
         for component in &reader.components {
-            if !is_in(&component.value, folder) && seen.insert(component.value.clone()) {
+            if !component.value.is_in(folder) && seen.insert(component.value.clone()) {
                 components.push(spell_folder(root, &component.value));
             }
         }
         for resource in &reader.resources {
             let directory = directory(&resource.value);
-            if is_in(&directory, folder) || !seen.insert(directory.clone()) {
+            if directory.is_in(folder) || !seen.insert(directory.clone()) {
                 continue;
             }
             let own = (at == root).then(|| spelled(reader, resource.at, &resource.value));

@@ -6,7 +6,7 @@
 //!
 //! Reading order: [`node`] (rendered values) and `object`; `issue`; [`parse`] (kustomization files); `path`, `cache`,
 //! `load`, `overlay`, `graph` and `survey` (loading and references); `manifest`, `scalar`, `folded` and `read` (parsing
-//! manifests); `settings` and `tables` (what configures a build); `build` and `transform` (the order of steps) and what
+//! manifests); `settings`, `tables` and `additions` (what configures a build); `build` and `transform` (the order of steps) and what
 //! they call: `generate` with [`generator`], `patches` with [`merge`], `namespace`, `names`, `labels`, `annotations`,
 //! `replicas`, `images`, `replacements`, `references` and `vars`; `derived` (computed values) and `opaque` with `remote` (inputs that
 //! are not rendered); [`supplier`] (the line that supplies a value); [`mod@change`] (editing inputs) with
@@ -21,6 +21,7 @@ pub mod merge;
 pub mod node;
 pub mod order;
 
+mod additions;
 mod annotations;
 mod build;
 mod cache;
@@ -52,7 +53,6 @@ pub mod parse;
 mod partial;
 mod patches;
 mod path;
-mod reach;
 mod read;
 mod references;
 mod referrers;
@@ -81,12 +81,14 @@ use std::sync::Arc;
 
 use model::{Actor, FileTree, FolderPath, RepoPath};
 
+pub use additions::Additions;
 pub use build::TAKEN_OUT;
 pub use cache::Cache;
 pub(crate) use derived::scalar_text;
 pub use graph::{
     Generator, Graph, PatchFile, Reader, Resource, graph, graph_of, graph_with, readers_of,
 };
+pub use image_reference::ImageReference;
 pub use issue::{BuildError, Feature, Issue};
 pub use layout::{Layout, LayoutMode, RenderRoot, layout};
 pub use load::Reads;
@@ -96,8 +98,7 @@ pub use object::{Home, Id, Origin};
 pub use opaque::{OpaqueInput, OpaqueKind, Unrendered};
 pub use options::{PatchMode, WriteOptions};
 pub use parse::FILE_NAMES;
-pub use path::has_credentials;
-pub use reach::AppliedPath;
+pub use path::{has_credentials, spell_folder};
 pub use written_names::Affixes;
 
 use build::Builder;
@@ -158,6 +159,7 @@ pub struct RenderedObject {
     /// Its content with references as they are written, if that differs.
     unreferenced: Option<Node>,
     dependencies: object::Dependencies,
+    additions: Arc<Additions>,
 }
 
 impl Render {
@@ -176,8 +178,9 @@ impl Render {
 }
 
 impl Rendered {
-    fn new(object: object::Object) -> Self {
+    fn new(object: object::Object, additions: &Arc<Additions>) -> Self {
         Self(Arc::new(RenderedObject {
+            additions: Arc::clone(additions),
             origin: object.origin,
             id: object.id(),
             previous: object.previous,
@@ -249,6 +252,20 @@ impl Rendered {
         self.previous.first().unwrap_or(&self.id)
     }
 
+    /// Returns the namespace in which its applier puts it, if its kind is namespaced.
+    pub fn applied_namespace(&self) -> Option<&str> {
+        self.namespace().or(self.additions.outer.namespace_of(None))
+    }
+
+    /// Returns its content with that namespace.
+    pub fn applied_value(&self) -> serde_json::Value {
+        let mut value = self.node.to_value();
+        if let Some(namespace) = self.applied_namespace() {
+            value["metadata"]["namespace"] = namespace.into();
+        }
+        value
+    }
+
     /// Returns `metadata.namespace`, if set.
     pub fn namespace(&self) -> Option<&str> {
         let namespace = self.node.get("metadata")?.get("namespace")?.as_str()?;
@@ -303,7 +320,7 @@ fn build_unguarded(
         outdated = Some((earlier, reads, changed));
     }
     let mut loader = Loader::new(tree, cache);
-    let graph = Graph::survey(&mut loader, [root.clone()])?;
+    let graph = Graph::of_build(&mut loader, root)?;
     let mut issues = graph.issues(root);
     issues.extend(
         graph
@@ -336,7 +353,7 @@ fn build_unguarded(
         }
         BuildError::Unreadable(_) => error,
     })?;
-    let objects = built.objects.into_iter().map(Rendered::new).collect();
+    let objects = built.objects;
     let (files, reads) = loader.finish();
     let render = Render {
         files,

@@ -132,6 +132,14 @@ impl<'a> Loader<'a> {
         self.cache.path(id)
     }
 
+    pub(crate) fn additions(&self, folder: &FolderPath) -> Arc<crate::Additions> {
+        self.cache
+            .additions
+            .get(folder)
+            .cloned()
+            .unwrap_or_default()
+    }
+
     /// Returns what is at a path.
     pub(crate) fn see(&mut self, path: &RepoPath) -> Seen {
         if let Some(seen) = self.reads.0.get(path) {

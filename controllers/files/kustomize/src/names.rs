@@ -24,10 +24,7 @@ pub(crate) enum End {
 
 /// Whether objects of a type get prefixes and suffixes.
 pub(crate) fn takes_affixes(what: TypeOf<'_>) -> bool {
-    !matches!(
-        (what.group, what.kind),
-        (_, "CustomResourceDefinition" | "Namespace") | ("apiregistration.k8s.io", "APIService")
-    )
+    model::Naming::takes_affixes(what.group, what.kind)
 }
 
 /// Adds a prefix or suffix to those of some fields that an object's type has.

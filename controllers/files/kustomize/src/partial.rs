@@ -78,7 +78,7 @@ impl Basis {
             targets: &self.targets,
         });
         let built = builder.build().ok().filter(|it| it.targets.is_some())?;
-        let mut again = built.objects.into_iter().map(Rendered::new);
+        let mut again = built.objects.into_iter();
         let objects = before.objects.iter().map(|old| match is_reached(old) {
             true => again.next().filter(|new| can_replace(old, new)),
             false => Some(old.clone()),

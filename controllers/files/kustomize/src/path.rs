@@ -52,7 +52,7 @@ pub(crate) fn spell(from: &FolderPath, to: &RepoPath) -> String {
 }
 
 /// Returns a folder's path relative to another; `.` if they are the same.
-pub(crate) fn spell_folder(from: &FolderPath, to: &FolderPath) -> String {
+pub fn spell_folder(from: &FolderPath, to: &FolderPath) -> String {
     let spelled = spell_way(from, to.as_repo_path());
     if spelled.is_empty() {
         ".".to_owned()

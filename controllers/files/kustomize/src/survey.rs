@@ -6,7 +6,7 @@ use model::files::ReadError;
 use model::{Actor, FolderPath, Location, RepoPath};
 
 use super::generator::file_source;
-use super::graph::{Generator, PatchFile, Reader, Resource, is_in};
+use super::graph::{Generator, PatchFile, Reader, Resource};
 use super::issue::{Feature, Issue, location};
 use super::load::{Loader, Seen};
 use super::manifest::{Manifests, unreadable_manifests};
@@ -56,6 +56,7 @@ impl Survey<'_, '_> {
             patches: Vec::new(),
             unread: Vec::new(),
             mentioned: Vec::new(),
+            additions: self.loader.additions(self.folder),
             lacks_resource: false,
             generators: Vec::new(),
             configurations: Vec::new(),
@@ -76,12 +77,17 @@ impl Survey<'_, '_> {
         self.follow_inputs(&mut reader);
         self.follow_settings(&mut reader)?;
         self.follow_opaque(&mut reader)?;
-        let mentions = reader.kustomization.mentions.iter();
-        let mentioned = mentions.filter_map(|path| self.resource(path).ok());
+        let added = reader
+            .additions
+            .components
+            .iter()
+            .map(|component| format!("./{}", crate::spell_folder(self.folder, component)));
+        let mentions = Vec::from_iter(reader.kustomization.mentions.iter().cloned().chain(added));
+        let mentioned = mentions.iter().filter_map(|path| self.resource(path).ok());
         reader.mentioned = mentioned.collect();
         reader
             .mentioned
-            .retain(|it| !matches!(it, Resource::Folder(folder) if is_in(self.folder, folder)));
+            .retain(|it| !matches!(it, Resource::Folder(folder) if self.folder.is_in(folder)));
         Ok(Some(reader))
     }
 

@@ -14,6 +14,7 @@ use super::node::{FileId, Site, Supplier};
 use super::parse::{Located, Pairs, PatchField, Replacement, ReplacementEntry, Transformer};
 use super::tables::{Table, Tables};
 use super::{images, labels, namespace, pairs, patches, replacements, replicas};
+use crate::additions::{affixes, unwritten};
 
 impl Builder<'_, '_> {
     pub(super) fn transform(
@@ -38,19 +39,13 @@ impl Builder<'_, '_> {
             all,
             &listed(&[PatchField::StrategicMerge, PatchField::Patches]),
         )?;
-        if let Some(target) = &kustomization.namespace {
-            let fields = tables.get(Table::Namespace);
-            self.relocate(all, fields, (target, file), NamespaceOptions::default())?;
-            check_ids(reader, ("namespace", target.line), all)?;
-        }
-        for (end, text) in &kustomization.affixes {
-            let table = if *end == End::Prefix {
-                Table::Prefix
-            } else {
-                Table::Suffix
-            };
-            self.affix(all, tables.get(table), *end, (text, file))?;
-        }
+        self.rename(
+            reader,
+            kustomization.namespace.as_ref(),
+            &kustomization.affixes,
+            tables,
+            all,
+        )?;
         for entry in &kustomization.labels {
             let fields = labels::fields(entry, tables).map_err(|it| conflict(reader, it))?;
             self.pairs(all, &fields, (&entry.pairs, file), Supplier::Label)?;
@@ -105,9 +100,56 @@ impl Builder<'_, '_> {
         Ok(())
     }
 
+    pub(super) fn apply_outer_naming(
+        &self,
+        root: &Reader,
+        tables: &Tables,
+        all: &mut Accumulated<'_>,
+    ) -> Result<(), BuildError> {
+        let outer = &self.additions.outer;
+        let namespace = (!outer.namespace.is_empty()).then(|| unwritten(outer.namespace.clone()));
+        self.rename(
+            root,
+            namespace.as_ref(),
+            &Vec::from_iter(affixes(outer)),
+            tables,
+            all,
+        )
+    }
+
+    fn rename(
+        &self,
+        reader: &Reader,
+        namespace: Option<&Located<String>>,
+        affixes: &[(End, Located<String>)],
+        tables: &Tables,
+        all: &mut Accumulated<'_>,
+    ) -> Result<(), BuildError> {
+        if let Some(target) = namespace {
+            let fields = tables.get(Table::Namespace);
+            self.relocate(
+                all,
+                fields,
+                (target, reader.file),
+                NamespaceOptions::default(),
+            )?;
+            check_ids(reader, ("namespace", target.line), all)?;
+        }
+
+        for (end, text) in affixes {
+            let table = if *end == End::Prefix {
+                Table::Prefix
+            } else {
+                Table::Suffix
+            };
+            self.affix(all, tables.get(table), *end, (text, reader.file))?;
+        }
+        Ok(())
+    }
+
     /// Whether an entry that matches nothing may be for an object that is not here.
     fn lacks_objects(&self, all: &Accumulated<'_>) -> bool {
-        !all.hidden.is_empty() || self.subset.is_some()
+        !all.hidden.is_empty() || self.subset.is_some() || self.additions.is_partial
     }
 
     fn patch(

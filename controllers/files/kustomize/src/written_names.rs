@@ -125,8 +125,24 @@ impl Affixes {
         let id = Id::of(&Node::from_value(object.clone(), &Supplier::Synthesised));
         let mut affixes = Self::default();
         let mut chain = Vec::new();
-        let mut at = Some(root).filter(|_| takes_affixes(id.type_of()));
-        while let Some((folder, reader)) = at.and_then(|at| Some((at, graph.get(at)?))) {
+        let Some(mut top) = graph
+            .get(root)
+            .filter(|_| takes_affixes(id.type_of()))
+            .cloned()
+        else {
+            return affixes;
+        };
+        top.make_root();
+
+        let reader_of = |folder| {
+            if folder == root {
+                Some(&top)
+            } else {
+                graph.get(folder)
+            }
+        };
+        let mut at = Some(root);
+        while let Some((folder, reader)) = at.and_then(|at| Some((at, reader_of(at)?))) {
             let bases = reader
                 .resources
                 .iter()
@@ -150,6 +166,9 @@ impl Affixes {
         for (reader, first_component) in chain.into_iter().rev() {
             affixes.add(graph, reader, first_component, &id);
         }
+
+        affixes.prefix.insert_str(0, &top.additions.outer.prefix);
+        affixes.suffix.push_str(&top.additions.outer.suffix);
         affixes
     }
 

@@ -189,7 +189,7 @@ fn withhold(
 }
 
 /// Changes the intents so that the documents of these objects stay as they are.
-pub(crate) fn leave_out(intents: &mut Vec<Intent>, ids: &BTreeSet<&ResourceId>) {
+pub fn leave_out(intents: &mut Vec<Intent>, ids: &BTreeSet<&ResourceId>) {
     intents.retain_mut(|intent| match intent {
         Intent::Upsert(object) => !ids.contains(object.id()),
         Intent::Remove { id } => !ids.contains(&*id),

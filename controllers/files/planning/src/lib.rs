@@ -22,6 +22,6 @@ mod tests;
 
 pub use charts::{Commits, Helm, HelmReport, Live, Remover, is_waiting, release_key};
 pub use doubts::Doubt;
-pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason};
+pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason, leave_out};
 pub use planner::{Error, Input, Plan, Planner};
 pub use questions::Cluster;

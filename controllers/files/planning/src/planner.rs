@@ -220,11 +220,7 @@ impl<'a> Planner<'a> {
 
     fn pass(&mut self, inputs: &Inputs<'_, '_>) -> Result<Outcome, ReadError> {
         let mode = (self.mode)(self.folder);
-        let encryption = self.encryption.as_mut().map(|it| EncryptionContext {
-            encryption: it.encryption,
-            random: &mut *it.random,
-            now: it.now,
-        });
+        let encryption = self.encryption.as_mut().map(EncryptionContext::reborrow);
         manifests::plan(
             self.folder,
             self.tree,

@@ -31,6 +31,9 @@ pub struct Coordination {
     pub reapply_on_refusal: bool,
     /// How long after a push of ours the applier is asked to catch up; `None` is never.
     pub catch_up_after: Option<Millis>,
+    /// Set with `capture: Edits`.
+    #[serde(default)]
+    pub coverage: Option<crate::coverage::Coverage>,
     /// Read only when the branch writer first learns of the claim or target.
     pub recorded: RecordedState,
 }
@@ -41,6 +44,7 @@ impl PartialEq for Coordination {
         let settings = |it: &Self| (it.reapply_on_refusal, it.catch_up_after);
         self.claim == other.claim
             && self.sharing == other.sharing
+            && self.coverage == other.coverage
             && settings(self) == settings(other)
     }
 }
@@ -48,6 +52,9 @@ impl PartialEq for Coordination {
 /// What the status of the claim and of the target say about earlier applies.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct RecordedState {
+    /// Whether the folder has existed in Git.
+    #[serde(default)]
+    pub has_had_folder: bool,
     pub base_commit: Option<CommitId>,
     pub repair_pending: bool,
     /// The commit that the last operation applied, if it succeeded.

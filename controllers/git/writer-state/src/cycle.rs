@@ -192,9 +192,12 @@ pub struct FolderScan {
     /// Its encrypted files with outdated recipients.
     #[serde(default)]
     pub stale_recipients: Option<status_store::StaleRecipients>,
-    /// The report about a skipped file that cannot be read.
+    /// Whether the commit has the folder.
     #[serde(default)]
-    pub unreadable_file: Option<Refusal>,
+    pub exists: bool,
+    /// Why no new document is written: a skipped file cannot be read, or the folder was removed.
+    #[serde(default)]
+    pub obstacle: Option<Refusal>,
     /// Those of the request's `unobserved` objects that have no document any more.
     #[serde(default)]
     pub removed: Vec<ResourceId>,
@@ -262,6 +265,9 @@ pub struct Verdict {
 /// What a plan found out about single objects, apart from refusals.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Details {
+    /// The new objects of a snapshot that belong to another target.
+    #[serde(default)]
+    pub handed_over: Vec<(TargetKey, ResourceId)>,
     /// The fields that differ.
     #[serde(with = "crate::record::as_pairs")]
     pub fields: BTreeMap<ResourceId, Vec<String>>,

@@ -7,6 +7,7 @@
 
 pub mod applier;
 pub mod commit_message;
+pub mod coverage;
 pub mod cycle;
 pub mod effect;
 pub mod journal;

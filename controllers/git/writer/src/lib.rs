@@ -25,4 +25,4 @@ pub use pull_request::{Proposal, PullRequestOrder};
 pub use repository::{Remote, SigningKey};
 pub use shell::{BranchActor, Clock, Dependencies, SystemClock};
 pub use state::{BranchIdentity, BranchState, Settings};
-pub use writer_state::{applier, commit_message, effect, message, save, state};
+pub use writer_state::{applier, commit_message, coverage, effect, message, save, state};

@@ -139,6 +139,8 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
     // Argo CD: https://github.com/argoproj/argo-cd/pull/22016, https://github.com/argoproj/applicationset/pull/193 and
     // https://argo-cd.readthedocs.io/en/latest/user-guide/annotations-and-labels/
     Controller {
+        managers: &["argocd-applicationset-controller"],
+        users: &["system:serviceaccount:*applicationset-controller"],
         labels: &["argocd.argoproj.io/instance"],
         annotations: &[
             "argocd.argoproj.io/refresh",

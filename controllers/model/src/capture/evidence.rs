@@ -101,6 +101,11 @@ impl Capture {
             || username(author).is_some_and(|it| self.lists(it) || matches_any(TOOL_USERS, it))
     }
 
+    /// Returns whether `spec.editors` names the author.
+    pub fn names(&self, author: &Author) -> bool {
+        username(author).is_some_and(|name| self.lists(name))
+    }
+
     pub(super) fn lists(&self, name: &str) -> bool {
         matches_any(&self.editors, name)
     }

@@ -103,6 +103,24 @@ fn get<'a>(value: &'a Value, steps: &[Step]) -> Option<&'a Value> {
 }
 
 impl FieldPath {
+    /// Returns its keys, without the list items between them.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|step| match step {
+            Step::Key(key) => Some(key.as_str()),
+            Step::Item(_) => None,
+        })
+    }
+
+    /// Returns whether it leads through a list item of this name, or ends above every list.
+    pub(crate) fn may_have_item(&self, name: &str) -> bool {
+        let named = serde_json::json!({"name": name});
+        self.keys().count() == self.0.len()
+            || self
+                .0
+                .iter()
+                .any(|step| matches!(step, Step::Item(key) if key.matches(&named)))
+    }
+
     /// Creates the path of a field that is below maps only.
     pub fn of_keys(keys: &[&str]) -> Self {
         Self(

@@ -127,22 +127,29 @@ impl IgnoreRules {
     }
 }
 
-/// Returns whether an applier's patterns exclude a file, or `None` if none matches. Patterns with an exception may let
-/// other files of its folder through, so they exclude nothing here.
-pub fn excludes(patterns: &str, file: &str) -> Option<bool> {
-    let lines = patterns
-        .lines()
-        .map(str::trim)
-        .filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let rules: Vec<Rule> = lines.map(|line| Rule::new(0, line)).collect();
-    let top = file.split('/').next().unwrap_or_default();
-    let is_exception =
-        |rule: &Rule| rule.negated && (rule.text.contains(top) || rule.text.contains('*'));
-    match rules.iter().any(is_exception) {
-        true => Some(false),
-        false => IgnoreRules { rules }
-            .is_ignored(file, false)
-            .then_some(true),
+/// The patterns of Flux's `.sourceignore`. Unlike in Git, an exception brings back a file of an ignored directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SourceIgnore(Vec<Rule>);
+
+impl SourceIgnore {
+    pub fn parse(text: &str) -> Self {
+        let lines = text.lines().map(without_trailing_blanks);
+        let patterns = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+        Self(patterns.map(|line| Rule::new(0, line)).collect())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns whether a file is ignored, or `None` if no pattern matches.
+    pub fn ignores(&self, file: &str) -> Option<bool> {
+        let directories = || file.match_indices('/').map(|(end, _)| &file[..end]);
+        let matches = |rule: &&Rule| {
+            rule.matches(file, false)
+                || directories().any(|directory| rule.matches(directory, true))
+        };
+        self.0.iter().rfind(matches).map(|rule| !rule.negated)
     }
 }
 

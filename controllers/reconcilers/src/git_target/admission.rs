@@ -61,7 +61,6 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
     }
     let encryption = observed.encryption.order.as_ref();
     config.encryption = encryption.map(|encryption| encryption.stamp.clone());
-    config.coordination = coordination::config(observed);
     let claims: Vec<PathClaim> = observed.siblings.iter().filter_map(claim).collect();
     if let Some(winner) = path_conflicts(&claims).remove(&observed.key) {
         let is_own = winner.target.namespace == observed.key.namespace;
@@ -76,6 +75,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
         .filter(|rule| rule.metadata().deletion_timestamp.is_none());
     let rules = rules.filter_map(|rule| selection::declaration(rule, &access).ok());
     let rules: Vec<RuleDeclaration> = rules.collect();
+    config.coordination = coordination::config(observed, &rules);
     if config.serialize_namespace == Some(false) {
         config.source_namespaces = namespaces(&rules);
     }

@@ -5,6 +5,7 @@ use crds::git_target::OnRefusal;
 use policy::conditions::STALLED;
 use policy::{ConditionSet, Verdict};
 use writer::applier::Coordination;
+use writer::coverage::{Coverage, CoveredItem};
 
 use super::observe::Observed;
 use super::sharing;
@@ -12,7 +13,10 @@ use crate::applier_claim::{Claim, WITH_PULL_REQUEST};
 use crate::convert::conditions;
 
 /// Returns the settings of a folder that people own.
-pub(super) fn config(observed: &Observed) -> Option<Coordination> {
+pub(super) fn config(
+    observed: &Observed,
+    rules: &[source::RuleDeclaration],
+) -> Option<Coordination> {
     sharing::is_owned_by_people(observed).then_some(())?;
     let claim = observed.claim.as_ref();
     let recorded = claim.map(|claim| claim.apply_status().recorded());
@@ -21,7 +25,31 @@ pub(super) fn config(observed: &Observed) -> Option<Coordination> {
         sharing: sharing::settings(observed),
         reapply_on_refusal: observed.subject.object.spec.on_refusal == Some(OnRefusal::Reapply),
         catch_up_after: claim.and_then(Claim::catch_up_after),
+        coverage: coverage(observed, rules),
         recorded: sharing::complete(observed, recorded.unwrap_or_default()),
+    })
+}
+
+fn coverage(observed: &Observed, rules: &[source::RuleDeclaration]) -> Option<Coverage> {
+    let spec = &observed.subject.object.spec;
+    let provider = &spec.kube_provider_ref;
+    let namespace = provider
+        .namespace
+        .as_deref()
+        .unwrap_or(observed.key.namespace.as_str());
+
+    let items = rules
+        .iter()
+        .flat_map(|rule| rule.items.clone())
+        .map(|item| CoveredItem {
+            api_groups: item.api_groups,
+            resources: item.resources,
+            scope: item.scope,
+            selector: item.selector,
+        });
+    (spec.capture == Some(crds::git_target::Capture::Edits)).then(|| Coverage {
+        provider: format!("{namespace}/{}", provider.name),
+        items: items.collect(),
     })
 }
 

@@ -1,6 +1,7 @@
 //! GitTarget: checks the preconditions for mirroring a cluster into a folder, and reports progress.
 
 mod admission;
+mod applied_build;
 mod apply;
 mod autoscaled;
 mod coordination;
@@ -93,7 +94,17 @@ impl Kind for GitTargets {
         };
         self.remind(object_key, &encryption, memory);
         let helm = helm::access(&self.0, object_key, &object, memory.order.as_ref()).await?;
-        let observed = observe::observe(&self.0, object_key, object, encryption, helm, memory);
+        let mut observed = observe::observe(&self.0, object_key, object, encryption, helm, memory);
+        if memory.order.is_none()
+            && let Some(findings) = self
+                .0
+                .observers
+                .with_overrides(&observed.key, || observe::clients(&self.0, &observed))
+                .await
+        {
+            observed.findings = findings;
+        }
+
         // The stores may have changed during the requests above.
         unreadable::target(&self.0.stores, object_key)?;
         let mut decision = decide::decide(&observed, &self.0.settings);

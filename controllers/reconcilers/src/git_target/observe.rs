@@ -182,15 +182,22 @@ fn observer_subject(observed: &Observed) -> Option<Subject> {
             .filter(|_| !ignores_appliers),
         ignores_appliers,
         edits_helm_values: target_config::helm(&target.object).is_some(),
+        may_change_other_instances: spec.pull_request.is_some()
+            || target_config::kustomize(&target.object).edit_shared_files,
     })
 }
 
-fn clients(context: &Context, observed: &Observed) -> Clients {
+pub(super) fn clients(context: &Context, observed: &Observed) -> Clients {
     let client = |provider: Option<NamespacedName>| context.kube_clients.get(&provider?);
     let claim = observed.claim.as_ref();
     Clients {
         source: client(observed.subject.provider_key.clone()),
         claimed: client(claim.and_then(Claim::provider)),
+        deployments: context.observers.deployments(
+            claim
+                .and_then(Claim::provider)
+                .or(observed.subject.provider_key.clone()),
+        ),
         is_claim_denied: claim
             .is_some_and(|claim| crate::applier_claim::admit(&context.stores, claim).is_err()),
     }

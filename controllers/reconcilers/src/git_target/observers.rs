@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use applier::Host;
-use applier::observer::{Clients, Findings, Handle, Observer, Subject};
+use applier::observer::{Clients, DeploymentList, Findings, Handle, Observer, Subject};
 use futures::future::BoxFuture;
 use model::{ApplierOwner, ApplierRole, Sharing, TargetKey};
 use source::{ApplierLookup, Appliers, ReadSecrets};
@@ -12,12 +12,19 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::object_key::NamespacedName;
+
+/// How long the start of a target waits for the values of its appliers.
+const OVERRIDES_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
+
 /// The handles of the running observers.
 pub(crate) struct Observers {
     handles: Mutex<BTreeMap<TargetKey, (Subject, Arc<Lookup>)>>,
     /// Unbounded, because a target has at most one observer.
     starts: mpsc::UnboundedSender<Observer>,
     host: Arc<dyn Host>,
+    /// By KubeProvider.
+    deployments: Mutex<BTreeMap<Option<NamespacedName>, Arc<DeploymentList>>>,
 }
 
 /// The observers that wait to be run.
@@ -53,6 +60,7 @@ impl Observers {
                 handles,
                 starts,
                 host,
+                deployments: Mutex::default(),
             },
             Starts(receiver),
         )
@@ -86,6 +94,41 @@ impl Observers {
         };
         let findings = lookup.0.findings();
         (ApplierLookup(lookup), findings)
+    }
+
+    pub(super) fn deployments(&self, provider: Option<NamespacedName>) -> Arc<DeploymentList> {
+        let mut lists = self
+            .deployments
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        lists.retain(|_, list| Arc::strong_count(list) > 1);
+        Arc::clone(lists.entry(provider).or_default())
+    }
+
+    /// Returns the findings with the appliers' values, as far as those can be read at once.
+    pub(super) async fn with_overrides(
+        &self,
+        target: &TargetKey,
+        clients: impl Fn() -> Clients,
+    ) -> Option<Findings> {
+        let lookup = Arc::clone(&self.handles().get(target)?.1);
+        lookup
+            .0
+            .findings()
+            .appliers
+            .values()
+            .find(|found| found.build.is_some())?;
+
+        let read = async {
+            // After a start, the KubeProvider may not have been reconciled yet.
+            while clients().source.is_none() {
+                tokio::time::sleep(OVERRIDES_TIMEOUT / 60).await;
+            }
+            lookup.0.use_clients(clients());
+            lookup.0.read_overrides().await;
+        };
+        let _unreachable = tokio::time::timeout(OVERRIDES_TIMEOUT, read).await;
+        Some(lookup.0.findings())
     }
 
     pub(super) fn running(&self, target: &TargetKey) -> Option<(ApplierLookup, Findings)> {

@@ -11,11 +11,14 @@ use policy::{ConditionSet, ConditionStatus, Summary, Verdict};
 use status_store::{SharedView, TargetView};
 use writer::applier::RecordedState;
 
+use super::applied_build;
 use super::gates;
 use super::observe::Observed;
 
 /// How many appliers the status lists.
 const MAX_APPLIERS: usize = 256;
+/// How many a message names.
+const MAX_NAMED_APPLIERS: usize = 5;
 
 const STATES: [(ApplierState, crd::ApplierState); 5] = [
     (ApplierState::Applying, crd::ApplierState::Applying),
@@ -115,6 +118,11 @@ pub(super) fn settings(observed: &Observed) -> Sharing {
     let appliers = observed.findings.appliers.values();
     Sharing {
         has_no_applier: kind(observed).is_none(),
+        has_only_values: observed.findings.detected().is_some()
+            && appliers
+                .clone()
+                .all(|found| found.path.is_none() && found.state != ApplierState::OtherSource),
+        trusts_other_sources: declared(&observed.subject.object).is_some(),
         builds: appliers.filter_map(|found| found.build.clone()).collect(),
         substitutes: observed.findings.substitutes(),
         paths: observed
@@ -159,27 +167,31 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
                     name: applier.name.clone(),
                 },
             };
+            let path = listed
+                .path
+                .as_deref()
+                .and_then(|path| FolderPath::new(path).ok());
             let found = Found {
                 applier: Some(applier),
                 state,
-                path: listed
-                    .path
-                    .as_deref()
-                    .and_then(|path| FolderPath::new(path).ok()),
+                path: path.clone(),
                 substitutes: listed.substitutes == Some(true),
                 is_failing: Some(
                     conditions
                         .iter()
                         .any(|it| it.message == describe_failure(&owner)),
                 ),
-                build: None,
+                build: path
+                    .zip(listed.build.clone())
+                    .map(|(path, recorded)| applied_build::from_status(&owner, path, recorded)),
                 problem: None,
+                other_instances: Vec::new(),
             };
             Some((owner, found))
         });
     Findings {
         appliers: appliers.collect(),
-        failure: None,
+        ..Findings::default()
     }
 }
 
@@ -203,6 +215,7 @@ pub(super) fn complete(observed: &Observed, mut recorded: RecordedState) -> Reco
         counts.refused_fields = it.refused_fields.try_into().unwrap_or(0);
     }
     recorded.observed = commit(&sharing.applied_commit);
+    recorded.has_had_folder = sharing.folder_found == Some(true);
     recorded.refused_fields = sharing
         .refused_fields
         .iter()
@@ -257,6 +270,7 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
         });
         sharing.unlisted = unlisted.collect();
         sharing.left_out = left_out(view);
+        sharing.folder_found = sharing.folder_found.or(view.has_had_folder.then_some(true));
     }
     (applied_by, Some(sharing))
 }
@@ -281,6 +295,7 @@ fn listed(owner: &ApplierOwner, found: &Found) -> Option<FolderApplier> {
             .find(|(state, _)| *state == found.state)?
             .1,
         substitutes: found.substitutes.then_some(true),
+        build: found.build.as_ref().map(applied_build::for_status),
     })
 }
 
@@ -349,10 +364,50 @@ pub(super) fn note(observed: &Observed, set: &mut ConditionSet) {
             "{count} applied object(s) are left out, see status.sharing.leftOut"
         ));
     }
-    if let Some((reason, message)) = problem(observed) {
+    let mut builds = observed
+        .findings
+        .appliers
+        .values()
+        .flat_map(|found| &found.build);
+    if let Some((owner, setting)) =
+        builds.find_map(|build| Some((&build.owner, applied_build::unmodelled(build)?)))
+    {
+        add_to_ready(&format!(
+            "{owner} uses {setting}, whose output is unknown, so a resync reports no missing field"
+        ));
+    }
+
+    let problems = Vec::from_iter(
+        problem(observed)
+            .into_iter()
+            .chain(several_clusters(observed)),
+    );
+    if let Some((reason, _)) = problems.first() {
+        let message =
+            Vec::from_iter(problems.iter().map(|(_, message)| message.as_str())).join("; ");
         add_to_ready(&message);
         set.note(type_, ConditionStatus::False, reason.as_str(), message);
     }
+}
+
+/// Warns of a folder that is deployed several times.
+fn several_clusters(observed: &Observed) -> Option<(Reason, String)> {
+    let findings = &observed.findings;
+    let mut appliers = findings.of_several_clusters.clone();
+    if appliers.is_empty() {
+        let live = findings
+            .appliers
+            .values()
+            .flat_map(|found| &found.other_instances);
+        appliers.extend(live.map(ToString::to_string));
+    }
+    appliers.first()?;
+
+    let message = format!(
+        "a commit also changes the other deployments of the folder ({}); use an overlay or a pull request, or accept that with spec.kustomize.sharedFiles: Edit",
+        appliers[..appliers.len().min(MAX_NAMED_APPLIERS)].join(", ")
+    );
+    Some((Reason::SharedByClusters, message))
 }
 
 /// A claim reports the problems of its applier itself.
@@ -371,7 +426,9 @@ fn problem(observed: &Observed) -> Option<(Reason, String)> {
                 "every write is mirrored, including the applier's; set spec.appliedBy to Flux or ArgoCD if it applies \
                  this folder, otherwise to None"
             }
-            _ => "a removal from its objects is written only if a person is known to have made it",
+            _ => {
+                "a removed field is written only if a person is known to have removed it, and a deletion only if spec.editors names its author"
+            }
         };
         let cause = found.problem.as_deref().unwrap_or_default();
         return Some((
@@ -399,6 +456,7 @@ pub(super) fn warnings(
     let mut warnings = Vec::new();
     for (type_, reason) in [
         (ConditionType::AppliersObserved, Reason::ApplierUnreadable),
+        (ConditionType::AppliersObserved, Reason::SharedByClusters),
         (ConditionType::Applied, Reason::ApplyFailed),
     ] {
         let [old, new] = [&before, after].map(|status| {

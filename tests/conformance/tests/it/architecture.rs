@@ -30,6 +30,7 @@ const PURE: &[&str] = &[
     "manifests",
     "planning",
     "helm",
+    "deployed",
     "kustomize",
     "label-selector",
     "yaml",

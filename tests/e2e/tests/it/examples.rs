@@ -8,6 +8,8 @@ use anyhow::{Result, ensure};
 use testkit::appliers::{ArgoCd, Flux};
 use testkit::{ControlPlane, GitClone, GitServer, Kubectl, Tool, Tools, network, wait};
 
+use crate::pull::Cli;
+
 const PLACEHOLDER_URL: &str = "https://git.example.com/acme/platform.git";
 const REPOSITORY: &str = "platform";
 const IMAGE: &str = "{.spec.template.spec.containers[0].image}";
@@ -62,6 +64,20 @@ impl Example {
     fn apply(&self, path: &str) -> Result<()> {
         let file = format!("--filename={}", self.clone.path().join(path).display());
         self.admin.run(&["apply", &file]).map(drop)
+    }
+
+    /// Asserts that nothing differs at the root, that two lines say so, and that nothing is pruned.
+    fn assert_clean(&self) -> Result<()> {
+        let cli = Cli::install(self.control_plane.admin(), self.clone.path());
+        let (diff, summary) = cli.run("diff", 0);
+        assert!(
+            diff.is_empty() && summary.lines().count() <= 2,
+            "{diff}{summary}"
+        );
+
+        cli.run("pull --prune", 0);
+        assert_eq!(self.clone.git(&["status", "--short"])?, "");
+        Ok(())
     }
 
     fn wait_for(&self, namespace: &str, object: &str, fields: &str, expected: &str) -> Result<()> {
@@ -147,7 +163,8 @@ fn flux_deploys_production() -> Result<()> {
         r"{..prometheus\.io/scrape}",
         "true true",
     )?;
-    example.wait_for("data", "deploy/cache", REPLICAS, "2")
+    example.wait_for("data", "deploy/cache", REPLICAS, "2")?;
+    example.assert_clean()
 }
 
 #[test]
@@ -160,7 +177,8 @@ fn flux_deploys_staging() -> Result<()> {
         "{..env[1].value}",
         "https://shop.staging.example.com",
     )?;
-    example.wait_for("shop", "deploy/web", IMAGE, "example.com/web:1.2")
+    example.wait_for("shop", "deploy/web", IMAGE, "example.com/web:1.2")?;
+    example.assert_clean()
 }
 
 #[test]
@@ -188,5 +206,6 @@ fn argocd_deploys_every_application() -> Result<()> {
         "{.items[*].metadata.name}",
         "latency-alert settings",
     )?;
-    example.wait_for("data", "deploy/cache", IMAGE, "example.com/cache:1.1")
+    example.wait_for("data", "deploy/cache", IMAGE, "example.com/cache:1.1")?;
+    example.assert_clean()
 }

@@ -10,6 +10,7 @@
 )]
 
 mod commits;
+mod deployed;
 mod documents;
 mod fault_plan;
 mod leak_scanner;

@@ -86,11 +86,13 @@ pub(super) static ALL: &[Suite] = &[
         GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
     ] },
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
-        FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Scenarios(&["suite_flux::"], APPLIER),
+        FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "deployed::flux", &[]),
+        Scenarios(&["suite_flux::"], APPLIER),
     ] },
     Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
         Program("ip", "iproute2"), ARGO_CD,
-        Tests("e2e", "examples::argocd", &[]), Scenarios(&["suite_argocd::"], APPLIER),
+        Tests("e2e", "examples::argocd", &[]), Tests("e2e", "deployed::argocd", &[]),
+        Tests("e2e", "deployed::schemas::every_field_of_argocd", &[]), Scenarios(&["suite_argocd::"], APPLIER),
     ] },
     Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,

@@ -32,6 +32,8 @@ const PRUNE_LIMIT: u32 = 10;
 
 pub(super) struct Options {
     pub(super) path: FolderPath,
+    /// The builds of its appliers.
+    pub(super) applied: Vec<model::ApplierBuild>,
     pub(super) catalog: TypeCatalog,
     /// The value of `-n`.
     pub(super) namespace: Option<Namespace>,
@@ -60,6 +62,13 @@ pub(super) fn target(
         namespace: None,
     };
     let mut folder = Folder::read(tree, options.path, &joining).map_err(unread)?;
+    let is_bare = folder.omits_namespace();
+    folder.set_usage(Usage {
+        applied: options.applied.clone(),
+        ..Usage::default()
+    });
+    folder.update(tree, &joining).map_err(unread)?;
+
     let releases = deployed
         .map(|it| it.of(&folder, tree))
         .transpose()?
@@ -71,6 +80,7 @@ pub(super) fn target(
         is_owned: has_documents,
         skips_other_files: has_documents,
         accepts_charts: !releases.is_empty(),
+        applied: options.applied.clone(),
         ..Usage::default()
     });
     folder.update(tree, &joining).map_err(unread)?;
@@ -86,7 +96,13 @@ pub(super) fn target(
     );
     let namespace = match (&options.namespace, all.first()) {
         (Some(given), _) => given.clone(),
-        (None, None) => options.context_namespace,
+        (None, None) => {
+            let of_applier = options
+                .applied
+                .iter()
+                .find_map(|build| Namespace::new(build.naming.namespace_of(None)?).ok());
+            of_applier.unwrap_or(options.context_namespace)
+        }
         (None, Some(only)) if all.len() == 1 => only.clone(),
         // A grant to one of them would let its tenant read the others.
         (None, Some(_)) => options.provider_namespace,
@@ -122,6 +138,14 @@ pub(super) fn target(
         options.namespace.is_some(),
         script,
     )?;
+
+    // The operator may not be able to read the applier that gives the namespace.
+    if is_bare
+        && folder.documents().all(|document| !document.has_namespace())
+        && watched.iter().all(|(other, _)| *other == namespace)
+    {
+        spec["serializeNamespace"] = false.into();
+    }
 
     let mut recipients = options.recipients;
     let has_secrets = watched.iter().any(|it| it.1 == secrets());
@@ -187,7 +211,7 @@ fn collections(folder: &Folder) -> Result<BTreeSet<(Option<Namespace>, TypeId)>,
         .collect())
 }
 
-pub(super) fn default_types() -> impl Iterator<Item = TypeId> {
+pub(crate) fn default_types() -> impl Iterator<Item = TypeId> {
     DEFAULT_TYPES
         .into_iter()
         .map(|(group, resource)| TypeId::new(group, resource))

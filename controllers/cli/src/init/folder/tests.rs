@@ -29,6 +29,7 @@ fn derive(files: &[(&str, &str)], namespace: Option<&str>) -> Result<(Target, St
         std::fs::write(path, text).unwrap();
     }
     let options = Options {
+        applied: Vec::new(),
         path: FolderPath::new("apps").unwrap(),
         catalog: built_in_types(&Sensitivity::default()).iter().collect(),
         namespace: namespace.map(|name| Namespace::new(name).unwrap()),

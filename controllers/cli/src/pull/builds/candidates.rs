@@ -1,15 +1,19 @@
 //! Finds what could be applied on its own: each kustomization, and each directory of plain manifests.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use applier_api::Deployment;
-use manifests::kustomize::{self, BuildError, FILE_NAMES, Graph};
+use deployed::Route;
+use manifests::kustomize::{self, Additions, BuildError, Cache, FILE_NAMES, Graph};
 use manifests::{TypeCatalog, yaml};
 use model::ignore::IgnoreRules;
 use model::{Content, FileEntry, FileTree, Files, FolderPath, Node, ReadError, RepoPath};
 use serde_json::Value;
 
+use crate::deployments::Applied;
+
 /// A build that a cluster may run.
+#[derive(Clone)]
 pub(super) struct Candidate {
     pub(super) folder: FolderPath,
     pub(super) is_kustomized: bool,
@@ -17,6 +21,8 @@ pub(super) struct Candidate {
     pub(super) own: Vec<RepoPath>,
     /// Every file that it reads.
     pub(super) inputs: BTreeSet<RepoPath>,
+    /// Its objects in the working copy, without an applier's settings.
+    objects: OnceCell<Result<Vec<Value>, String>>,
 }
 
 impl Candidate {
@@ -28,6 +34,7 @@ impl Candidate {
         Some(Self {
             folder: folder.clone(),
             is_kustomized: true,
+            objects: OnceCell::new(),
             own: vec![
                 graph
                     .get(folder)
@@ -46,6 +53,7 @@ impl Candidate {
         Self {
             folder,
             is_kustomized: false,
+            objects: OnceCell::new(),
             inputs: own.iter().cloned().collect(),
             own,
         }
@@ -68,17 +76,132 @@ impl Candidate {
         self.own.iter().all(|it| it.parent() != self.folder)
     }
 
-    /// Returns its objects, or why they are not known.
+    /// Returns how an applier gets to it.
+    pub(super) fn route(&self, applied: &Applied) -> Option<Route> {
+        match self.is_kustomized {
+            true => applied.reach.to_kustomization(&self.folder).cloned(),
+            false => self.own.iter().find_map(|file| applied.reach.to_file(file)),
+        }
+    }
+
+    /// Returns its objects in the working copy as an applier names them, or why they are not known.
+    pub(super) fn objects(
+        &self,
+        tree: FileTree<'_>,
+        applied: Option<&Applied>,
+    ) -> Result<Vec<Value>, String> {
+        let naming = applied
+            .and_then(|applied| self.route(applied)?.naming)
+            .unwrap_or_default();
+        let additions = applied
+            .filter(|_| self.is_kustomized)
+            .and_then(|applied| applied.reach.additions(&self.folder));
+        if let Some(added) =
+            additions.filter(|added| naming.has_affixes() || !added.components.is_empty())
+        {
+            let without_components = Additions {
+                components: Vec::new(),
+                ..added.clone()
+            };
+            return self
+                .build(tree, added)
+                .or_else(|_| self.build(tree, without_components));
+        }
+
+        let mut objects = self.objects.get_or_init(|| self.render(tree)).clone()?;
+        objects.iter_mut().for_each(|object| naming.apply(object));
+        Ok(objects)
+    }
+
+    fn build(&self, tree: FileTree<'_>, additions: Additions) -> Result<Vec<Value>, String> {
+        let mut cache = Cache::default();
+        cache.set_additions([(self.folder.clone(), additions)]);
+        match kustomize::build_with(tree, &self.folder, &mut cache) {
+            Ok(render) => Ok(render
+                .objects
+                .iter()
+                .map(kustomize::Rendered::applied_value)
+                .collect()),
+            Err(BuildError::Refused(issues)) => Err(super::first_issue(&Vec::from_iter(
+                issues.iter().map(kustomize::Issue::refusal),
+            ))),
+            Err(BuildError::Unreadable(error)) => Err(error.source.to_string()),
+        }
+    }
+
+    /// Splits off each file that shares an object with another, since at most one of those is applied.
+    pub(super) fn alternatives(self, tree: FileTree<'_>) -> Vec<Self> {
+        let identity = |object: &Value| {
+            [
+                &object["kind"],
+                &object["metadata"]["namespace"],
+                &object["metadata"]["name"],
+            ]
+            .map(Value::to_string)
+        };
+        let (mut seen, mut repeated) = (BTreeSet::new(), BTreeSet::new());
+        if !self.is_kustomized {
+            let objects = self
+                .objects
+                .get_or_init(|| self.render(tree))
+                .iter()
+                .flatten();
+            repeated.extend(objects.map(identity).filter_map(|id| seen.replace(id)));
+        }
+        if repeated.is_empty() {
+            return vec![self];
+        }
+
+        let is_alternative = |file: &RepoPath| {
+            documents(tree, file)
+                .iter()
+                .flatten()
+                .any(|object| repeated.contains(&identity(object)))
+        };
+        let (alternatives, rest): (Vec<_>, Vec<_>) = self.own.into_iter().partition(is_alternative);
+        let groups = alternatives
+            .into_iter()
+            .map(|file| vec![file])
+            .chain([rest]);
+        groups
+            .filter(|files| !files.is_empty())
+            .map(|files| Self::plain(self.folder.clone(), files))
+            .collect()
+    }
+
+    /// Returns the words of its files, among which are the names of its objects. `None` if it has other inputs too.
+    pub(super) fn words(&self, tree: FileTree<'_>, graph: &Graph) -> Option<BTreeSet<String>> {
+        let mut readers = graph
+            .reached_from(&self.folder)
+            .into_iter()
+            .filter_map(|folder| graph.get(folder));
+        let has_other_names = |reader: &kustomize::Reader| {
+            let kustomization = &reader.kustomization;
+            reader.resources.len() < kustomization.resources.len()
+                || reader.naming().has_affixes()
+                || !kustomization.issues.is_empty()
+        };
+        if !self.is_kustomized || readers.any(has_other_names) {
+            return None;
+        }
+
+        let mut words = BTreeSet::new();
+        for file in &self.inputs {
+            let text = text(tree, file).ok()?;
+            words.extend(
+                text.split(|letter: char| letter.is_whitespace() || ",{}\"'".contains(letter))
+                    .map(str::to_owned),
+            );
+        }
+        Some(words)
+    }
+
+    /// Returns its objects in any commit, or why they are not known.
     pub(super) fn render(&self, tree: FileTree<'_>) -> Result<Vec<Value>, String> {
         if self.is_kustomized {
-            return match kustomize::build(tree, &self.folder) {
-                Ok(render) => Ok(render.objects.iter().map(|it| it.node.to_value()).collect()),
-                Err(BuildError::Refused(issues)) => Err(super::first_issue(&Vec::from_iter(
-                    issues.iter().map(kustomize::Issue::refusal),
-                ))),
-                Err(BuildError::Unreadable(error)) => Err(error.source.to_string()),
-            };
+            return self.build(tree, Additions::default());
         }
+
         let (mut objects, mut problem) = (Vec::new(), None);
         for path in &self.own {
             match documents(tree, path) {
@@ -101,7 +224,7 @@ impl Candidate {
         let directories: BTreeSet<_> = self
             .inputs
             .iter()
-            .flat_map(|it| ancestors(it.parent()))
+            .flat_map(|it| it.parent().ancestors())
             .collect();
         let settings = directories
             .iter()
@@ -117,15 +240,6 @@ impl Candidate {
 }
 
 const IGNORE_RULES: &str = ".gittargetignore";
-
-/// Returns a folder and those above it, nearest first.
-pub(in crate::pull) fn ancestors(folder: FolderPath) -> impl Iterator<Item = FolderPath> {
-    std::iter::successors(Some(folder), |it| Some(it.as_repo_path()?.parent()))
-}
-
-pub(super) fn is_in(folder: &FolderPath, above: &FolderPath) -> bool {
-    folder == above || folder.as_repo_path().is_some_and(|it| above.contains(it))
-}
 
 pub(in crate::pull) fn has_file(files: &Files, folder: &FolderPath, names: &[&str]) -> bool {
     files
@@ -161,13 +275,15 @@ pub(super) fn subfolders(files: &Files, folder: &FolderPath) -> Vec<FolderPath> 
 }
 
 fn text(tree: FileTree<'_>, path: &RepoPath) -> Result<String, ReadError> {
-    if let Some(FileEntry::Regular { content, .. }) = tree.files.get(path)
-        && let Content::Bytes(bytes) = tree.contents.read(content)?
-        && let Some(text) = yaml::encoding::manifest_text(path.file_name(), &bytes)
-    {
-        return Ok(text.to_string());
-    }
-    Ok(String::new())
+    Ok(deployed::read_text(tree, path)?.unwrap_or_default())
+}
+
+/// Whether git-crypt has encrypted a file.
+pub(in crate::pull) fn is_locked(tree: FileTree<'_>, path: &RepoPath) -> bool {
+    let Some(FileEntry::Regular { content, .. }) = tree.files.get(path) else {
+        return false;
+    };
+    matches!(tree.contents.read(content), Ok(Content::Bytes(bytes)) if manifests::folder::is_locked(&bytes))
 }
 
 /// Returns the objects of a file. Fails if it may hold some and cannot be read.
@@ -234,12 +350,9 @@ pub(super) fn find(
     top: &FolderPath,
     ignored: &BTreeSet<&str>,
     catalog: &TypeCatalog,
-    deployments: &[Deployment],
+    appliers: &[Applied],
 ) -> Result<Vec<Candidate>, ReadError> {
-    let applied: BTreeSet<_> = deployments
-        .iter()
-        .filter_map(|it| it.path.folder())
-        .collect();
+    let applied = BTreeSet::from_iter(appliers.iter().map(Applied::path));
     let readers = graph.folders().filter_map(|it| graph.get(it));
     let patches: BTreeSet<_> = readers
         .flat_map(|it| it.patch_files().chain(&it.unread).chain(&it.settings))
@@ -253,7 +366,8 @@ pub(super) fn find(
                 IgnoreRules::parse(&text(tree, &path)?).unwrap_or_default(),
             );
         }
-        let above: Vec<_> = ancestors(at.clone())
+        let above: Vec<_> = at
+            .ancestors()
             .filter_map(|it| rules.get_key_value(&it))
             .collect();
         let is_hidden = |path: &RepoPath, is_folder| {
@@ -272,38 +386,68 @@ pub(super) fn find(
             !ignored.contains(it.as_str())
                 && it.as_repo_path().is_some_and(|it| !is_hidden(it, true))
         }));
-        if graph.get(&at).is_some() {
-            continue;
-        }
+
         let mut files = files_in(tree.files, &at);
         files.retain(|it| {
             (is_yaml(it) || it.file_name().ends_with(".json"))
                 && !patches.contains(it)
+                && !FILE_NAMES.contains(&it.file_name())
                 && !is_hidden(it, false)
         });
-        let Some(first) = files
-            .iter()
-            .find_map(|it| documents(tree, it).map(|mut all| all.pop()).transpose())
-        else {
-            continue;
-        };
-        let root = first
-            .ok()
-            .and_then(|it| export_root(&at, &it, catalog))
-            .map(|it| if is_in(&it, top) { it } else { top.clone() });
-        let root = root.filter(|root| {
-            graph.get(root).is_none()
-                && ancestors(at.clone())
-                    .take_while(|it| it != root)
-                    .all(|it| !applied.contains(&it))
-        });
-        plain.entry(root.unwrap_or(at)).or_default().extend(files);
+
+        for (readers, files) in by_appliers(files, appliers) {
+            // Argo CD can pick plain files out of a directory that has a kustomization.
+            if graph.get(&at).is_some() && !readers.iter().any(|index| appliers[*index].has_our_url)
+            {
+                continue;
+            }
+            let Some(first) = files
+                .iter()
+                .find_map(|file| documents(tree, file).map(|mut all| all.pop()).transpose())
+            else {
+                continue;
+            };
+
+            let root = first
+                .ok()
+                .and_then(|document| export_root(&at, &document, catalog));
+            let root = root
+                .map(|root| if root.is_in(top) { root } else { top.clone() })
+                .filter(|root| {
+                    graph.get(root).is_none()
+                        && at
+                            .ancestors()
+                            .take_while(|above| above != root)
+                            .all(|above| !applied.contains(&above))
+                });
+            plain
+                .entry((root.unwrap_or_else(|| at.clone()), readers))
+                .or_default()
+                .extend(files);
+        }
     }
+
     found.extend(
         plain
             .into_iter()
-            .map(|(folder, files)| Candidate::plain(folder, files)),
+            .map(|((folder, _), files)| Candidate::plain(folder, files)),
     );
     found.sort_by(|a, b| a.folder.cmp(&b.folder));
     Ok(found)
+}
+
+/// Groups files by the positions of the appliers that take them as plain manifests.
+fn by_appliers(files: Vec<RepoPath>, appliers: &[Applied]) -> BTreeMap<Vec<usize>, Vec<RepoPath>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for file in files {
+        let reads = |index: &usize| {
+            appliers[*index]
+                .reach
+                .to_file(&file)
+                .is_some_and(|route| route.is_direct)
+        };
+        let readers = Vec::from_iter((0..appliers.len()).filter(reads));
+        groups.entry(readers).or_default().push(file);
+    }
+    groups
 }

@@ -1,28 +1,36 @@
 //! Turns a path into the builds to compare.
 //!
-//! `candidates` reads the repository, `survey` asks the cluster about each, and `choice` decides.
+//! `candidates` reads the repository, and `presence` asks the cluster about each. For a path with several, `evidence`
+//! compares them, `choice` decides, and `survey` makes the builds. `single` takes a path as one folder.
 
 mod candidates;
 mod choice;
+mod evidence;
+mod presence;
+mod single;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use anyhow::Result;
 use manifests::kustomize::{self, FILE_NAMES, Graph};
 use model::{
-    ApplierOwner, Files, FolderPath, Namespace, ObjectName, Refusal, RepoPath, ResourceId, TypeId,
+    ApplierBuild, ApplierOwner, Files, FolderPath, Namespace, ObjectName, Refusal, ResourceId,
+    TypeId,
 };
 
-use self::candidates::{Candidate, is_in, is_yaml};
-pub(super) use self::candidates::{ancestors, documents, has_file};
-use self::choice::{Evidence, Fit, choose, is_telling};
-use self::survey::Sighting;
-pub(super) use self::survey::{Document, Kinds, kinds};
+use self::candidates::{Candidate, is_yaml};
+pub(super) use self::candidates::{documents, has_file, is_locked};
+use self::evidence::Instance;
+pub(super) use self::presence::{Document, Kinds, kinds};
+pub(super) use self::single::kustomization_of;
+use self::survey::{NO_MANIFESTS, survey};
 use super::Run;
-use super::output::listed;
 use crate::disk::unread;
 use crate::report::{BuildState, ComparedBuild, Issue};
+
+pub(super) const LOCKED: &str = "encrypted by git-crypt; unlock the repository";
 
 /// A folder that is planned alone.
 pub(super) struct Build {
@@ -31,12 +39,16 @@ pub(super) struct Build {
     pub(super) files: Files,
     /// The namespace of its documents without one, if that is known.
     pub(super) namespace: Option<Namespace>,
-    /// The appliers that name it, and whether each does so without a kustomization in between.
-    pub(super) appliers: BTreeMap<ApplierOwner, bool>,
+    /// The deployed builds that read it.
+    pub(super) deployed_by: Vec<ApplierBuild>,
+    /// The objects that their components add to a plain directory.
+    pub(super) read_only: BTreeSet<ResourceId>,
     pub(super) may_prune: bool,
     /// The [`stable`] identities to compare, unless that is all of the folder's.
     pub(super) only: Option<BTreeSet<ResourceId>>,
-    /// The objects that may come from several builds, with the names of those.
+    /// Those that another path of the command has compared.
+    pub(super) taken: Rc<BTreeSet<ResourceId>>,
+    /// The objects whose changes are not written, each with the reason.
     pub(super) contested: BTreeMap<ResourceId, String>,
     /// Whether it is only there for the values files of releases without a document.
     pub(super) is_for_values: bool,
@@ -60,6 +72,12 @@ pub(super) struct Neighbours {
 }
 
 impl Neighbours {
+    /// Whether a deployed build has an object of this type in this namespace.
+    pub(super) fn has_kind_of(&self, id: &ResourceId) -> bool {
+        self.homes
+            .contains_key(&(id.namespace.clone(), Some(id.type_id.clone())))
+    }
+
     /// Returns the builds that could take a new object.
     pub(super) fn homes(&self, id: &ResourceId) -> Option<&BTreeSet<FolderPath>> {
         [Some(id.type_id.clone()), None]
@@ -89,60 +107,73 @@ pub(super) fn first_issue(issues: &[Refusal]) -> String {
 }
 
 impl Build {
+    pub(super) fn new(folder: FolderPath, files: Files) -> Self {
+        Self {
+            folder,
+            files,
+            namespace: None,
+            deployed_by: Vec::new(),
+            read_only: BTreeSet::new(),
+            may_prune: false,
+            only: None,
+            taken: Rc::default(),
+            contested: BTreeMap::new(),
+            is_for_values: false,
+        }
+    }
+
     pub(super) fn compares(&self, id: &ResourceId) -> bool {
         self.only
             .as_ref()
-            .is_none_or(|only| only.contains(&stable(id)))
+            .is_none_or(|only| only.contains(&stable(id)) || self.read_only.contains(id))
+            && !self.taken.contains(&stable(id))
     }
 
-    /// Takes the path as one folder. That of a file is the nearest kustomization that reads it, or else its directory.
-    pub(super) fn of_path(run: &Run<'_>) -> Result<Self> {
-        let (mut folder, mut files) = (run.checkout.folder.clone(), run.tree.files.clone());
-        if let Some(file) = &run.file {
-            let graph = graph(run)?;
-            let readers = graph
-                .folders()
-                .filter_map(|it| Candidate::kustomized(&graph, it));
-            let readers: Vec<_> = readers.filter(|it| it.inputs.contains(file)).collect();
-            match ancestors(file.parent()).find(|at| readers.iter().any(|it| it.folder == *at)) {
-                Some(nearest) => folder = nearest,
-                None => {
-                    let chart =
-                        ancestors(file.parent()).find(|it| has_file(&files, it, &["Chart.yaml"]));
-                    folder = chart.filter(|_| run.releases.is_some()).unwrap_or(folder);
-                    files = Files::default();
-                    for it in readers
-                        .iter()
-                        .chain([&Candidate::plain(file.parent(), vec![file.clone()])])
-                    {
-                        it.copy(run.tree.files, &mut files);
-                    }
-                }
+    /// Whether it is deployed through a path beside it.
+    pub(super) fn is_base(&self) -> bool {
+        self.deployed_by
+            .iter()
+            .any(|build| !build.path.overlaps(&self.folder))
+    }
+
+    pub(super) fn appliers(&self) -> BTreeSet<&ApplierOwner> {
+        self.deployed_by
+            .iter()
+            .map(|build| &build.owner)
+            .filter(|owner| owner.kind().is_some())
+            .collect()
+    }
+
+    /// Adds the appliers of one of its parts, and the files that rendering it as they do needs.
+    fn add_appliers(&mut self, run: &Run<'_>, instance: &Instance<'_>) {
+        // Another instance may still run what this one lacks.
+        self.may_prune &= !instance.presence.has_other_instances;
+
+        for applied in &instance.presence.appliers {
+            let reach = &applied.reach;
+            if let Some(route) = instance.candidate.route(applied) {
+                let inputs = Vec::from_iter(reach.further_inputs(run.tree.files, &route));
+                Candidate::plain(self.folder.clone(), inputs).copy(run.tree.files, &mut self.files);
+            }
+            if self.deployed_by.contains(&reach.build) {
+                continue;
+            }
+
+            self.deployed_by.push(reach.build.clone());
+            if applied.path().is_in(&run.checkout.folder) {
+                let added = reach
+                    .component_objects(run.tree, &mut kustomize::Cache::default())
+                    .into_iter();
+                let ids = added.filter_map(|object| {
+                    Document::of(object, run.kinds)?.id(&run.cluster.default_namespace)
+                });
+                self.read_only.extend(ids);
             }
         }
-        let appliers = run
-            .deployments
-            .iter()
-            .filter(|it| it.path.folder().as_ref() == Some(&folder) && run.is_ours(it));
-        let namespaces: BTreeSet<_> = appliers.map(|it| it.namespace.clone()).collect();
-        Ok(Self {
-            folder,
-            files,
-            namespace: namespaces
-                .first()
-                .filter(|_| namespaces.len() == 1)
-                .cloned()
-                .flatten(),
-            appliers: BTreeMap::new(),
-            may_prune: true,
-            only: None,
-            contested: BTreeMap::new(),
-            is_for_values: false,
-        })
     }
 }
 
-fn graph(run: &Run<'_>) -> Result<Graph> {
+pub(super) fn graph(run: &Run<'_>) -> Result<Graph> {
     kustomize::graph(run.tree, &FolderPath::root()).map_err(unread)
 }
 
@@ -168,7 +199,7 @@ fn candidates(run: &Run<'_>, graph: &Graph, top: &FolderPath) -> Result<Vec<Cand
         top,
         &ignored,
         &run.policy.catalog,
-        &run.deployments,
+        &run.deployments.applied,
     )
     .map_err(unread)
 }
@@ -176,75 +207,63 @@ fn candidates(run: &Run<'_>, graph: &Graph, top: &FolderPath) -> Result<Vec<Cand
 impl Builds {
     /// Returns the builds below the path, or `None` if it is one folder.
     pub(super) fn below(run: &Run<'_>) -> Result<Option<Self>> {
-        let (top, files, flags) = (&run.checkout.folder, run.tree.files, run.flags);
-        let is_root = run.checkout.is_repository && *top == FolderPath::root();
-        if has_file(files, top, &["Chart.yaml"]) || (!is_root && has_file(files, top, &FILE_NAMES))
+        let (top, files, is_root) = (&run.checkout.folder, run.tree.files, run.is_at_root());
+        if !run.files.is_empty()
+            || has_file(files, top, &["Chart.yaml"])
+            || (!is_root && has_file(files, top, &FILE_NAMES))
         {
             return Ok(None);
         }
         let graph = graph(run)?;
         let all = candidates(run, &graph, top)?;
-        let includes_all = |it: &Candidate| {
-            all.iter()
-                .all(|other| other.own.iter().any(|file| it.inputs.contains(file)))
-        };
-        let is_sole = all.iter().any(includes_all);
-        let is_one = match all.iter().find(|it| it.folder == *top) {
-            Some(own) => includes_all(own),
-            // Only a flag turns a folder of other YAML into an export.
-            None if all.is_empty() => {
-                flags.new
-                    || flags.all_namespaces
-                    || flags.cluster.namespace.is_some()
-                    || !files
-                        .changes_since_below(&Files::default(), top)
-                        .iter()
-                        .any(|it| is_yaml(&it.path))
-            }
-            None => !is_root && all.len() == 1,
-        };
-        if is_one {
+        if names_one_folder(run, &all) {
             return Ok(None);
         }
-        let mut builds = Self::survey(run, &graph, top, &all, is_sole);
-        // A tree of plain manifests that is applied as a whole is one folder.
-        let is_part = |it: &Build| {
-            it.contested.is_empty()
-                && (it.namespace.is_none() || it.namespace == flags.cluster.namespace)
-                && it.appliers == builds.deployed[0].appliers
-        };
+
+        let all = with_alternatives(run, all);
+        let is_sole = all.iter().any(|candidate| includes_all(candidate, &all));
+        let mut builds = survey(run, &graph, top, &all, is_sole);
         if !is_root
-            && !all.is_empty()
-            && builds.others.is_empty()
-            && all.iter().all(|it| !it.is_kustomized)
-            && builds.deployed.iter().all(is_part)
-            && run.read_folder(run.tree, top)?.accept().is_ok()
+            && builds.is_one_tree(run, &all)
+            && run.read_folder(run.tree, top, &[])?.accept().is_ok()
         {
             return Ok(None);
         }
-        let covered: BTreeSet<_> = all
-            .iter()
-            .flat_map(|it| ancestors(it.folder.clone()))
-            .collect();
-        let applied = run
-            .deployments
-            .iter()
-            .filter(|it| run.is_ours(it))
-            .filter_map(|it| it.path.folder());
-        for path in applied
-            .filter(|it| is_in(it, top) && !covered.contains(it))
-            .collect::<BTreeSet<_>>()
-        {
-            builds
-                .others
-                .push(ComparedBuild::new(&path, BuildState::Skipped, NO_MANIFESTS));
-        }
+
+        let covered = BTreeSet::from_iter(
+            all.iter()
+                .flat_map(|candidate| candidate.folder.ancestors()),
+        );
+        let applied = BTreeSet::from_iter(run.deployments.ours().map(|applied| applied.path()));
+        let empty = applied
+            .into_iter()
+            .filter(|path| path.is_in(top) && !covered.contains(path) && run.objects.is_empty());
+        builds
+            .others
+            .extend(empty.map(|path| ComparedBuild::new(path, BuildState::Skipped, NO_MANIFESTS)));
         Ok(Some(builds))
+    }
+
+    /// Returns the files that are applied of a directory that offers several for one object, if the cluster tells.
+    pub(super) fn of_alternatives(run: &Run<'_>) -> Result<Option<Self>> {
+        let (graph, top) = (graph(run)?, &run.checkout.folder);
+        let found = candidates(run, &graph, top)?;
+        let count = found.len();
+        let all = with_alternatives(run, found);
+
+        let builds = (all.len() > count).then(|| survey(run, &graph, top, &all, false));
+        Ok(builds.filter(|builds| {
+            !builds.deployed.is_empty()
+                && builds
+                    .others
+                    .iter()
+                    .all(|other| other.state == BuildState::NotDeployed)
+        }))
     }
 
     pub(super) fn of_repository(run: &Run<'_>) -> Result<Self> {
         let (graph, root) = (graph(run)?, FolderPath::root());
-        Ok(Self::survey(
+        Ok(survey(
             run,
             &graph,
             &root,
@@ -253,246 +272,66 @@ impl Builds {
         ))
     }
 
-    /// `is_sole` says that one candidate includes all others, so that the path names it.
-    fn survey(
-        run: &Run<'_>,
-        graph: &Graph,
-        top: &FolderPath,
-        all: &[Candidate],
-        is_sole: bool,
-    ) -> Self {
-        let (sightings, mut evidence) = gather(run, graph, top, all);
-        let inputs_of = |matches: &dyn Fn(&Sighting<'_>) -> bool| -> BTreeSet<RepoPath> {
-            let builds = all.iter().zip(&sightings).filter(|(_, it)| matches(it));
-            builds.flat_map(|(it, _)| it.inputs.clone()).collect()
+    fn add(&mut self, mut build: Build) {
+        // Each part of a plain directory has the objects of its applier's components. The first compares them.
+        build
+            .read_only
+            .retain(|id| self.neighbours.documented.insert(stable(id)));
+
+        for id in build.only.iter().flatten() {
+            for type_id in [Some(id.type_id.clone()), None] {
+                let homes = self.neighbours.homes.entry((id.namespace.clone(), type_id));
+                homes.or_default().insert(build.folder.clone());
+            }
+        }
+        self.deployed.push(build);
+    }
+
+    /// Whether the candidates are directories of plain manifests that are applied together.
+    fn is_one_tree(&self, run: &Run<'_>, all: &[Candidate]) -> bool {
+        let is_part = |build: &Build| {
+            build.contested.is_empty()
+                && (build.namespace.is_none() || build.namespace == run.flags.cluster.namespace)
+                && build.deployed_by == self.deployed[0].deployed_by
         };
-        let named = inputs_of(&|it| !it.appliers.is_empty());
-        let unread = inputs_of(&|it| it.problem.is_some() && it.objects.is_empty());
-        let is_all_read = unread.is_empty() && !has_chart(run, top);
-        let is_tree = *top != FolderPath::root()
-            && all.iter().all(|it| !it.is_kustomized)
-            && !has_twins(&evidence);
-        for (it, candidate) in evidence.iter_mut().zip(all) {
-            it.is_only_source =
-                it.is_export || (is_all_read && (is_sole || is_tree || candidate.folder == *top));
-            it.has_unread_rival = !unread.is_empty();
-            it.is_doubted = !candidate.inputs.is_disjoint(&named)
-                || !candidate.inputs.is_disjoint(&unread) && it.missing > 0;
-        }
-        let choice = choose(&evidence);
-        let everywhere: Vec<_> = graph
-            .folders()
-            .filter_map(|it| Candidate::kustomized(graph, it))
-            .collect();
-        let readers = readers_by_file(&everywhere);
-        let (mut builds, given) = (Self::default(), &run.flags.cluster.namespace);
-        for (at, (candidate, seen)) in all.iter().zip(sightings).enumerate() {
-            let (folder, is_base) = (&candidate.folder, !evidence[at].readers.is_empty());
-            let (is_deployed, is_ambiguous) = (
-                choice.deployed.contains(&at),
-                choice.ambiguous.contains(&at),
-            );
-            if is_deployed || is_ambiguous {
-                builds
-                    .neighbours
-                    .documented
-                    .extend(seen.objects.iter().cloned());
-            }
-            // A build that shares files with an applier's is another environment of it.
-            let may_run = is_deployed || (!is_base && candidate.inputs.is_disjoint(&named));
-            let is_only_charts =
-                !seen.objects.iter().any(is_telling) && candidate.inflates_charts(run.tree);
-            let other = match seen.problem {
-                Some(_) if may_run && !is_deployed && !named.is_empty() => {
-                    Some((BuildState::Skipped, UNNAMED.to_owned()))
-                }
-                Some(problem) if may_run => Some((BuildState::Unreadable, problem)),
-                _ if is_ambiguous => Some((BuildState::Ambiguous, AMBIGUOUS.to_owned())),
-                _ if !is_deployed && is_base => continue,
-                _ if !is_deployed && may_run && is_only_charts => {
-                    Some((BuildState::Skipped, ONLY_CHARTS.to_owned()))
-                }
-                _ if !is_deployed => Some((BuildState::NotDeployed, String::new())),
-                _ if seen.namespaces.len() > 1 => Some((
-                    BuildState::Ambiguous,
-                    format!(
-                        "it is applied to the namespaces {}; pass -n",
-                        listed(&seen.namespaces)
-                    ),
-                )),
-                _ if is_only_charts => None,
-                _ if seen.objects.is_empty() => {
-                    Some((BuildState::Skipped, NO_MANIFESTS.to_owned()))
-                }
-                _ if given.is_some() && seen.objects.iter().all(|id| id.namespace != *given) => {
-                    Some((BuildState::NotDeployed, String::new()))
-                }
-                _ => None,
-            };
-            if let Some((state, message)) = other {
-                builds
-                    .others
-                    .push(ComparedBuild::new(folder, state, &message));
-                continue;
-            }
-            // The planner protects the other builds that read its files, so it must see them.
-            let writable = candidate.inputs.iter().filter(|it| folder.contains(it));
-            let affected: BTreeSet<_> = writable
-                .filter_map(|it| readers.get(it))
-                .flatten()
-                .collect();
-            let mut files = Files::default();
-            for it in affected
-                .into_iter()
-                .map(|&at| &everywhere[at])
-                .chain([candidate])
-            {
-                it.copy(run.tree.files, &mut files);
-            }
-            let (mut only, mut contested) = (BTreeSet::new(), BTreeMap::new());
-            for id in &seen.objects {
-                match choice.origins.get(id) {
-                    Some(origins) if !origins.contains(&at) => continue,
-                    Some(origins) if origins.len() > 1 => contested.extend([(
-                        id.clone(),
-                        listed(origins.iter().map(|&at| &all[at].folder)),
-                    )]),
-                    _ => {}
-                }
-                only.insert(id.clone());
-                for type_id in [Some(id.type_id.clone()), None] {
-                    builds
-                        .neighbours
-                        .homes
-                        .entry((id.namespace.clone(), type_id))
-                        .or_default()
-                        .insert(folder.clone());
-                }
-            }
-            let has_namespace = seen.namespaces.is_empty() || given.is_some();
-            builds.deployed.push(Build {
-                folder: folder.clone(),
-                files,
-                namespace: seen.namespaces.first().cloned(),
-                appliers: seen
-                    .appliers
-                    .iter()
-                    .map(|(it, is_direct)| (it.owner.clone(), *is_direct))
-                    .collect(),
-                may_prune: evidence[at].is_named
-                    || (has_namespace && (folder == top || (is_sole && !is_base))),
-                only: Some(only),
-                contested,
-                is_for_values: false,
-            });
-        }
-        builds
+        !all.is_empty()
+            && self.deployed.len() == all.len()
+            && all.iter().all(|candidate| !candidate.is_kustomized)
+            && self.deployed.iter().all(is_part)
     }
 }
 
-fn has_chart(run: &Run<'_>, top: &FolderPath) -> bool {
-    let files = run.tree.files.changes_since_below(&Files::default(), top);
-    files.iter().any(|it| it.path.file_name() == "Chart.yaml")
+fn includes_all(candidate: &Candidate, all: &[Candidate]) -> bool {
+    all.iter()
+        .all(|other| other.own.iter().any(|file| candidate.inputs.contains(file)))
 }
 
-/// Whether two builds that are no bases have an object of the same name, as environments do.
-fn has_twins(evidence: &[Evidence]) -> bool {
-    let builds = evidence
-        .iter()
-        .filter(|it| it.readers.is_empty() && !it.is_export);
-    let (mut objects, mut seen) = (builds.flat_map(|it| &it.objects), BTreeSet::new());
-    objects.any(|id| is_telling(id) && !seen.insert((&id.type_id, &id.name)))
-}
-
-const AMBIGUOUS: &str =
-    "the objects may come from another build; pass the path of the one that this cluster runs";
-const UNNAMED: &str = "no applier names it, and it cannot be read; pass its path to see why";
-const ONLY_CHARTS: &str =
-    "no applier names it, and it has only helmCharts; pass its path and --helm";
-const NO_MANIFESTS: &str = "an applier names it, but it is a chart, which needs --helm, or has no manifests that can be compared";
-
-fn readers_by_file(all: &[Candidate]) -> BTreeMap<&RepoPath, Vec<usize>> {
-    let mut readers = BTreeMap::<_, Vec<_>>::new();
-    for (at, candidate) in all.iter().enumerate().filter(|(_, it)| it.is_kustomized) {
-        for file in &candidate.inputs {
-            readers.entry(file).or_default().push(at);
+/// Whether the files alone show that the path is one folder.
+fn names_one_folder(run: &Run<'_>, all: &[Candidate]) -> bool {
+    let (top, flags) = (&run.checkout.folder, run.flags);
+    match all.iter().find(|candidate| candidate.folder == *top) {
+        Some(own) => includes_all(own, all),
+        // Only a flag turns a folder of other YAML into an export.
+        None if all.is_empty() => {
+            let files = run.tree.files.changes_since_below(&Files::default(), top);
+            flags.new
+                || flags.all_namespaces
+                || flags.cluster.namespace.is_some()
+                || !files.iter().any(|file| is_yaml(&file.path))
         }
+        None => !run.is_at_root() && all.len() == 1,
     }
-    readers
 }
 
-fn gather<'a>(
-    run: &'a Run<'_>,
-    graph: &Graph,
-    top: &FolderPath,
-    all: &[Candidate],
-) -> (Vec<Sighting<'a>>, Vec<Evidence>) {
-    let (readers, mut namings) = (readers_by_file(all), survey::namings(run, graph, top));
-    let (mut sightings, mut evidence) = (Vec::new(), Vec::new());
-    for (at, candidate) in all.iter().enumerate() {
-        let readers = candidate
-            .own
-            .iter()
-            .filter_map(|it| readers.get(it))
-            .flatten();
-        let readers: BTreeSet<_> = readers.copied().filter(|it| *it != at).collect();
-        let appliers = namings.remove(&candidate.folder).unwrap_or_default();
-        let seen = Sighting::of(run, candidate, appliers, !readers.is_empty());
-        evidence.push(Evidence {
-            is_named: !seen.appliers.is_empty(),
-            is_export: candidate.is_export(),
-            objects: seen.objects.clone(),
-            existing: seen
-                .existing
-                .iter()
-                .map(|(id, it)| (id.clone(), it.0))
-                .collect(),
-            readers,
-            missing: seen.missing,
-            ..Evidence::default()
-        });
-        sightings.push(seen);
-    }
-    // An applier's object says nothing for a build that this applier is known not to read.
-    let known: BTreeSet<_> = run
+/// An applier takes all files of a directory, and a person may apply one of them.
+fn with_alternatives(run: &Run<'_>, all: Vec<Candidate>) -> Vec<Candidate> {
+    let split = |candidate: Candidate| match run
         .deployments
-        .iter()
-        .filter(|it| it.url.is_some())
-        .map(|it| &it.owner)
-        .collect();
-    for (evidence, seen) in evidence
-        .iter_mut()
-        .zip(&sightings)
-        .filter(|(it, _)| !it.is_named)
+        .ours()
+        .any(|applied| candidate.route(applied).is_some())
     {
-        evidence.existing.retain(|id, _| {
-            seen.existing[id]
-                .1
-                .applier()
-                .is_none_or(|it| !known.contains(it))
-        });
-    }
-    let rivals = choice::origins(&evidence, &(0..all.len()).collect());
-    let has_history = run
-        .checkout
-        .git(&["rev-parse", "--is-shallow-repository"])
-        .is_ok_and(|it| it == "false");
-    for (at, Evidence { existing, .. }) in evidence
-        .iter_mut()
-        .enumerate()
-        .filter(|(_, it)| !it.is_named)
-    {
-        let doubted = existing.iter().filter(|(id, fit)| {
-            is_telling(id)
-                && (**fit == Fit::Different || (**fit == Fit::Pulled && rivals[*id].len() > 1))
-        });
-        let mut applied: Vec<_> = doubted.map(|it| it.0.clone()).collect();
-        if has_history && !applied.is_empty() {
-            applied = sightings[at].applied_earlier(run, &all[at], applied);
-        } else {
-            applied.retain(|id| existing[id] == Fit::Pulled);
-        }
-        existing.extend(applied.into_iter().map(|id| (id, Fit::Applied)));
-    }
-    (sightings, evidence)
+        true => vec![candidate],
+        false => candidate.alternatives(run.tree),
+    };
+    all.into_iter().flat_map(split).collect()
 }

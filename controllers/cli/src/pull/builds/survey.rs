@@ -1,343 +1,240 @@
-//! Gathers what the cluster shows of each candidate: the appliers that name it, and its objects.
+//! Sorts the candidates below a path into the builds to compare and those to report.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
-use applier_api::Deployment;
 use manifests::kustomize::Graph;
-use model::{
-    FileTree, Files, FolderPath, LiveObject, Namespace, ObjectName, ResourceId, Scope, ServedType,
-};
-use serde_json::Value;
+use model::{Files, FolderPath, RepoPath, ResourceId};
 
-use super::candidates::{Candidate, api_version, is_in, subfolders};
-use super::choice::Fit;
-use super::stable;
-use crate::cluster::Cluster;
-use crate::pull::lists::Listed;
-use crate::pull::{Run, history, unwanted};
+use super::candidates::{Candidate, is_locked};
+use super::choice::{Choice, choose, is_telling};
+use super::evidence::{self, Instance, readers_by_file};
+use super::{Build, Builds, LOCKED};
+use crate::pull::Run;
+use crate::pull::output::listed;
+use crate::report::{BuildState, ComparedBuild};
 
-/// An applier that reads a candidate, and whether it does so without a kustomization in between.
-pub(super) type Naming<'a> = (&'a Deployment, bool);
+const AMBIGUOUS: &str =
+    "the objects may come from another build; pass the path of the one that this cluster runs";
+const UNNAMED: &str = "no applier names it, and it cannot be read; pass its path to see why";
+const ONLY_CHARTS: &str =
+    "no applier names it, and it has only helmCharts; pass its path and --helm";
+pub(super) const NO_MANIFESTS: &str = "an applier names it, but it is a chart, which needs --helm, or has no manifests that can be compared";
 
-/// What is known of one candidate.
-#[derive(Default)]
-pub(super) struct Sighting<'a> {
-    pub(super) appliers: Vec<Naming<'a>>,
-    /// Where its documents without a namespace are applied.
-    pub(super) namespaces: BTreeSet<Namespace>,
-    pub(super) objects: BTreeSet<ResourceId>,
-    pub(super) existing: BTreeMap<ResourceId, (Fit, Rc<Listed>)>,
-    /// How many of its objects were looked for and not found.
-    pub(super) missing: usize,
-    /// Why it is not known whether any of its objects exists.
-    pub(super) problem: Option<String>,
+/// What becomes of one instance.
+enum Verdict {
+    Compare,
+    Report(BuildState, String),
+    /// It is a part of other builds, or an applier leaves it out on purpose.
+    Omit,
 }
 
-/// Returns the appliers whose paths lead to each directory in `top`.
-pub(super) fn namings<'a>(
-    run: &'a Run<'_>,
+struct Survey<'a> {
+    run: &'a Run<'a>,
+    top: &'a FolderPath,
+    /// Whether one candidate includes all others, so that the path names it.
+    is_sole: bool,
+    instances: &'a [Instance<'a>],
+    choice: Choice,
+    /// The files of the builds that have an applier.
+    applied_inputs: BTreeSet<RepoPath>,
+    /// The kustomizations of the whole repository that read each file.
+    readers: BTreeMap<&'a RepoPath, Vec<&'a Candidate>>,
+}
+
+pub(super) fn survey(
+    run: &Run<'_>,
     graph: &Graph,
     top: &FolderPath,
-) -> BTreeMap<FolderPath, Vec<Naming<'a>>> {
-    let mut named = BTreeMap::<_, Vec<_>>::new();
-    for deployment in &run.deployments {
-        let mut open = Vec::from_iter(deployment.path.folder());
-        while let Some(at) = open.pop() {
-            if graph.get(&at).is_none() && deployment.path.is_recursive {
-                open.extend(subfolders(run.tree.files, &at));
-            }
-            let mut included = BTreeSet::new();
-            for folder in graph.reached_from(&at) {
-                if is_in(folder, top) && !included.contains(folder) {
-                    included.extend(graph.reached_from(folder));
-                    named
-                        .entry(folder.clone())
-                        .or_default()
-                        .push((deployment, *folder == at));
-                }
-            }
+    all: &[Candidate],
+    is_sole: bool,
+) -> Builds {
+    let instances = evidence::instances(run, all);
+    let everywhere = Vec::from_iter(
+        graph
+            .folders()
+            .filter_map(|folder| Candidate::kustomized(graph, folder)),
+    );
+    let survey = Survey {
+        run,
+        top,
+        is_sole,
+        instances: &instances,
+        choice: choose(&evidence::gather(run, graph, top, &instances, is_sole)),
+        applied_inputs: evidence::inputs_of(
+            instances.iter().filter(|instance| instance.has_applier()),
+        ),
+        readers: readers_by_file(&everywhere),
+    };
+
+    let mut builds = Builds::default();
+    for (
+        index,
+        Instance {
+            candidate,
+            presence,
+            ..
+        },
+    ) in instances.iter().enumerate()
+    {
+        if survey.choice.deployed.contains(&index) || survey.choice.ambiguous.contains(&index) {
+            builds
+                .neighbours
+                .documented
+                .extend(presence.objects.iter().cloned());
+        }
+
+        let is_requested = run.objects.has_any_of(&presence.objects);
+        match survey.verdict(index) {
+            Verdict::Compare => builds.add(survey.build(index)),
+            Verdict::Report(state, message) if is_requested => builds
+                .others
+                .push(ComparedBuild::new(&candidate.folder, state, &message)),
+            Verdict::Report(..) | Verdict::Omit => {}
         }
     }
-    named
+    builds
 }
 
-/// Returns the manifest that kubectl or Argo CD last applied, or null.
-fn last_applied(live: &LiveObject) -> Value {
-    let text = live.value["metadata"]["annotations"][model::LAST_APPLIED_ANNOTATIONS[0]].as_str();
-    text.and_then(|it| serde_json::from_str(it).ok())
-        .unwrap_or_default()
-}
+impl Survey<'_> {
+    fn verdict(&self, index: usize) -> Verdict {
+        let instance = &self.instances[index];
+        let is_deployed = self.choice.deployed.contains(&index);
+        // A build that shares files with an applier's is another environment of it.
+        let may_run = is_deployed
+            || (!instance.is_base && instance.candidate.inputs.is_disjoint(&self.applied_inputs));
 
-/// A document of a kind that can be compared.
-pub(in crate::pull) struct Document<'a> {
-    pub(in crate::pull) served: &'a ServedType,
-    value: Value,
-}
-
-impl<'a> Document<'a> {
-    pub(in crate::pull) fn of(value: Value, kinds: &Kinds<'a>) -> Option<Self> {
-        let (group, version) = api_version(&value);
-        let versions = kinds.get(&(group.to_owned(), value["kind"].as_str()?.to_owned()))?;
-        let served = versions.iter().min_by_key(|it| *it.version != *version)?;
-        Some(Self { served, value })
-    }
-
-    fn namespace(&self) -> Option<&str> {
-        self.value["metadata"]["namespace"]
-            .as_str()
-            .filter(|it| !it.is_empty())
-    }
-
-    pub(in crate::pull) fn id(&self, default: &Namespace) -> Option<ResourceId> {
-        let namespace = self
-            .served
-            .namespaced
-            .then(|| Namespace::new(self.namespace().unwrap_or(default.as_str())));
-        Some(ResourceId {
-            type_id: self.served.type_id.clone(),
-            namespace: namespace.transpose().ok()?,
-            name: ObjectName::new(self.value["metadata"]["name"].as_str()?).ok()?,
-        })
-    }
-
-    /// Returns `None` for an object that no manifest made.
-    fn fit(&self, listed: &Listed) -> Option<Fit> {
-        let live = listed.object();
-        let applied = last_applied(&live);
-        let is_foreign = applied.is_null()
-            && (unwanted::is_helms(&live)
-                || unwanted::is_installed(&live)
-                || model::sanitize::left_out_by_wildcard(&live).is_some());
-        (!is_foreign).then(|| Fit::of(&self.value, &applied, &live.value.into()))
-    }
-}
-
-/// The versions of each group and kind.
-pub(in crate::pull) type Kinds<'a> = BTreeMap<(String, String), Vec<&'a ServedType>>;
-
-pub(in crate::pull) fn kinds(cluster: &Cluster) -> Kinds<'_> {
-    let mut kinds = Kinds::new();
-    for (type_id, versions) in cluster.discovery.catalog.types() {
-        for it in versions.iter().filter(|it| it.followability.is_watched()) {
-            kinds
-                .entry((type_id.group.to_string(), it.served.kind.clone()))
-                .or_default()
-                .push(&it.served);
+        if self.choice.ambiguous.contains(&index) {
+            Verdict::Report(BuildState::Ambiguous, AMBIGUOUS.to_owned())
+        } else if !is_deployed && (instance.is_base || self.is_excluded(instance.candidate)) {
+            Verdict::Omit
+        } else if let Some(problem) = instance.presence.problem.as_ref().filter(|_| may_run) {
+            self.of_unreadable(instance, problem)
+        } else if is_deployed {
+            self.of_deployed(instance)
+        } else if may_run && self.has_only_charts(instance) {
+            Verdict::Report(BuildState::Skipped, ONLY_CHARTS.to_owned())
+        } else {
+            Verdict::Report(BuildState::NotDeployed, String::new())
         }
     }
-    kinds
-}
 
-impl<'a> Sighting<'a> {
-    pub(super) fn of(
-        run: &Run<'_>,
-        candidate: &Candidate,
-        mut appliers: Vec<Naming<'a>>,
-        is_base: bool,
-    ) -> Self {
-        appliers.retain(|(it, is_direct)| {
-            let mut files = Files::default();
-            candidate.copy(run.tree.files, &mut files);
-            !is_direct
-                || it
-                    .path
-                    .reads(
-                        FileTree {
-                            files: &files,
-                            ..run.tree
-                        },
-                        &candidate.folder,
-                    )
-                    .unwrap_or(true)
-        });
-        let values = match candidate.render(run.tree) {
-            Ok(values) => values,
-            Err(problem) => {
-                appliers.retain(|(it, _)| {
-                    run.is_ours(it) || (it.is_local && it.path.folder() != Some(FolderPath::root()))
-                });
-                return Self {
-                    appliers,
-                    problem: Some(problem),
-                    ..Self::default()
-                };
-            }
+    fn of_unreadable(&self, instance: &Instance<'_>, problem: &str) -> Verdict {
+        let is_locked = instance
+            .candidate
+            .inputs
+            .iter()
+            .any(|file| is_locked(self.run.tree, file));
+        match instance.has_applier() || self.applied_inputs.is_empty() {
+            true => Verdict::Report(
+                BuildState::Unreadable,
+                if is_locked { LOCKED } else { problem }.to_owned(),
+            ),
+            false => Verdict::Report(BuildState::Skipped, UNNAMED.to_owned()),
+        }
+    }
+
+    fn of_deployed(&self, instance: &Instance<'_>) -> Verdict {
+        let (presence, given) = (&instance.presence, &self.run.flags.cluster.namespace);
+        if presence.namespaces.len() > 1 {
+            let message = format!(
+                "it is applied to the namespaces {}; pass -n",
+                listed(&presence.namespaces)
+            );
+            Verdict::Report(BuildState::Ambiguous, message)
+        } else if self.has_only_charts(instance) {
+            Verdict::Compare
+        } else if presence.objects.is_empty() {
+            Verdict::Report(BuildState::Skipped, NO_MANIFESTS.to_owned())
+        } else if given.is_some() && presence.objects.iter().all(|id| id.namespace != *given) {
+            Verdict::Report(BuildState::NotDeployed, String::new())
+        } else {
+            Verdict::Compare
+        }
+    }
+
+    fn has_only_charts(&self, instance: &Instance<'_>) -> bool {
+        !instance.presence.objects.iter().any(is_telling)
+            && instance.candidate.inflates_charts(self.run.tree)
+    }
+
+    fn is_excluded(&self, candidate: &Candidate) -> bool {
+        !candidate.is_kustomized
+            && self
+                .run
+                .deployments
+                .ours()
+                .any(|applied| applied.reach.excludes(&candidate.own[0]))
+    }
+
+    fn build(&self, index: usize) -> Build {
+        let instance = &self.instances[index];
+        let Instance {
+            candidate,
+            presence,
+            ..
+        } = instance;
+
+        let is_own = |id: &&ResourceId| {
+            self.choice
+                .origins
+                .get(*id)
+                .is_none_or(|origins| origins.contains(&index))
         };
-        let documents: Vec<_> = values
-            .into_iter()
-            .filter_map(|it| Document::of(it, &run.kinds))
-            .collect();
-        let bare: Vec<_> = documents
-            .iter()
-            .filter(|it| it.served.namespaced && it.namespace().is_none())
-            .collect();
-        let written: BTreeSet<_> = documents
-            .iter()
-            .filter_map(|it| Namespace::new(it.namespace()?).ok())
-            .collect();
-        let given = run.flags.cluster.namespace.as_ref();
-        let guess = given
-            .or(written.first().filter(|_| written.len() == 1))
-            .unwrap_or(&run.cluster.default_namespace);
+        let only = BTreeSet::from_iter(presence.objects.iter().filter(is_own).cloned());
+        let has_namespace =
+            presence.namespaces.is_empty() || self.run.flags.cluster.namespace.is_some();
+        let is_the_path = candidate.folder == *self.top || (self.is_sole && !instance.is_base);
 
-        // A fork or an SSH alias has another URL, so the mark on an object is enough.
-        let mut namespaces = BTreeSet::new();
-        appliers.retain(|(it, is_direct)| {
-            let namespace = it.namespace.as_ref().unwrap_or(guess);
-            let has_mark = || {
-                Self::in_namespace(run, &documents, namespace, &[(*it, true)])
-                    .existing
-                    .values()
-                    .any(|it| it.0 == Fit::Marked)
-            };
-            let is_wanted = bare.is_empty() || given.is_none_or(|given| given == namespace);
-            let counts = is_wanted && ((*is_direct && run.is_ours(it)) || has_mark());
-            namespaces.extend(counts.then(|| namespace.clone()));
-            counts
-        });
-        let mut found = Self::in_namespace(
-            run,
-            &documents,
-            namespaces.first().unwrap_or(guess),
-            &appliers,
-        );
-        if bare.is_empty() {
-            return found;
-        }
-        let is_there = bare.iter().any(|it| {
-            it.id(guess)
-                .is_some_and(|id| found.existing.contains_key(&stable(&id)))
-        });
-        if namespaces.is_empty() && given.is_none() && !is_there && !is_base {
-            namespaces = applied_in(run, &bare);
-            if let Some(first) = namespaces.first() {
-                found = Self::in_namespace(run, &documents, first, &appliers);
-            }
-        }
-        if namespaces.is_empty() {
-            namespaces.insert(guess.clone());
-        }
-        Self {
-            namespaces,
-            ..found
-        }
-    }
-
-    /// Returns those of these objects that were applied as a recent commit has them. Without this, a pulled edit or an
-    /// unapplied commit would make another environment look like the deployed one.
-    pub(super) fn applied_earlier(
-        &self,
-        run: &Run<'_>,
-        candidate: &Candidate,
-        objects: Vec<ResourceId>,
-    ) -> Vec<ResourceId> {
-        let directories: BTreeSet<_> = candidate.inputs.iter().map(|it| it.parent()).collect();
-        let live = objects
-            .into_iter()
-            .map(|id| (self.existing[&id].1.object(), id));
-        let live =
-            live.map(|(it, id)| (id, it.value["metadata"]["name"].clone(), last_applied(&it)));
-        let (mut open, mut found) = (Vec::from_iter(live), Vec::new());
-        history::visit_recent(
-            run.checkout,
-            &Vec::from_iter(directories.iter().map(FolderPath::as_str)),
-            |tree| {
-                for document in candidate.render(tree).unwrap_or_default() {
-                    let fitting = open.extract_if(.., |(id, name, applied)| {
-                        let is_hashed = *name != id.name.as_str();
-                        document["metadata"]["name"] == *name
-                            && (is_hashed
-                                || Fit::of(&document, applied, &Value::Null) == Fit::Applied)
-                    });
-                    found.extend(fitting.map(|it| it.0));
-                }
-            },
-        );
-        found
-    }
-
-    fn in_namespace(
-        run: &Run<'_>,
-        documents: &[Document<'_>],
-        default: &Namespace,
-        appliers: &[Naming<'a>],
-    ) -> Self {
-        let mut wanted: Vec<_> = documents
-            .iter()
-            .filter_map(|it| Some((it.id(default)?, it)))
-            .collect();
-        let objects = wanted.iter().map(|it| stable(&it.0)).collect();
-        let mut found = Self {
-            objects,
-            appliers: appliers.to_vec(),
-            ..Self::default()
+        let mut build = Build {
+            namespace: presence.namespaces.first().cloned(),
+            may_prune: instance.has_applier() || (has_namespace && is_the_path),
+            contested: only
+                .iter()
+                .filter_map(|id| Some((id.clone(), self.contest(instance, id)?)))
+                .collect(),
+            only: Some(only),
+            ..Build::new(candidate.folder.clone(), self.files_of(candidate))
         };
-        let only = &run.flags.cluster.namespace;
-        wanted.retain(|(id, _)| only.is_none() || id.namespace == *only);
-        let lists = run.lists.get(wanted.iter().map(|(id, it)| {
-            (
-                it.served,
-                id.namespace
-                    .clone()
-                    .map_or(Scope::Cluster, Scope::Namespace),
-            )
-        }));
-        for ((id, document), list) in wanted.into_iter().zip(lists) {
-            let key = stable(&id);
-            let find = |list: Rc<BTreeMap<ResourceId, Rc<Listed>>>| {
-                let mut similar = list.range(&key..).take_while(|it| {
-                    key != id && it.0.name.as_str().starts_with(key.name.as_str())
-                });
-                let (live, listed) = list
-                    .get_key_value(&id)
-                    .or_else(|| similar.find(|it| stable(it.0) == key))?;
-                // A generator's hash records what was applied.
-                Some((
-                    Rc::clone(listed),
-                    (key != id).then_some(if *live == id {
-                        Fit::Applied
-                    } else {
-                        Fit::Different
-                    }),
-                ))
-            };
-            match list.map(find) {
-                Ok(Some((listed, by_hash))) => {
-                    let is_marked = appliers
-                        .iter()
-                        .any(|(it, _)| listed.applier() == Some(&it.owner));
-                    let fit = is_marked
-                        .then_some(Fit::Marked)
-                        .or(by_hash)
-                        .or_else(|| document.fit(&listed));
-                    found.existing.extend(fit.map(|fit| (key, (fit, listed))));
-                }
-                Ok(None) => found.missing += 1,
-                Err(problem) => found.problem = Some(problem),
-            }
-        }
-        found.problem.take_if(|_| !found.existing.is_empty());
-        found
+        build.add_appliers(self.run, instance);
+        build
     }
-}
 
-/// Returns the namespaces into which kubectl has applied one of these documents. A name alone proves too little.
-fn applied_in(run: &Run<'_>, bare: &[&Document<'_>]) -> BTreeSet<Namespace> {
-    let bare = bare
-        .iter()
-        .filter(|it| !run.policy.catalog.is_sensitive(&it.served.type_id));
-    let lists = run
-        .lists
-        .get(bare.clone().map(|it| (it.served, Scope::AllNamespaces)));
-    let mut namespaces = BTreeSet::new();
-    for (document, list) in bare.zip(lists) {
-        let name = document.value["metadata"]["name"].as_str();
-        for (id, listed) in list.iter().flat_map(|it| it.iter()) {
-            if name == Some(id.name.as_str()) && document.fit(listed) >= Some(Fit::Pulled) {
-                namespaces.extend(id.namespace.clone());
-            }
+    /// Says why a change of an object cannot be written without a narrower request.
+    fn contest(&self, instance: &Instance<'_>, id: &ResourceId) -> Option<String> {
+        if instance.presence.has_other_instances && self.run.flags.cluster.namespace.is_none() {
+            return Some(format!(
+                "{} is deployed several times; pass -n to change all like one",
+                instance.candidate.folder
+            ));
         }
+
+        let origins = self
+            .choice
+            .origins
+            .get(id)
+            .filter(|origins| origins.len() > 1)?;
+        let folders = origins
+            .iter()
+            .map(|index| &self.instances[*index].candidate.folder);
+        Some(format!(
+            "may come from any of {}; pass the path of one",
+            listed(folders)
+        ))
     }
-    namespaces
+
+    /// The planner protects the other builds that read a candidate's files, so it must see them.
+    fn files_of(&self, candidate: &Candidate) -> Files {
+        let writable = candidate
+            .inputs
+            .iter()
+            .filter(|file| candidate.folder.contains(file));
+        let readers = writable.filter_map(|file| self.readers.get(file)).flatten();
+        let readers = BTreeMap::from_iter(readers.map(|reader| (&reader.folder, *reader)));
+
+        let mut files = Files::default();
+        for one in readers.into_values().chain([candidate]) {
+            one.copy(self.run.tree.files, &mut files);
+        }
+        files
+    }
 }

@@ -1,6 +1,6 @@
 //! Gives each release one build: that of its document, or else the directory of its highest values file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use anyhow::Result;
 use helm::ChartSource;
@@ -9,10 +9,10 @@ use manifests::Folder;
 use model::{ApplierOwner, FileTree, Files, FolderPath, RepoPath, ResourceId};
 
 use super::Releases;
-use super::application::sources;
 use crate::disk::unread;
 use crate::pull::Run;
-use crate::pull::builds::{Build, ancestors, documents, has_file};
+use crate::pull::builds::{Build, documents, has_file};
+use deployed::spec::argocd::Application;
 
 /// Returns the folder's releases that no build has taken.
 fn find(run: &Run<'_>, releases: &Releases, folder: &Folder) -> Result<Vec<Release>> {
@@ -49,8 +49,8 @@ pub(in crate::pull) fn of_build(
         )
         .unwrap_or_default(),
     };
-    all.retain(|it| match (&run.file, &build.only, &it.file) {
-        (Some(file), ..) if it.files().contains(&file) => true,
+    all.retain(|it| match (run.files.first(), &build.only, &it.file) {
+        _ if run.files.iter().any(|file| it.files().contains(&file)) => true,
         (_, None, _) => true,
         (None, Some(_), _) if it.is_inflated() => true,
         (None, Some(_), None) => build.is_for_values && directory(run, it) == build.folder,
@@ -59,12 +59,17 @@ pub(in crate::pull) fn of_build(
             .iter()
             .any(|id| is_carrier(id, it) && !build.contested.contains_key(id)),
     });
+    let of_applier = build
+        .deployed_by
+        .first()
+        .and_then(|applied| model::Namespace::new(applied.naming.namespace_of(None)?).ok());
     let default = run
         .flags
         .cluster
         .namespace
         .as_ref()
         .or(build.namespace.as_ref())
+        .or(of_applier.as_ref())
         .unwrap_or(&run.cluster.default_namespace);
     for release in all.iter_mut().filter(|it| it.name.namespace.is_empty()) {
         release.name.namespace = default.to_string();
@@ -102,24 +107,27 @@ fn has_values_elsewhere(run: &Run<'_>, build: &Build, release: &Release, file: &
     let Some(live) = run.releases.and_then(|it| it.application(release)) else {
         return false;
     };
-    let live = sources(&live["spec"]);
-    highest_file(run, release).is_some_and(|it| !build.folder.contains(it))
-        && live.iter().any(|it| run.has_remote(it["repoURL"].as_str()))
-        && live.iter().all(|it| {
-            ["values", "valuesObject", "parameters"]
-                .iter()
-                .all(|key| it["helm"][key].is_null())
+    let live = Application::read(live);
+    let mut options = live.sources().flat_map(|(_, source)| &source.helm);
+
+    highest_file(run, release).is_some_and(|highest| !build.folder.contains(highest))
+        && run.deployments.sources.is_read_by(&live)
+        && options.all(|helm| {
+            helm.values.is_none() && helm.values_object.is_null() && helm.parameters.is_empty()
         })
         && documents(run.tree, file)
-            .is_ok_and(|all| all.iter().any(|it| sources(&it["spec"]) == live))
+            .iter()
+            .flatten()
+            .any(|document| Application::read(document).sources().eq(live.sources()))
 }
 
 /// Returns the folder in which a release without a document is planned. No folder may be inside a chart.
 fn directory(run: &Run<'_>, release: &Release) -> FolderPath {
     let directory =
         highest_file(run, release).map_or_else(|| run.checkout.folder.clone(), RepoPath::parent);
-    let charts =
-        ancestors(directory.clone()).filter(|it| has_file(run.tree.files, it, &["Chart.yaml"]));
+    let charts = directory
+        .ancestors()
+        .filter(|it| has_file(run.tree.files, it, &["Chart.yaml"]));
     charts.last().unwrap_or(directory)
 }
 
@@ -135,7 +143,7 @@ pub(in crate::pull) fn builds_for_the_rest(
     let rest = find(
         run,
         releases,
-        &run.read_folder(nothing, &run.checkout.folder)?,
+        &run.read_folder(nothing, &run.checkout.folder, &[])?,
     )?;
     let folders: BTreeSet<_> = rest
         .iter()
@@ -143,14 +151,9 @@ pub(in crate::pull) fn builds_for_the_rest(
         .map(|it| directory(run, it))
         .collect();
     let build = |folder| Build {
-        folder,
-        files: Files::default(),
-        namespace: None,
-        appliers: BTreeMap::new(),
-        may_prune: false,
         only: Some(BTreeSet::new()),
-        contested: BTreeMap::new(),
         is_for_values: true,
+        ..Build::new(folder, Files::default())
     };
     Ok(folders.into_iter().map(build).collect())
 }

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use anyhow::Context as _;
+use deployed::spec::argocd::Application;
 use helm::ReleaseName;
 use helm::carrier::{Release, Settings};
 use helm_runner::{Capabilities, application};
@@ -71,11 +72,11 @@ impl Releases {
                 .collect()
         };
         let applications = list("argoproj.io", "Application");
-        let ours = applications.iter().filter(|it| {
-            application::sources(&it["spec"])
-                .iter()
-                .any(|it| run.has_remote(it["repoURL"].as_str()))
-        });
+        let sources = &run.deployments.sources;
+        (planner.sources, planner.index) = (sources.clone(), run.deployments.index.clone());
+        let ours = applications
+            .iter()
+            .filter(|live| sources.is_read_by(&Application::read(live)));
         planner.cluster_objects.extend(ours.cloned());
         for kind in ["HelmRepository", "OCIRepository", "HelmChart"] {
             planner.cluster_objects.extend(list(SOURCE_GROUP, kind));
@@ -105,16 +106,16 @@ impl Releases {
 
     /// Whether builds have taken a release of each applier that names this path.
     pub(super) fn covers(&self, run: &Run<'_>, path: &str) -> bool {
-        let appliers = run.deployments.iter().filter(|it| run.is_ours(it));
+        let appliers = run.deployments.ours();
         let mut appliers = appliers
-            .filter(|it| it.path.folder().is_some_and(|it| it.to_string() == path))
+            .filter(|applied| applied.path().as_str() == path)
             .peekable();
         appliers.peek().is_some()
             && appliers.all(|applier| {
                 self.taken.borrow().iter().any(|it| {
                     it.0.as_ref()
                         .and_then(application::name)
-                        .is_some_and(|it| application::name(&applier.owner) == Some(it))
+                        .is_some_and(|it| application::name(applier.owner()) == Some(it))
                 })
             })
     }

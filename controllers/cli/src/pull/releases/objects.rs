@@ -189,10 +189,14 @@ impl Released {
             Namespace::new(&release.name.namespace).map_err(|error| error.to_string())?;
         let documents = expected.into_iter().filter_map(|mut it| {
             *it.pointer_mut("/metadata/name")? = release.live_name(&it).into();
-            Document::of(it, &run.kinds)
+            Document::of(it, run.kinds)
         });
         let mut wanted =
             Vec::from_iter(documents.filter_map(|it| Some((it.id(&namespace)?, it.served))));
+        wanted.retain(|(id, _)| run.objects.select(id, run.flags));
+        if wanted.is_empty() && !run.objects.is_empty() {
+            return Ok(Vec::new());
+        }
         // As with `helm -n`, the namespace of a release stands for all its objects.
         if flags.namespace.as_ref().is_some_and(|it| *it != namespace) {
             wanted.retain(|(id, _)| id.namespace == flags.namespace);
@@ -270,6 +274,10 @@ impl Released {
         Ok(objects)
     }
 
+    pub(in crate::pull) fn skipped_count(&self) -> usize {
+        self.skipped.values().map(BTreeSet::len).sum()
+    }
+
     pub(in crate::pull) fn has_skipped(&self) -> bool {
         !self.skipped.is_empty()
     }
@@ -322,7 +330,7 @@ fn deployed(
                 .is_err()
                 .then(|| commit.clone());
             if missing.is_none() {
-                history::at_commit(run.checkout, &commit, read);
+                history::at_commit(&run.checkout, &commit, read);
             }
         },
     );

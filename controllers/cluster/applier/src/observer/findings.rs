@@ -11,6 +11,8 @@ pub struct Findings {
     pub appliers: BTreeMap<ApplierOwner, Found>,
     /// Why reads keep failing. Writes wait meanwhile.
     pub failure: Option<String>,
+    /// The appliers that the repository has for the folder, if they belong to several clusters.
+    pub of_several_clusters: Vec<String>,
 }
 
 /// The last read of one applier.
@@ -20,8 +22,10 @@ pub struct Found {
     pub applier: Option<Applier>,
     pub state: ApplierState,
     pub path: Option<FolderPath>,
-    /// Its build that reads the folder. The status does not record it.
-    pub build: Option<model::applier::ApplierBuild>,
+    /// Its build that reads the folder. The status records how it names objects, and none of its values.
+    pub build: Option<model::ApplierBuild>,
+    /// The live appliers that deploy the same files under other names, or to another cluster.
+    pub other_instances: Vec<ApplierOwner>,
     pub substitutes: bool,
     /// Whether its last result was a failed build or apply.
     pub is_failing: Option<bool>,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use applier_api::client::{Api, Reference};
 use model::{
     Applier, ApplierKind, ApplierOwner, ApplierRole, BranchName, FolderPath, GitBranchKey,
     RepositoryId, Sharing, TargetKey,
@@ -36,6 +37,8 @@ pub struct Subject {
     pub ignores_appliers: bool,
     /// Whether `spec.helm.values` is `Edit`.
     pub edits_helm_values: bool,
+    /// Whether its commits are reviewed, or it accepts that they change other deployments of the folder.
+    pub may_change_other_instances: bool,
 }
 
 /// The clusters to read from. A client is `None` while its KubeProvider is not usable.
@@ -46,6 +49,8 @@ pub struct Clients {
     pub claimed: Option<kube::Client>,
     /// Whether the claim's KubeProvider does not allow it to read its applier.
     pub is_claim_denied: bool,
+    /// Those of the cluster that has the appliers.
+    pub deployments: std::sync::Arc<super::DeploymentList>,
 }
 
 #[derive(Default)]
@@ -137,6 +142,38 @@ impl Handle {
             state.clients = clients;
             false
         });
+    }
+
+    /// Adds the appliers' values to the builds from the status. The observer's first read may need the branch writer,
+    /// which has then planned the edits in its journal.
+    pub async fn read_overrides(&self) {
+        let clients = self.state.borrow().clients.clone();
+        let api = Api(clients
+            .claimed
+            .filter(|_| !clients.is_claim_denied)
+            .or(clients.source));
+
+        for (owner, found) in self.findings().appliers {
+            if let Some((applier, recorded)) = found.applier.zip(found.build)
+                && let Ok(object) = api.get(&Reference::of_applier(&applier)).await
+                && let Ok(all) = applier_api::deployments_of(&api, applier.kind, &object).await
+                && let Some(live) = all
+                    .into_iter()
+                    .flat_map(|deployment| deployment.build)
+                    .find(|live| live.path == recorded.path)
+            {
+                self.state.send_modify(|state| {
+                    if let Some(build) = state
+                        .findings
+                        .appliers
+                        .get_mut(&owner)
+                        .and_then(|found| found.build.as_mut())
+                    {
+                        (build.overrides, build.files) = (live.overrides, live.files);
+                    }
+                });
+            }
+        }
     }
 
     /// Resumes the watches that waited for this state to reach the supervisor and the status.

@@ -3,8 +3,10 @@
 //! Watches ask it about each mark that they meet (`handle`). The branch writer of a shared folder asks it for a read
 //! after every removal and snapshot (`report`). The reconciler turns its [`Findings`] into the order and the status.
 
+mod clusters;
 mod findings;
 mod handle;
+mod instances;
 mod read;
 mod releases;
 mod report;
@@ -14,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use manifests::kustomize::AppliedPath;
 use model::observation::{ApplierState, Reading};
 use model::{ApplierOwner, CommitId};
 use tokio::sync::{mpsc, watch};
@@ -23,6 +24,7 @@ use tokio::time::{Instant, sleep_until};
 pub use self::findings::{Findings, Found};
 use self::handle::State;
 pub use self::handle::{Clients, Handle, Subject};
+pub use self::instances::DeploymentList;
 use self::read::Unread;
 use self::report::Link;
 pub use self::secrets::SecretReader;
@@ -56,7 +58,10 @@ pub struct Observer {
     revisions: BTreeMap<String, Option<u64>>,
     link: Option<Link>,
     /// Whether each build reads the folder at a commit.
-    builds: (Option<CommitId>, Vec<(AppliedPath, bool)>),
+    builds: (Option<CommitId>, Vec<(model::ApplierBuild, bool)>),
+    /// What each applier of the folder deploys.
+    deployments: BTreeMap<ApplierOwner, deployed::Deployment>,
+    instances: BTreeMap<ApplierOwner, instances::Instances>,
     /// Since when each applier has been applying.
     running: BTreeMap<ApplierOwner, Instant>,
     gone: BTreeMap<ApplierOwner, Instant>,
@@ -89,6 +94,8 @@ impl Observer {
             revisions: BTreeMap::new(),
             link: None,
             builds: Default::default(),
+            deployments: BTreeMap::new(),
+            instances: BTreeMap::new(),
             running: BTreeMap::new(),
             gone: BTreeMap::new(),
             polled_at: None,
@@ -212,6 +219,7 @@ impl Observer {
         if is_poll && reported.is_ok() {
             self.polled_at = Some(Instant::now());
             self.forget_gone().await;
+            self.find_other_clusters().await;
             for owner in self.watched_neighbours() {
                 // No write waits for this read, so a failure is not reported.
                 self.neighbours.remove(&owner);
@@ -322,6 +330,12 @@ impl Observer {
                 (found.state, found.substitutes) = (ApplierState::Gone, before.substitutes);
             }
             found.is_failing = found.is_failing.or(before.and_then(|it| it.is_failing));
+            // Its objects keep the names that it gave them.
+            if found.problem.is_some()
+                && let Some(before) = before
+            {
+                (found.path, found.build) = (before.path.clone(), before.build.clone());
+            }
             let is_new = before != Some(&found) || state.others.contains_key(owner);
             state.others.remove(owner);
             match found.state {

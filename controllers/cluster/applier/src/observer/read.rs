@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use applier_api::client::{Api, ApiError, Reference};
-use applier_api::describe::{self, Build};
-use applier_api::installer::values_sources;
-use applier_api::locate::{candidates, source_of_kustomization};
-use applier_api::source::Source;
-use manifests::kustomize::AppliedPath;
+use applier_api::locate::candidates;
+use applier_api::{deployments_of, describe};
+use deployed::spec::argocd::Application;
+use deployed::{Deployment, Reach, Source};
+use model::ApplierBuild;
 use model::observation::{ApplierState, Reading};
-use model::{Applier, ApplierKind, ApplierOwner, FileTree, FolderPath};
+use model::{Applier, ApplierOwner, FileTree, FolderPath};
 use serde_json::Value;
 use tokio::time::Instant;
 use writer::BranchMessage;
@@ -83,33 +83,44 @@ impl Observer {
             }
         };
         let owner = describe::mark(applier, &object);
-        let builds = match applier.kind {
-            ApplierKind::Flux => match source_of_kustomization(api, &object).await {
-                Ok((source, repository)) => {
-                    vec![describe::flux_build(&object, source, &repository)]
-                }
-                Err(error) => return unreadable(owner, Some(applier), error),
-            },
-            ApplierKind::ArgoCd => describe::argocd_builds(&object),
+        let deployments = match deployments_of(api, applier.kind, &object).await {
+            Ok(deployments) => deployments,
+            Err(error) => return unreadable(owner, Some(applier), error),
         };
+
         let lacks_revision = describe::lacks_revision(&object);
-        let (mut state, build) = self.compare(&owner, builds, lacks_revision).await?;
-        let mut index = build.as_ref().and_then(|it| it.index);
-        if self.subject.edits_helm_values && build.is_none() {
-            for (at, source) in values_sources(&object, &self.subject.folder) {
-                if self.is_own_source(&owner, &source, lacks_revision).await? {
+        let (mut state, own) = self.compare(&owner, &deployments, lacks_revision).await?;
+        let mut followed = own;
+        if self.subject.edits_helm_values && own.is_none() {
+            for file in Vec::from_iter(Application::read(&object).values_files()) {
+                if self.subject.folder.contains(&file.path)
+                    && self
+                        .is_own_source(&owner, &file.source, lacks_revision)
+                        .await?
+                {
                     self.neighbours.remove(&owner);
-                    (state, index) = (ApplierState::Applying, at);
+                    state = ApplierState::Applying;
+                    followed = deployments
+                        .iter()
+                        .find(|deployment| deployment.index == file.index);
                 }
             }
         }
-        let mut reading = match applier.kind {
-            ApplierKind::Flux => describe::flux_reading(&object),
-            ApplierKind::ArgoCd => describe::argocd_reading(&object, index),
+
+        let mut build = own.and_then(|own| own.build.clone().ok());
+        let other_instances = match own.zip(build.as_mut()) {
+            Some((own, build)) => self.separate_instances(api, own, build).await?,
+            None => Vec::new(),
         };
-        reading.may_drop_fields |= build
-            .as_ref()
-            .is_some_and(|build| !self.is_inside(&build.path));
+        match own {
+            Some(own) => self.deployments.insert(owner.clone(), own.clone()),
+            None => self.deployments.remove(&owner),
+        };
+
+        let mut reading = followed
+            .or(deployments.first())
+            .map(|deployment| describe::reading(&object, deployment))
+            .unwrap_or_default();
         if state != ApplierState::Applying {
             (reading.applied, reading.attempt) = Default::default();
         }
@@ -122,31 +133,32 @@ impl Observer {
         let found = Found {
             applier: Some(applier.clone()),
             state,
-            build: build.as_ref().and_then(|build| build.for_planner(&owner)),
-            path: build.and_then(|build| build.path.folder()),
-            substitutes: describe::substitutes(&object),
+            path: build.as_ref().map(|build| build.path.clone()),
+            build,
+            other_instances,
+            substitutes: deployments.iter().any(|deployment| deployment.substitutes),
             is_failing: describe::is_failing(applier.kind, &object),
             problem: None,
         };
         Ok((owner, found, reading))
     }
 
-    /// Returns whether one of the builds applies the folder, and that build.
-    async fn compare(
+    /// Returns whether one of the deployments applies the folder, and which.
+    async fn compare<'d>(
         &mut self,
         owner: &ApplierOwner,
-        builds: Vec<Build>,
+        deployments: &'d [Deployment],
         lacks_revision: bool,
-    ) -> Result<(ApplierState, Option<Build>), Unread> {
+    ) -> Result<(ApplierState, Option<&'d Deployment>), Unread> {
         let mut has_same_source = false;
         self.neighbours.remove(owner);
-        for build in builds {
-            if let Some(source) = &build.source
+        for deployment in deployments {
+            if let (Some(source), Ok(build)) = (&deployment.source, &deployment.build)
                 && self.is_own_source(owner, source, lacks_revision).await?
             {
                 has_same_source = true;
-                if self.reads_folder(&build.path).await? {
-                    return Ok((ApplierState::Applying, Some(build)));
+                if self.reads_folder(build).await? {
+                    return Ok((ApplierState::Applying, Some(deployment)));
                 }
             }
         }
@@ -166,12 +178,9 @@ impl Observer {
         source: &Source,
         lacks_revision: bool,
     ) -> Result<bool, Unread> {
-        let (repository, branch) = (&self.subject.repository, &self.subject.branch);
-        Ok(
-            Source::new(&source.url, branch.as_str()).is(repository, branch)
-                && (self.is_own_branch(&source.branch).await?
-                    || (!lacks_revision && self.is_pinned(owner, source).await?)),
-        )
+        Ok(source.is_in(&self.subject.repository)
+            && (self.is_own_branch(&source.branch).await?
+                || (!lacks_revision && self.is_pinned(owner, source).await?)))
     }
 
     /// Returns whether a source is a tag or a commit. Argo CD spells a tag like a branch.
@@ -218,7 +227,7 @@ impl Observer {
     }
 
     /// Returns whether this is the target's branch, or the base of its pull requests.
-    async fn is_own_branch(&self, followed: &str) -> Result<bool, Unread> {
+    pub(super) async fn is_own_branch(&self, followed: &str) -> Result<bool, Unread> {
         let mut own = vec![self.subject.branch.as_str()];
         own.extend(self.subject.base.as_deref());
         if own.contains(&followed) {
@@ -238,15 +247,8 @@ impl Observer {
         })
     }
 
-    fn is_inside(&self, path: &AppliedPath) -> bool {
-        let folder = &self.subject.folder;
-        path.folder().is_some_and(|at| {
-            at == *folder || at.as_repo_path().is_some_and(|at| folder.contains(at))
-        })
-    }
-
-    async fn reads_folder(&mut self, path: &AppliedPath) -> Result<bool, Unread> {
-        if self.is_inside(path) {
+    async fn reads_folder(&mut self, build: &ApplierBuild) -> Result<bool, Unread> {
+        if build.path.is_in(&self.subject.folder) {
             return Ok(true);
         }
         let inspection = self.host.inspection_of(&self.subject.target).await;
@@ -256,20 +258,24 @@ impl Observer {
         if self.builds.0 != base.commit {
             self.builds = (base.commit.clone(), Vec::new());
         }
-        if let Some((_, reads)) = self.builds.1.iter().find(|(known, _)| known == path) {
+        if let Some((_, reads)) = self.builds.1.iter().find(|(known, _)| known == build) {
             return Ok(*reads);
         }
-        let (build, folder) = (path.clone(), self.subject.folder.clone());
+        let (owned, folder) = (build.clone(), self.subject.folder.clone());
         let reads = tokio::task::spawn_blocking(move || {
             let files = base.files(&FolderPath::root()).ok()?;
             let tree = FileTree {
                 files: &files,
                 contents: base.as_ref(),
             };
-            build.reads(tree, &folder).ok()
+            Some(
+                Reach::of(tree, owned, &mut Default::default())
+                    .ok()?
+                    .reads(&files, &folder),
+            )
         });
         let reads = reads.await.ok().flatten().ok_or(Unread::NoCommit)?;
-        self.builds.1.push((path.clone(), reads));
+        self.builds.1.push((build.clone(), reads));
         Ok(reads)
     }
 }

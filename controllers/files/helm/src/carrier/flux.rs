@@ -2,64 +2,60 @@
 
 use std::sync::Arc;
 
+use deployed::spec::first;
+use deployed::spec::flux::GitRepositorySpec;
+use deployed::spec::flux_helm::{ChartSpec, HelmRelease, ValuesReference};
 use manifests::folder::helm::resolve;
 use model::{ApplierOwner, ReadError};
-use serde_json::Value;
 
 use super::layer::{Field, Place};
 use super::release::known;
 use super::repository::{Object, Repository, chart_at};
-use super::{Release, first_text, items, rewrite, text};
+use super::{Release, rewrite, text};
 use crate::{ChartSource, Parameter};
 
 pub(super) fn release(
     object: &Arc<Object>,
     repository: &Repository<'_>,
 ) -> Result<Release, ReadError> {
-    let (spec, tree) = (&object.value["spec"], repository.tree);
-    let or_own = |namespace: &Value| known(first_text(&[namespace]).unwrap_or(object.namespace()));
-    let name = match (text(&spec["releaseName"]), text(&spec["targetNamespace"])) {
+    let (spec, tree) = (HelmRelease::read(&object.value).spec, repository.tree);
+    let or_own = |namespace: &str| known(first(&[namespace]).unwrap_or(object.namespace()));
+    let name = match (&*spec.release_name, &*spec.target_namespace) {
         ("", "") => object.name().to_owned(),
         ("", target) => format!("{target}-{}", object.name()),
         (name, _) => name.to_owned(),
     };
-    let template = match text(&spec["chartRef"]["kind"]) {
-        "" => spec["chart"]["spec"].clone(),
-        _ => repository.source(&spec["chartRef"], object.namespace())?,
+
+    let (template, chart_namespace) = match &spec.chart_ref {
+        None => (spec.chart.spec.clone(), or_own("")),
+        Some(reference) => (
+            repository
+                .source(reference, object.namespace())?
+                .unwrap_or_default(),
+            or_own(&reference.namespace),
+        ),
     };
-    let chart = chart(
-        &template,
-        &or_own(&spec["chartRef"]["namespace"]),
-        repository,
-    )?
-    .unwrap_or_else(|| {
-        let source = spec.get("chartRef").unwrap_or(&template["sourceRef"]);
+    let chart = chart(&template, &chart_namespace, repository)?.unwrap_or_else(|| {
+        let source = spec.source_ref();
         ChartSource::Unknown(format!(
             "it comes from {} {}, which the repository does not have",
-            text(&source["kind"]),
-            text(&source["name"])
+            source.kind, source.name
         ))
     });
-    let mut release = Release::new(&or_own(&spec["targetNamespace"]), &name, chart);
-    release.storage_namespace = Some(or_own(&spec["storageNamespace"]));
+
+    let mut release = Release::new(&or_own(&spec.target_namespace), &name, chart);
+    release.storage_namespace = Some(or_own(&spec.storage_namespace));
     release.set_carrier(
         object,
         ApplierOwner::HelmRelease {
-            namespace: known(object.namespace()),
+            namespace: or_own(""),
             name: object.name().to_owned(),
         },
     );
 
-    for name in template
-        .get("valuesFile")
-        .into_iter()
-        .chain(items(&template["valuesFiles"]))
-        .map(text)
-    {
+    for name in template.all_values_files() {
         match resolve("", name).filter(|_| matches!(release.chart, ChartSource::Git(_))) {
-            Some(path)
-                if tree.files.get(&path).is_none()
-                    && template["ignoreMissingValuesFiles"] == true => {}
+            Some(path) if tree.files.get(&path).is_none() && template.ignores_missing_files => {}
             Some(path) => release.add_file(tree, &path)?,
             None => release.add_hidden(format!("{name} of the chart's source")),
         }
@@ -69,46 +65,51 @@ pub(super) fn release(
         // By default, Flux ignores a change of the chart until its version changes.
         release.add_defaults(tree, false)?;
     }
-    for reference in items(&spec["valuesFrom"]) {
+
+    for reference in &spec.values_from {
         add_reference(&mut release, reference, object.namespace(), repository);
     }
     release.add(
         Place::Map(Field::new(object, &["spec", "values"])),
-        &spec["values"],
+        &spec.values,
     );
-    for renderer in items(&spec["postRenderers"]) {
+    for renderer in &spec.post_renderers {
         release
             .rewrites
-            .extend(rewrite::read(&renderer["kustomize"], None, tree)?);
+            .extend(rewrite::read(&renderer.kustomize, None, tree)?);
     }
     Ok(release)
 }
 
-/// Reads the spec of a HelmChart or an OCIRepository.
+/// Finds the chart of a HelmChart or an OCIRepository.
 fn chart(
-    spec: &Value,
+    spec: &ChartSpec,
     namespace: &str,
     repository: &Repository<'_>,
 ) -> Result<Option<ChartSource>, ReadError> {
-    let remote = |url: &str, name: &str, versions: &[&Value]| ChartSource::Remote {
+    let remote = |url: &str, name: &str| ChartSource::Remote {
         repository: url.to_owned(),
         name: name.to_owned(),
-        version: first_text(versions).map(str::to_owned),
+        version: spec.wanted_version().map(str::to_owned),
     };
-    if let Some((url, name)) = text(&spec["url"]).rsplit_once('/') {
-        return Ok(Some(remote(
-            url,
-            name,
-            &["digest", "semver", "tag"].map(|key| &spec["ref"][key]),
-        )));
+    if let Some((url, name)) = spec.url.rsplit_once('/') {
+        return Ok(Some(remote(url, name)));
     }
-    Ok(match text(&spec["sourceRef"]["kind"]) {
-        "GitRepository" => chart_at(repository.tree, text(&spec["chart"])).map(ChartSource::Git),
+
+    Ok(match spec.source_ref.kind.as_str() {
+        "GitRepository" => {
+            let git = repository.source::<GitRepositorySpec>(&spec.source_ref, namespace)?;
+            match git
+                .map(|git| git.source())
+                .filter(|source| !repository.sources.has_files_of(source, &[]))
+            {
+                Some(other) => Some(ChartSource::Unknown(format!("it is on {other}"))),
+                None => chart_at(repository.tree, &spec.chart).map(ChartSource::Git),
+            }
+        }
         "HelmRepository" => {
-            let source = repository.source(&spec["sourceRef"], namespace)?;
-            source["url"]
-                .as_str()
-                .map(|url| remote(url, text(&spec["chart"]), &[&spec["version"]]))
+            let source = repository.source::<ChartSpec>(&spec.source_ref, namespace)?;
+            source.and_then(|source| Some(remote(first(&[&source.url])?, &spec.chart)))
         }
         _ => None,
     })
@@ -117,13 +118,13 @@ fn chart(
 /// Adds an entry of `valuesFrom`.
 fn add_reference(
     release: &mut Release,
-    reference: &Value,
+    reference: &ValuesReference,
     namespace: &str,
     repository: &Repository<'_>,
 ) {
-    let (kind, name) = (text(&reference["kind"]), text(&reference["name"]));
+    let (kind, name) = (&reference.kind, &reference.name);
     let description = format!("{kind} {name}");
-    let key = first_text(&[&reference["valuesKey"]]).unwrap_or("values.yaml");
+    let key = first(&[&reference.values_key]).unwrap_or("values.yaml");
     let mut named = repository
         .own
         .iter()
@@ -134,7 +135,7 @@ fn add_reference(
     let field = object
         .map(|it| Field::new(it, &["data", key]))
         .filter(|it| it.get().is_string());
-    match (field, text(&reference["targetPath"])) {
+    match (field, reference.target_path.as_str()) {
         (None, "") => release.add_hidden(description),
         (Some(field), "") => {
             release.add_text(Place::Text(field.clone()), &description, text(field.get()));

@@ -19,6 +19,7 @@ mod write;
 
 use std::collections::BTreeMap;
 
+use deployed::{Index, OwnSources};
 use manifests::Folder;
 use model::capture::{HelmValues, NamedChart};
 use model::{FileTree, ReadError, RepoPath};
@@ -27,7 +28,6 @@ use serde_json::Value;
 use crate::{ChartSource, ReleaseName};
 pub use layer::Target;
 pub use release::{Release, installed_as};
-pub use repository::Index;
 use repository::Repository;
 pub use write::{Stop, Workspace, Written};
 
@@ -43,6 +43,7 @@ pub struct Settings {
     /// The values in each release Secret. They only show whether the files lack some, such as those of `--set`.
     pub stored_values: BTreeMap<ReleaseName, Value>,
     pub index: Index,
+    pub sources: std::sync::Arc<OwnSources>,
 }
 
 impl From<&HelmValues> for Settings {
@@ -141,13 +142,18 @@ pub fn releases(
     Ok(found)
 }
 
-/// Returns the releases of one Application, with the files of a tree.
+/// Returns the releases of one Application, with the files of a tree. The same sources are ours as for `like`.
 ///
 /// # Errors
 /// Fails if file content cannot be read.
-pub fn of_application(application: &Value, tree: FileTree<'_>) -> Result<Vec<Release>, ReadError> {
+pub fn of_application(
+    application: &Value,
+    like: &Release,
+    tree: FileTree<'_>,
+) -> Result<Vec<Release>, ReadError> {
     argocd::releases(
         &repository::Object::new(application.clone(), None, false),
+        &like.sources,
         tree,
     )
 }
@@ -162,7 +168,7 @@ pub fn is_other_environment(
     release: &Release,
     tree: FileTree<'_>,
 ) -> Result<bool, ReadError> {
-    let mut live = of_application(application, tree)?;
+    let mut live = of_application(application, release, tree)?;
     live.retain(|it| it.files() == release.files());
     let is_live = |one: &Release| {
         live.iter()

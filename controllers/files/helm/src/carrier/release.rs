@@ -26,6 +26,7 @@ pub struct Release {
     /// The file of its document or `helmCharts` entry.
     pub file: Option<RepoPath>,
     pub(super) object: Option<Arc<Object>>,
+    pub(super) sources: Arc<deployed::OwnSources>,
     /// Lowest first.
     pub(super) layers: Vec<Layer>,
     /// Whether the chart's own `values.yaml` is left out.
@@ -53,6 +54,7 @@ impl Release {
             chart,
             file: None,
             object: None,
+            sources: Arc::default(),
             layers: Vec::new(),
             replaces_defaults: false,
             parameters: Vec::new(),

@@ -1,9 +1,12 @@
 //! Reads the objects that describe releases: as the folder builds them, as they are written elsewhere, and live.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use deployed::spec::argocd::APPLICATION;
+use deployed::spec::flux_helm::HELM_RELEASE;
+use deployed::spec::{ObjectRef, Read, type_of};
+use deployed::{Index, OwnSources};
 use manifests::folder::helm::resolve;
 use manifests::kustomize::FILE_NAMES;
 use manifests::yaml::position::Position;
@@ -13,7 +16,10 @@ use serde_json::Value;
 
 use super::{Release, Settings, argocd, flux, text};
 
-const KINDS: [&str; 5] = [
+pub(super) use deployed::read_text as read;
+
+const KINDS: [&str; 6] = [
+    "GitRepository",
     "HelmRelease",
     "Application",
     "HelmRepository",
@@ -59,18 +65,9 @@ impl Object {
     }
 }
 
-/// The documents about releases in a whole repository. Clones share them, so that only changed files are read again.
-#[derive(Default, Clone)]
-pub struct Index(Arc<Mutex<Indexed>>);
-
-#[derive(Default)]
-struct Indexed {
-    files: Files,
-    objects: BTreeMap<RepoPath, Vec<Arc<Object>>>,
-}
-
 pub(super) struct Repository<'a> {
     index: Index,
+    pub(super) sources: Arc<OwnSources>,
     pub(super) tree: FileTree<'a>,
     pub(super) own: Vec<Arc<Object>>,
     pub(super) live: Vec<Arc<Object>>,
@@ -100,6 +97,7 @@ impl<'a> Repository<'a> {
             live: live.collect(),
             everywhere: OnceCell::new(),
             index: settings.index.clone(),
+            sources: Arc::clone(&settings.sources),
         })
     }
 
@@ -108,76 +106,40 @@ impl<'a> Repository<'a> {
         if let Some(known) = self.everywhere.get() {
             return Ok(known);
         }
-        let mut index = self.index.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // A failed read leaves the index empty.
-        let Indexed { files, mut objects } = std::mem::take(&mut *index);
-        for path in self
-            .tree
-            .files
-            .changes_since(&files)
-            .iter()
-            .map(|it| &it.path)
-            .filter(|it| is_yaml(it))
-        {
-            let content =
-                read(self.tree, path)?.filter(|it| KINDS.iter().any(|kind| it.contains(kind)));
-            let all = yaml::values(&content.unwrap_or_default())
-                .unwrap_or_default()
-                .into_iter();
-            let wanted = all.filter(|it| KINDS.contains(&text(&it["kind"])));
-            objects.insert(
-                path.clone(),
-                wanted
-                    .map(|it| Object::new(it, Some(path), false))
-                    .collect(),
-            );
-        }
-        objects.retain(|_, it| !it.is_empty());
-        let mut found = Vec::from_iter(objects.values().flatten().cloned());
-        *index = Indexed {
-            files: self.tree.files.clone(),
-            objects,
-        };
-        found.retain(|it| !it.name().is_empty() && !it.name().contains("{{"));
-        Ok(self.everywhere.get_or_init(|| found))
+        let documents = self.index.documents(self.tree, &KINDS)?.into_iter();
+        let found = documents.map(|(file, document)| Object::new(document, Some(&file), false));
+        Ok(self.everywhere.get_or_init(|| found.collect()))
     }
 
-    /// Returns the spec of the Flux source that a reference names, or null unless there is exactly one.
-    pub(super) fn source(&self, reference: &Value, namespace: &str) -> Result<Value, ReadError> {
-        let namespace = reference["namespace"].as_str().unwrap_or(namespace);
+    /// Returns the spec of the Flux source that a reference names, if there is exactly one.
+    pub(super) fn source<S: Read + PartialEq>(
+        &self,
+        reference: &ObjectRef,
+        namespace: &str,
+    ) -> Result<Option<S>, ReadError> {
+        let namespace = reference.namespace_from(namespace);
         let find = |objects: &[Arc<Object>]| {
-            let named = objects.iter().filter(|it| {
-                it.is(
-                    text(&reference["kind"]),
-                    namespace,
-                    text(&reference["name"]),
-                )
-            });
-            let mut specs = named.map(|it| &it.value["spec"]);
+            let named = objects
+                .iter()
+                .filter(|object| object.is(&reference.kind, namespace, &reference.name));
+            let mut specs = named.map(|object| S::read(&object.value["spec"]));
             specs
                 .next()
-                .filter(|first| specs.all(|it| it == *first))
-                .cloned()
+                .filter(|first| specs.all(|other| other == *first))
         };
-        Ok(match find(&self.own).or_else(|| find(&self.live)) {
-            Some(spec) => spec,
-            None => find(self.everywhere()?).unwrap_or_default(),
-        })
+
+        match find(&self.own).or_else(|| find(&self.live)) {
+            Some(spec) => Ok(Some(spec)),
+            None => Ok(find(self.everywhere()?)),
+        }
     }
 
     pub(super) fn releases_of(&self, objects: &[Arc<Object>]) -> Result<Vec<Release>, ReadError> {
         let mut found = Vec::new();
         for object in objects {
-            match (
-                text(&object.value["apiVersion"]).split('/').next(),
-                text(&object.value["kind"]),
-            ) {
-                (Some("helm.toolkit.fluxcd.io"), "HelmRelease") => {
-                    found.push(flux::release(object, self)?);
-                }
-                (Some("argoproj.io"), "Application") => {
-                    found.extend(argocd::releases(object, self.tree)?);
-                }
+            match type_of(&object.value) {
+                HELM_RELEASE => found.push(flux::release(object, self)?),
+                APPLICATION => found.extend(argocd::releases(object, &self.sources, self.tree)?),
                 _ => {}
             }
         }
@@ -204,7 +166,11 @@ fn objects_of(
                 item: it.item,
             }
             .get(&values)?;
-            Some(Object::new(value.into_owned(), Some(&it.path), true))
+            let mut object =
+                Arc::into_inner(Object::new(value.into_owned(), Some(&it.path), true))?;
+            folder.naming_of(&it.path).apply(&mut object.value);
+            object.names.push(object.name().to_owned());
+            Some(Arc::new(object))
         }));
     }
     let accepted = folder.accept().ok();
@@ -229,8 +195,9 @@ fn objects_of(
             let mut inputs = Vec::from_iter(patches.iter().copied().chain(file).cloned());
             inputs.sort();
             inputs.dedup();
+
             found.push(Arc::new(Object {
-                value: object.node.to_value(),
+                value: object.applied_value(),
                 file: file.cloned(),
                 inputs: inputs.into(),
                 names: object
@@ -283,12 +250,6 @@ pub(super) fn bytes(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<Arc<[u
         Content::Bytes(bytes) => Some(bytes),
         Content::TooLarge { .. } => None,
     })
-}
-
-/// Returns the text of a regular file.
-pub(super) fn read(tree: FileTree<'_>, path: &RepoPath) -> Result<Option<String>, ReadError> {
-    Ok(bytes(tree, path)?
-        .and_then(|it| Some(yaml::encoding::manifest_text(path.file_name(), &it)?.into_owned())))
 }
 
 pub(super) fn documents(tree: FileTree<'_>, path: &RepoPath) -> Result<Vec<Value>, ReadError> {

@@ -68,7 +68,7 @@ impl<'r> Router<'r> {
         cache: &'r mut Cache,
     ) -> Result<Self, ReadError> {
         let mut loader = Loader::new(tree, cache);
-        let graph = Graph::survey(&mut loader, [root.clone()])?;
+        let graph = Graph::of_build(&mut loader, root)?;
         Ok(Self {
             loader,
             graph,

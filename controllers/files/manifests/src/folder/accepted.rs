@@ -31,7 +31,7 @@ impl<'a> AcceptedFolder<'a> {
     pub fn find(&self, id: &ResourceId) -> Option<&'a Document> {
         let made = self.0.builds.made(id);
         if made.is_empty() {
-            let claimants = self.0.claims.get(&Claim::Object(id.clone()))?;
+            let claimants = self.0.claimants(&Claim::Object(id.clone()));
             return claimants.first().map(|place| self.0.at(place));
         }
         made.iter()
@@ -84,8 +84,8 @@ impl<'a> AcceptedFolder<'a> {
         if self.0.disputed.is_empty() || !self.made(id).is_empty() {
             return None;
         }
-        let claimants = self.0.claims.get(&Claim::Object(id.clone()))?;
-        let mut documents = claimants.all().map(|place| self.0.at(place));
+        let claimants = self.0.claimants(&Claim::Object(id.clone()));
+        let mut documents = claimants.into_iter().map(|place| self.0.at(place));
         documents.next().zip(documents.next())
     }
 
@@ -216,6 +216,19 @@ impl<'a> AcceptedFolder<'a> {
         match join(object, &self.0.joining) {
             Join::Object(id) => Some(id),
             Join::UnknownKind | Join::NoNamespace | Join::NoObject => None,
+        }
+    }
+
+    /// Returns the identity of an object that neither a document nor a build of the folder gives.
+    pub(crate) fn identify_value(&self, object: &serde_json::Value) -> Option<ResourceId> {
+        let ((group, kind), metadata) = (deployed::spec::type_of(object), &object["metadata"]);
+        let (namespace, name) = (
+            metadata["namespace"].as_str().map(Into::into),
+            metadata["name"].as_str()?,
+        );
+        match self.0.joining.find(group, kind, namespace, &name.into()) {
+            (Join::Object(id), _) if !self.contains(&id) && !has_variable(name) => Some(id),
+            _ => None,
         }
     }
 

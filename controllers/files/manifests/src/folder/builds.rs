@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use model::{FileTree, FolderPath, ObjectName, ReadError, Refusal, RepoPath, ResourceId};
 
+use super::appliers::Appliers;
 use super::document::{Join, Joining};
 use super::inputs::RepositoryInputs;
 use super::role::Part;
@@ -52,22 +53,101 @@ pub(crate) struct Made {
     pub(crate) at: usize,
 }
 
+/// What the builds of a folder depend on, beside its files.
+#[derive(Clone, Copy)]
+pub(super) struct BuildContext<'a> {
+    pub(super) folder: &'a FolderPath,
+    /// The directories with a kustomization.
+    pub(super) starts: &'a BTreeSet<FolderPath>,
+    pub(super) joining: &'a Joining,
+    pub(super) appliers: &'a Appliers,
+    pub(super) is_owned: bool,
+    /// Files that are no manifests unless a build lists them.
+    pub(super) skipped: &'a [RepoPath],
+}
+
 impl Builds {
-    /// Updates the builds to a tree; `starts` are the directories with a kustomization. Only builds whose inputs
-    /// changed are rendered again. Returns whether any was. The `skipped` files are no manifests unless a build lists them.
-    pub(crate) fn update(
+    /// Updates the builds to a tree. Only builds whose inputs changed are rendered again. Returns whether any was.
+    pub(super) fn update(
         &mut self,
         tree: FileTree<'_>,
-        folder: &FolderPath,
-        starts: &BTreeSet<FolderPath>,
-        joining: &Joining,
-        applied: &[FolderPath],
-        skipped: Vec<RepoPath>,
+        context: BuildContext<'_>,
     ) -> Result<bool, ReadError> {
+        let additions = context
+            .starts
+            .iter()
+            .filter_map(|root| Some((root.clone(), context.appliers.additions(root)?)));
+        let mut additions = BTreeMap::from_iter(additions);
+        let changed = self.update_with(tree, context, additions.clone())?;
+        if self.issues.is_empty() || additions.values().all(|added| added.components.is_empty()) {
+            return Ok(changed);
+        }
+
+        // A component that we cannot render leaves the applier's output unknown, but does not refuse the folder.
+        for added in additions.values_mut() {
+            added.components.clear();
+        }
+        self.update_with(tree, context, additions).map(|_| true)
+    }
+
+    /// Reads the kustomizations, and returns those to build.
+    fn find_roots(
+        &mut self,
+        tree: FileTree<'_>,
+        context: BuildContext<'_>,
+    ) -> Result<Vec<FolderPath>, ReadError> {
+        let BuildContext {
+            folder,
+            starts,
+            appliers,
+            ..
+        } = context;
+        self.graph = kustomize::graph_of(tree, starts.iter().cloned(), &mut self.cache)?;
+
+        let is_example = |start: &&FolderPath| {
+            context.is_owned && *start != folder && self.graph.reached_from(start).contains(&folder)
+        };
+        let (examples, others): (Vec<_>, Vec<_>) = starts.iter().partition(is_example);
+        if !examples.is_empty() {
+            self.graph =
+                kustomize::graph_of(tree, others.iter().copied().cloned(), &mut self.cache)?;
+        }
+
+        // An applier may build a base whose overlays nobody deploys.
+        let is_applied = |start: &&FolderPath| {
+            let routes = appliers.of_kustomization(start);
+            !routes.is_empty()
+                && routes.iter().all(|(_, route)| route.is_direct)
+                && !self.graph.is_component(start)
+        };
+        let roots = BTreeSet::from_iter(
+            self.graph
+                .roots(folder)
+                .into_iter()
+                .chain(others.into_iter().filter(is_applied)),
+        );
+        Ok(roots.into_iter().cloned().collect())
+    }
+
+    fn update_with(
+        &mut self,
+        tree: FileTree<'_>,
+        context: BuildContext<'_>,
+        additions: BTreeMap<FolderPath, kustomize::Additions>,
+    ) -> Result<bool, ReadError> {
+        let BuildContext {
+            folder,
+            joining,
+            appliers,
+            skipped,
+            ..
+        } = context;
+        if self.cache.set_additions(additions) {
+            self.builds.clear();
+        }
         self.inputs.update(tree, &mut self.cache)?;
-        let starts = starts.iter().cloned();
-        self.graph = kustomize::graph_of(tree, starts, &mut self.cache)?;
-        let roots: Vec<FolderPath> = self.graph.roots(folder).into_iter().cloned().collect();
+        let roots = self.find_roots(tree, context)?;
+
         // With a kustomization at its top, the folder depends only on what that one reads.
         let has_top = roots.contains(folder);
         let needed = roots.iter().filter(|root| !has_top || *root == folder);
@@ -111,9 +191,14 @@ impl Builds {
             parts.entry(path.clone()).or_insert(Part::Input);
         }
         for path in skipped {
-            parts.entry(path).or_insert(Part::Input);
+            parts.entry(path.clone()).or_insert(Part::Input);
         }
-        let preferred = [applied.to_vec(), vec![folder.clone()]];
+
+        let applied = self
+            .builds
+            .keys()
+            .filter(|root| !appliers.of_kustomization(root).is_empty());
+        let preferred = [applied.cloned().collect(), vec![folder.clone()]];
         changed |= parts != self.parts || issues != self.issues || preferred != self.preferred;
         self.preferred = preferred;
         self.parts = parts;
@@ -279,7 +364,7 @@ fn joins(render: &Render, joining: &Joining) -> Vec<Join> {
 
 /// Returns the identity of a rendered object.
 pub(super) fn join(object: &Rendered, joining: &Joining) -> Join {
-    let namespace = object.namespace().map(Arc::from);
+    let namespace = object.applied_namespace().map(Arc::from);
     let (group, kind) = (&object.id.group, &object.id.kind);
     let name = object.id.name.as_str().into();
     joining.find(group, kind, namespace, &name).0

@@ -49,7 +49,11 @@ impl Folder {
             let is_input = file.part == Part::Input
                 || (file.documents.is_empty()
                     && self.builds.inputs.reader(path, &self.path).is_some());
-            !is_values && !is_input && !is_reported && !self.is_stray(path)
+            !is_values
+                && !is_input
+                && !is_reported
+                && !self.is_stray(path)
+                && !self.appliers.exclude(path)
         })
     }
 
@@ -149,11 +153,14 @@ impl Folder {
             // Unlisted files under a kustomization are not applied, so only their object is refused.
             if self.claims[claim]
                 .all()
-                .all(|place| self.is_governed(&place.0))
+                .all(|(path, _)| self.is_governed(path) || self.appliers.exclude(path))
             {
                 continue;
             }
-            let mut documents = self.claims[claim].all().map(|place| self.at(place));
+            let mut documents = self
+                .claimants(claim)
+                .into_iter()
+                .map(|place| self.at(place));
             let Some(first) = documents.next() else {
                 continue;
             };
@@ -182,7 +189,8 @@ impl Folder {
             let alone = self.claims.get(&Claim::Object(id.clone()));
             // An unlisted file under a kustomization yields to the build.
             let mut alone = alone.into_iter().flat_map(Claimants::all);
-            let alone = alone.find(|place| !self.is_governed(&place.0));
+            let alone =
+                alone.find(|(path, _)| !self.is_governed(path) && !self.appliers.exclude(path));
             let places: BTreeSet<DocumentLocation> =
                 made.iter().filter_map(|made| self.place(made)).collect();
             let mut places: Vec<&DocumentLocation> = places.iter().chain(alone).collect();

@@ -209,13 +209,22 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
 
 impl Joining {
     /// Joins a document with its object and returns what it claims.
-    pub(crate) fn join(&self, document: &mut Document) -> Claim {
+    pub(crate) fn join(&self, document: &mut Document, naming: &model::Naming) -> Claim {
         let Written {
             kind,
             namespace,
             name,
         } = &document.written;
-        let (join, namespace) = self.find(document.group(), kind, namespace.clone(), name);
+        let namespace = match naming.namespace_of(namespace.as_deref()) {
+            applied if applied == namespace.as_deref() => namespace.clone(),
+            applied => applied.map(Arc::from),
+        };
+        let name = match naming.name_of(document.group(), kind, name) {
+            applied if applied == **name || is_ciphertext(name) => Arc::clone(name),
+            applied => applied.into(),
+        };
+
+        let (join, namespace) = self.find(document.group(), kind, namespace, &name);
         document.join = join;
         match &document.join {
             Join::Object(id) => Claim::Object(id.clone()),

@@ -8,7 +8,8 @@ use model::{
     Content, FileChange, FileEntry, FileTree, Files, FolderPath, ReadError, Refusal, RepoPath,
 };
 
-use super::builds::{Builds, Made};
+use super::appliers::Appliers;
+use super::builds::{BuildContext, Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
 use super::issue::invalid_rules;
 use super::packages::Packages;
@@ -35,6 +36,7 @@ pub struct Folder {
     pub(super) path: FolderPath,
     pub(super) joining: Joining,
     pub(super) usage: Usage,
+    pub(super) appliers: Appliers,
     pub(super) rules: IgnoreRules,
     pub(super) rule_issues: Vec<Refusal>,
     pub(super) files: Files,
@@ -80,13 +82,6 @@ pub(super) enum Claimants {
 }
 
 impl Claimants {
-    pub(super) fn first(&self) -> Option<&DocumentLocation> {
-        match self {
-            Self::One(place) => Some(place),
-            Self::Several(places) => places.first(),
-        }
-    }
-
     pub(super) fn all(&self) -> impl Iterator<Item = &DocumentLocation> {
         let (one, several) = match self {
             Self::One(place) => (Some(place), None),
@@ -107,6 +102,7 @@ impl Folder {
             path,
             joining: Joining::default(),
             usage: Usage::default(),
+            appliers: Appliers::default(),
             rules: IgnoreRules::default(),
             rule_issues: Vec::new(),
             files: Files::default(),
@@ -201,6 +197,15 @@ impl Folder {
             // Before anything is read, so that what is read needs not be joined a second time.
             self.joining = joining.clone();
         }
+        match self.appliers.update(tree, &self.usage.applied) {
+            Ok(true) => self.join_all(),
+            Ok(false) => {}
+            Err(error) => {
+                self.clear();
+                return Err(error);
+            }
+        }
+
         let changes = tree.files.changes_since_below(&self.files, &self.path);
         let result = if changes.iter().any(|change| self.holds_rules(&change.path)) {
             self.take_with_rules(tree, changes, &mut prepared)
@@ -231,15 +236,15 @@ impl Folder {
             self.kustomizations.iter().map(RepoPath::parent).collect();
         let mut builds = std::mem::take(&mut self.builds);
         let before: BTreeSet<RepoPath> = builds.parts().keys().cloned().collect();
-        let skipped = self.skipped_chart_files();
-        let changed = builds.update(
-            tree,
-            &self.path,
-            &starts,
-            &self.joining,
-            &self.usage.applied,
-            skipped,
-        )?;
+        let context = BuildContext {
+            folder: &self.path,
+            starts: &starts,
+            joining: &self.joining,
+            appliers: &self.appliers,
+            is_owned: self.usage.is_owned,
+            skipped: &self.skipped_chart_files(),
+        };
+        let changed = builds.update(tree, context)?;
         if changed {
             let concerned: BTreeSet<&RepoPath> =
                 before.iter().chain(builds.parts().keys()).collect();
@@ -410,7 +415,9 @@ impl Folder {
         self.facts.files += usize::from(!file.documents.is_empty());
         for document in &mut file.documents {
             if file.part == Part::Alone {
-                let claim = self.joining.join(document);
+                let claim = self
+                    .joining
+                    .join(document, &self.appliers.naming(&document.path));
                 self.claim(claim, document);
             }
             self.facts.add(document);
@@ -426,7 +433,9 @@ impl Folder {
         for document in &mut file.documents {
             self.facts.subtract(document);
             if file.part == Part::Alone {
-                let claim = self.joining.join(document);
+                let claim = self
+                    .joining
+                    .join(document, &self.appliers.naming(&document.path));
                 self.give_up(claim, document);
             }
         }
@@ -527,6 +536,17 @@ impl Folder {
     /// Returns the folder's document and file counts.
     pub fn facts(&self) -> &FolderFacts {
         &self.facts
+    }
+
+    /// Returns the documents that claim an identity. Those that an applier excludes yield to the others.
+    pub(super) fn claimants(&self, claim: &Claim) -> Vec<&DocumentLocation> {
+        let mut places =
+            Vec::from_iter(self.claims.get(claim).into_iter().flat_map(Claimants::all));
+        let is_taken = |(path, _): &&DocumentLocation| !self.appliers.exclude(path);
+        if places.len() > 1 && places.iter().any(is_taken) {
+            places.retain(is_taken);
+        }
+        places
     }
 
     /// Returns the source document of a rendered object, inside or outside the folder.

@@ -16,7 +16,7 @@ use kustomize::{Cache, Graph, graph_with};
 pub(super) struct RepositoryInputs {
     /// The commit that was last seen.
     files: Option<Files>,
-    has_kustomizations: bool,
+    pub(super) kustomizations: Arc<[RepoPath]>,
     /// The kustomizations that read each input.
     inputs: Arc<BTreeMap<RepoPath, BTreeSet<RepoPath>>>,
 }
@@ -35,7 +35,8 @@ impl RepositoryInputs {
         if !is_current {
             cache.retain(|path| tree.files.get(path).is_some());
             let graph = graph_with(tree, &FolderPath::root(), cache)?;
-            self.has_kustomizations = graph.folders().next().is_some();
+            let readers = graph.folders().filter_map(|folder| graph.get(folder));
+            self.kustomizations = readers.map(|reader| reader.path.clone()).collect();
             self.inputs = Arc::new(inputs(&graph));
         }
         self.files = Some(tree.files.clone());
@@ -48,7 +49,7 @@ impl RepositoryInputs {
             // A transformer can name further files.
             || self.inputs.contains_key(path)
             // Only entries that lead to a file count.
-            || (self.has_kustomizations && is_file(entry.as_ref()) != is_file(before.get(path)))
+            || (!self.kustomizations.is_empty() && is_file(entry.as_ref()) != is_file(before.get(path)))
     }
 
     /// Returns the files of a folder that are inputs of a kustomization outside of it.

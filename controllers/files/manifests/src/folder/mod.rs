@@ -13,6 +13,7 @@
 
 mod accepted;
 mod affected;
+mod appliers;
 mod builds;
 mod catalog;
 mod classify;
@@ -35,6 +36,7 @@ mod texts;
 mod usage;
 
 pub(crate) use accepted::NameTemplate;
+pub(crate) use appliers::Applier;
 pub(crate) use builds::{Made, renamed};
 pub use catalog::{KnownType, TypeCatalog, built_in_types, custom_type};
 pub use digest::Digest;
@@ -44,6 +46,7 @@ pub use index::{AcceptedFolder, Folder};
 pub use prepared::Prepared;
 pub use recipients::RecipientSource;
 pub(crate) use role::{is_kustomization, is_yaml};
+pub use scan::is_locked;
 pub(crate) use scan::most;
 pub use usage::Usage;
 pub(crate) use yaml::position::{ITEMS, Position, list_items};

@@ -237,6 +237,14 @@ impl Scan<'_> {
             );
         };
         self.found.bytes = bytes.len();
+        if is_locked(bytes) {
+            return self.issue(
+                IssueKind::InvalidYaml,
+                None,
+                "git-crypt has encrypted the file",
+                self.or_ignore_it("unlock the repository"),
+            );
+        }
         let Some(text) = manifest_text(self.path.file_name(), bytes) else {
             let text = String::from_utf8_lossy(bytes).replace('\0', "");
             self.found.may_hold_objects = mentions_objects(&text);
@@ -439,6 +447,11 @@ impl Scan<'_> {
         let issue = folder_issue(kind, self.path, line, Actor::Author, message, remedy);
         self.found.issues.push(with_field(issue, field));
     }
+}
+
+/// Whether git-crypt has encrypted this content.
+pub fn is_locked(bytes: &[u8]) -> bool {
+    bytes.starts_with(b"\0GITCRYPT\0")
 }
 
 /// Formats the file size limit.

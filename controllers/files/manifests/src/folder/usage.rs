@@ -1,6 +1,5 @@
 //! What follows from who owns and applies a folder: the files that are skipped, and those that are not deployed.
 
-use kustomize::register::governing;
 use model::{FileEntry, FolderPath, IssueKind, Refusal, RefusalCode, RepoPath, ResourceId};
 
 use super::index::{AcceptedFolder, Folder};
@@ -17,8 +16,8 @@ pub struct Usage {
     pub accepts_charts: bool,
     /// Whether symbolic links and submodules that no build reads are skipped too.
     pub skips_links: bool,
-    /// The directories that its appliers build.
-    pub applied: Vec<FolderPath>,
+    /// What its appliers build.
+    pub applied: Vec<model::ApplierBuild>,
 }
 
 impl Folder {
@@ -48,10 +47,10 @@ impl Folder {
         )
     }
 
-    /// Returns the report about the first skipped file that may hold objects.
-    pub fn unreadable_file(&self) -> Option<Refusal> {
+    /// Returns an issue for each skipped file that may hold objects.
+    pub fn unreadable_files(&self) -> impl Iterator<Item = &Refusal> {
         let skipped = self.faulty_manifests().filter(|path| self.is_skipped(path));
-        let mut issues = skipped.filter_map(|path| {
+        skipped.filter_map(|path| {
             let file = &self.scanned[path];
             let is_linked_manifest =
                 self.is_link(path) && is_yaml(path.file_name()) && !self.is_governed(path);
@@ -60,7 +59,12 @@ impl Folder {
                     || file.may_hold_objects
                     || it.issue == Some(IssueKind::InvalidYaml)
             })
-        });
+        })
+    }
+
+    /// Returns the report about the first of those files.
+    pub fn unreadable_file(&self) -> Option<Refusal> {
+        let mut issues = self.unreadable_files();
         let mut first = issues.next()?.clone();
         first.code = RefusalCode::UnreadableFile;
         first.message += "; no new document is written until it can be read";
@@ -71,19 +75,43 @@ impl Folder {
         Some(first)
     }
 
-    /// Whether people keep a file under a kustomization, and neither a build nor an applier reads it.
+    /// Whether an applier excludes a file, or people keep it under a kustomization and nothing reads it.
     pub(super) fn is_undeployed(&self, path: &RepoPath) -> bool {
-        let reads_plainly = |applied: &FolderPath| {
-            applied.contains(path) && governing(self.builds.graph(), path, applied).is_none()
-        };
         self.usage.is_owned
             && self.builds.part(path) == Part::Alone
-            && self.is_governed(path)
-            && !self.usage.applied.iter().any(reads_plainly)
+            && (self.appliers.exclude(path)
+                || (self.is_governed(path) && self.appliers.of_file(path).is_empty()))
+    }
+
+    /// Whether an applier gets to a build or a document through a kustomization that is not the folder's.
+    pub fn is_included_elsewhere(&self) -> bool {
+        let to_builds = self
+            .renders()
+            .flat_map(|(root, _)| self.appliers.of_kustomization(root));
+        let to_files = self
+            .plain_documents()
+            .flat_map(|document| self.appliers.of_file(&document.path));
+        to_builds.chain(to_files).any(|(_, route)| !route.is_direct)
+    }
+
+    /// Returns what the appliers do to the names in a file that no build of the folder lists.
+    pub fn naming_of(&self, path: &RepoPath) -> model::Naming {
+        self.appliers.naming(path)
     }
 }
 
-impl AcceptedFolder<'_> {
+impl<'a> AcceptedFolder<'a> {
+    pub(crate) fn appliers(&self) -> &'a super::appliers::Appliers {
+        &self.0.appliers
+    }
+
+    /// Whether a document spells out this namespace.
+    pub(crate) fn names_namespace(&self, namespace: &str) -> bool {
+        self.0
+            .documents()
+            .any(|document| document.namespace() == Some(namespace))
+    }
+
     pub(crate) fn unreadable_file(&self) -> Option<Refusal> {
         self.0.unreadable_file()
     }
@@ -94,11 +122,29 @@ impl AcceptedFolder<'_> {
 
     /// Whether every applier is known to use another build.
     pub fn is_unapplied_build(&self, root: &FolderPath) -> bool {
-        let applied = &self.0.usage.applied;
-        !applied.is_empty()
-            && applied
-                .iter()
-                .all(|it| it != root && self.builds().contains_key(it))
+        !self.0.appliers.is_empty() && self.0.appliers.of_kustomization(root).is_empty()
+    }
+
+    /// Whether a build is deployed with the folder. Without an applier, a kustomization at its top decides.
+    pub(crate) fn is_deployed_build(&self, root: &FolderPath) -> bool {
+        let is_nested = *root != self.0.path && self.builds().contains_key(&self.0.path);
+        !(self.is_unapplied_build(root)
+            || (self.0.usage.is_owned && is_nested && self.0.appliers.is_empty()))
+    }
+
+    /// Returns the kustomizations that the ignore rules hide.
+    pub(crate) fn ignored_kustomizations(&self) -> std::collections::BTreeSet<FolderPath> {
+        let files = self.0.builds.inputs.kustomizations.iter();
+        let hidden = files.filter(|file| {
+            self.0
+                .path
+                .strip(file)
+                .is_some_and(|below| self.0.is_hidden(below))
+        });
+        hidden
+            .map(RepoPath::parent)
+            .filter(|folder| self.graph().get(folder).is_none())
+            .collect()
     }
 
     /// Whether a build gives an object of this identity to another environment.

@@ -20,6 +20,12 @@ impl Planner<'_, '_> {
             return None;
         }
         if !is_edit(object) {
+            if !is_other
+                && self.policy.is_working_copy
+                && self.deployed.component_objects().contains_key(id)
+            {
+                return Some(Decision::NoChange);
+            }
             let omitted = self.leave_out_unknown(object).filter(|_| !is_other);
             let why = Omission::OtherApplier(owner.clone());
             return Some(omitted.unwrap_or(Decision::LeftOut { why }));

@@ -3,19 +3,17 @@
 use model::{FolderPath, ResourceId};
 use serde_json::Value;
 
+use super::Affinity;
 use crate::folder::AcceptedFolder;
-use kustomize::node::Node;
 use kustomize::parse::Kustomization;
 use kustomize::{Affixes, Rendered};
-
-/// The labels that name an application.
-const APP_LABELS: [&str; 2] = ["app", "app.kubernetes.io/name"];
 
 /// A build, and the object that it may get.
 struct Candidate<'a> {
     root: &'a FolderPath,
     kustomization: &'a Kustomization,
     objects: &'a [Rendered],
+    naming: model::Naming,
     affixes: Affixes,
 }
 
@@ -37,6 +35,7 @@ pub(super) fn choose_build<'a>(
             root,
             kustomization: &graph.get(root)?.kustomization,
             objects: &build.render.objects,
+            naming: graph.get(root)?.root_naming(),
             affixes: Affixes::between(graph, root, root, live),
         })
     });
@@ -50,15 +49,25 @@ pub(super) fn choose_build<'a>(
         !it.affixes.prefix.is_empty() || !it.affixes.suffix.is_empty()
     });
     narrow(&mut fitting, |it| it.adds_only(labels));
-    let refers = |it: &Candidate<'_>| it.objects.iter().any(|other| mentions(other, name));
-    let has_app = |it: &Candidate<'_>| it.objects.iter().any(|other| is_same_app(other, labels));
-    // The object may have left one build empty while another uses it.
-    if fitting.iter().any(|it| it.objects.is_empty()) {
-        fitting.retain(|it| it.objects.is_empty() || refers(it) || has_app(it));
-    } else {
-        narrow(&mut fitting, refers);
-        narrow(&mut fitting, has_app);
+
+    if fitting.len() > 1 {
+        let affinity = |candidate: &Candidate<'_>| {
+            Affinity::of(
+                live,
+                candidate.objects.iter().map(|other| other.node.to_value()),
+            )
+        };
+        // The object may have left one build empty while another uses it.
+        if fitting.iter().any(|candidate| candidate.objects.is_empty()) {
+            fitting.retain(|candidate| {
+                candidate.objects.is_empty() || affinity(candidate) != Affinity::default()
+            });
+        } else {
+            let strongest = fitting.iter().map(affinity).max();
+            fitting.retain(|candidate| Some(affinity(candidate)) == strongest);
+        }
     }
+
     match fitting.as_slice() {
         [only] => Some(only.root),
         _ => None,
@@ -78,8 +87,8 @@ impl Candidate<'_> {
         let Some(namespace) = &id.namespace else {
             return true;
         };
-        if let Some(set) = &self.kustomization.namespace {
-            return set.value == namespace.as_str();
+        if !self.naming.namespace.is_empty() {
+            return self.naming.namespace == namespace.as_str();
         }
         let is_there = |other: &Rendered| {
             (other.id.kind == "Namespace" && other.id.name == namespace.as_str())
@@ -89,7 +98,9 @@ impl Candidate<'_> {
         };
         let mut directories = self.root.as_str().split('/');
         let is_named = directories.any(|it| it == namespace.as_str() || it == id.name.as_str());
-        (self.objects.is_empty() && is_named) || self.objects.iter().any(is_there)
+        (self.objects.is_empty()
+            && (is_named || self.naming.default_namespace == namespace.as_str()))
+            || self.objects.iter().any(is_there)
     }
 
     /// Whether the kustomization adds labels, and all of them are among these.
@@ -99,27 +110,4 @@ impl Candidate<'_> {
         let mut pairs = pairs.chain(&self.kustomization.common_labels).peekable();
         pairs.peek().is_some() && pairs.all(|(key, text)| labels[key] == text.value)
     }
-}
-
-/// Whether an object has a name or refers to it, in a field such as `secretName` or `configMapRef.name`.
-fn mentions(object: &Rendered, name: &str) -> bool {
-    let is_name = |node: Option<&Node>| node.and_then(Node::as_str) == Some(name);
-    object.id.name == name
-        || object.node.any(&|node| {
-            node.fields().into_iter().flatten().any(|(key, value)| {
-                let is_reference = key.ends_with("Ref")
-                    || matches!(key.as_str(), "configMap" | "secret" | "service");
-                (key.ends_with("Name") && is_name(Some(value)))
-                    || (is_reference && is_name(value.get("name")))
-            })
-        })
-}
-
-fn is_same_app(other: &Rendered, labels: &Value) -> bool {
-    APP_LABELS.into_iter().any(|key| {
-        let mut path = ["metadata", "labels", key].into_iter();
-        let own = path.try_fold(&other.node, |at, key| at.get(key));
-        own.and_then(Node::as_str)
-            .is_some_and(|app| labels[key] == app)
-    })
 }

@@ -103,6 +103,15 @@ impl Layout for YamlLayout {
 }
 
 impl EncryptionContext<'_> {
+    /// Returns the context for one of several passes.
+    pub fn reborrow(&mut self) -> EncryptionContext<'_> {
+        EncryptionContext {
+            encryption: self.encryption,
+            random: &mut *self.random,
+            now: self.now,
+        }
+    }
+
     fn encryptor(&mut self) -> Encryptor<'_> {
         Encryptor {
             layout: &YamlLayout,

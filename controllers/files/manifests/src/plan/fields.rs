@@ -6,6 +6,7 @@ use model::{
 };
 use serde_json::Value;
 
+use super::deployed::DeployedBuilds;
 use super::texts::Texts;
 use super::unwritten::{finalizers, lacks_finalizers};
 use super::wanted::{wanted_whole, without_namespace};
@@ -17,8 +18,9 @@ use kustomize::fidelity::{has_tokens, keep_known, keep_rendered, keep_tokens};
 
 /// The objects of an accepted folder at one commit.
 pub struct RenderedFolder<'a> {
-    folder: AcceptedFolder<'a>,
-    texts: Texts<'a>,
+    pub(super) folder: AcceptedFolder<'a>,
+    pub(super) texts: Texts<'a>,
+    pub(super) builds: DeployedBuilds<'a>,
     pub(super) policy: &'a Policy,
 }
 
@@ -44,6 +46,7 @@ impl<'a> RenderedFolder<'a> {
         Self {
             folder,
             texts: Texts::new(tree),
+            builds: DeployedBuilds::new(folder, tree),
             policy,
         }
     }
@@ -105,7 +108,7 @@ impl<'a> RenderedFolder<'a> {
         self.folder.made(id).len() > 1
     }
 
-    fn built(&self, id: &ResourceId) -> Option<&'a Rendered> {
+    pub(super) fn built(&self, id: &ResourceId) -> Option<&'a Rendered> {
         let mut made = self.folder.made(self.rendered_id(id)).iter();
         made.find_map(|made| Some(self.folder.object(made)?.1))
     }
@@ -129,12 +132,8 @@ impl<'a> RenderedFolder<'a> {
     /// # Errors
     /// Fails if file content cannot be read.
     pub fn value(&mut self, id: &ResourceId) -> Result<Option<Value>, ReadError> {
-        let value = match (self.built(id), self.folder.find(id)) {
-            (Some(rendered), _) => {
-                let mut value = rendered.node.to_value();
-                value["metadata"]["name"] = id.name.as_str().into();
-                value
-            }
+        let mut value = match (self.built(id), self.folder.find(id)) {
+            (Some(rendered), _) => rendered.node.to_value(),
             (None, Some(document)) => self
                 .texts
                 .open(&document.path)?
@@ -142,7 +141,35 @@ impl<'a> RenderedFolder<'a> {
                 .into_owned(),
             (None, None) => return Ok(None),
         };
+        value["metadata"]["name"] = id.name.as_str().into();
         Ok(Some(without_namespace(value)))
+    }
+
+    /// Returns how strongly each new object belongs to the folder's objects in its namespace.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn affinities(
+        &mut self,
+        objects: &[&DesiredObject],
+    ) -> Result<Vec<super::Affinity>, ReadError> {
+        let mut neighbours = Vec::new();
+        for id in self.objects() {
+            if objects
+                .iter()
+                .any(|object| object.id().namespace == id.namespace)
+            {
+                neighbours.extend(self.value(&id)?.map(|value| (id.namespace, value)));
+            }
+        }
+
+        let affinity = |object: &&DesiredObject| {
+            let beside = neighbours
+                .iter()
+                .filter(|(namespace, _)| *namespace == object.id().namespace);
+            super::Affinity::of(&object.value().into(), beside.map(|(_, value)| value))
+        };
+        Ok(objects.iter().map(affinity).collect())
     }
 
     /// Returns the fields in which a later commit changes an object; none if the object has a secret.

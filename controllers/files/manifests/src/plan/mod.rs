@@ -13,12 +13,14 @@
 //! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
 //! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
 //! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
-//! takes from elsewhere, and `placeholder` keeps its directories in place. `unwritten` records what differs.
+//! takes from elsewhere, `deployed` and `overridden` show what it makes of the files,
+//! and `placeholder` keeps its directories in place. `unwritten` records what differs.
 //! `environments` handles objects of several builds, `undocumented` new objects in a folder that people own, and `lines`
 //! merges multi-line texts. `restore` decides whether a removed document may return.
 
 mod absent;
 mod added_metadata;
+mod affinity;
 mod annotations;
 mod applied;
 mod automation;
@@ -29,6 +31,7 @@ mod choose_build;
 mod compare;
 pub mod defaults;
 mod dependent;
+mod deployed;
 mod desired_changes;
 mod edits;
 mod encrypt;
@@ -43,6 +46,7 @@ mod intent;
 mod lines;
 mod omission;
 mod outcome;
+mod overridden;
 mod place;
 mod placeholder;
 mod planner;
@@ -73,6 +77,7 @@ use desired_changes::DesiredChanges;
 use explain::PlanContext;
 use planner::Planner;
 
+pub use affinity::Affinity;
 pub use defaults::Defaults;
 pub use encrypt::{Encryption, EncryptionContext};
 pub use explain::{
@@ -88,6 +93,7 @@ pub use outcome::{
     FolderVerdict, Listing, ObjectDecision, Outcome, PlacementSource, Retained, RetainedReason,
     Scaled,
 };
+pub use overridden::DeployedObject;
 pub use policy::{Mode, Policy, PruneMode};
 pub use scaling::{
     accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling,
@@ -154,12 +160,16 @@ pub fn plan(
                 generations = generations::resolve(&mut desired_changes, intents, folder, policy);
                 annotations::omit_listed(&mut desired_changes, folder, tree)?;
             }
-            if policy.sharing.is_some() {
-                let rendered = RenderedFolder::of(folder, tree, policy);
-                supplied = supplied::take_out(&mut desired_changes, rendered)?;
-            }
-            Planner::new(tree, folder, policy, encryption_context, &mut cache)
-                .plan(&desired_changes, intents)?
+            let rendered = RenderedFolder::of(folder, tree, policy);
+            let (outcome, taken_out) = plan_accepted(
+                rendered,
+                &mut desired_changes,
+                intents,
+                encryption_context,
+                &mut cache,
+            )?;
+            supplied = taken_out;
+            outcome
         }
     };
     outcome.layout = folder.layout();
@@ -190,6 +200,42 @@ pub fn plan(
     }
     folder.give_cache(cache);
     Ok(outcome)
+}
+
+/// Plans the changes without the fields that an applier supplies, and again while an apply would undo one of the rest.
+fn plan_accepted(
+    mut rendered: RenderedFolder<'_>,
+    changes: &mut DesiredChanges,
+    intents: &[Intent],
+    mut encryption: Option<EncryptionContext<'_>>,
+    cache: &mut kustomize::Cache,
+) -> Result<(Outcome, supplied::SuppliedFields), ReadError> {
+    let (folder, tree, policy) = (rendered.folder, rendered.texts.tree, rendered.policy);
+    if policy.sharing.is_none() && folder.appliers().is_empty() {
+        let outcome =
+            Planner::new(tree, folder, policy, encryption, cache).plan(changes, intents)?;
+        return Ok((outcome, supplied::SuppliedFields::default()));
+    }
+
+    let (all, mut overridden) = (changes.clone(), overridden::Overridden::new());
+    loop {
+        let supplied = supplied::take_out(changes, &mut rendered, &overridden)?;
+        let encryption = encryption.as_mut().map(EncryptionContext::reborrow);
+        let outcome =
+            Planner::new(tree, folder, policy, encryption, cache).plan(changes, intents)?;
+
+        let mut is_settled = true;
+        for (id, mut fields) in rendered.overridden(&outcome, changes, cache) {
+            let known = overridden.entry(id).or_default();
+            fields.retain(|field| !known.contains(field));
+            is_settled &= fields.is_empty();
+            known.append(&mut fields);
+        }
+        if is_settled {
+            return Ok((outcome, supplied));
+        }
+        changes.clone_from(&all);
+    }
 }
 
 /// Returns the outcome for a refused folder: its issues, and a refusal for each object.

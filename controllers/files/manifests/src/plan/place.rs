@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use model::{
-    DesiredObject, FileEntry, FolderPath, Location, Namespace, ReadError, Refusal, RepoPath,
-    ResourceId,
+    DesiredObject, FileEntry, FolderPath, Location, Namespace, Naming, ReadError, Refusal,
+    RepoPath, ResourceId,
 };
 use serde_json::Value;
 
@@ -139,6 +139,9 @@ impl Planner<'_, '_> {
             let refusal = refuse::unrendered(id, &placed.path, root);
             return Some(Decision::refused(refusal));
         }
+        if let Some(refused) = self.refuse_unapplied(id, &placed.path, root.is_some()) {
+            return Some(refused);
+        }
         if let Some(chart) = self.folder.chart_around(&placed.path) {
             let refusal = refuse::inside_chart(id, &placed.path, &chart.parent());
             return Some(Decision::refused(refusal));
@@ -182,18 +185,26 @@ impl Planner<'_, '_> {
         let graph = self.folder.graph();
         let listing = governing(graph, path, &self.policy.folder);
         let build = root.and_then(|root| self.folder.builds().get_key_value(root));
-        let Some(((root, build), listing)) = build.zip(listing) else {
-            return Ok(None);
+        let (affixes, mut value, renamer) = match build.zip(listing) {
+            Some(((root, build), listing)) => (
+                Affixes::between(graph, root, &listing.path.parent(), live),
+                build.render.with_written_names(live, None),
+                self.kustomization_of(root),
+            ),
+            None if Naming::takes_affixes(
+                &id.type_id.group,
+                live["kind"].as_str().unwrap_or_default(),
+            ) =>
+            {
+                let Naming { prefix, suffix, .. } = self.folder.appliers().naming(path);
+                (Affixes { prefix, suffix }, live.clone(), path.clone())
+            }
+            None => return Ok(None),
         };
-        let affixes = Affixes::between(graph, root, &listing.path.parent(), live);
+
         let Some(name) = affixes.strip(id.name.as_str()) else {
-            return Err(Box::new(refuse::name_not_buildable(
-                id,
-                &self.kustomization_of(root),
-                &affixes,
-            )));
+            return Err(Box::new(refuse::name_not_buildable(id, &renamer, &affixes)));
         };
-        let mut value = build.render.with_written_names(live, None);
         value["metadata"]["name"] = name.into();
         Ok((value != *live).then_some(value))
     }
@@ -245,15 +256,22 @@ impl Planner<'_, '_> {
     }
 
     /// Whether a new document names no namespace: where the target wants that, or the kustomization above it gives it
-    /// the object's own.
+    /// the object's own, or an applier does and no other document names it.
     fn leaves_namespace_out(&self, path: &RepoPath, id: &ResourceId) -> bool {
         if let Some(written) = self.policy.serialize_namespace {
             return !written;
         }
         let reader = governing(self.folder.graph(), path, &self.policy.folder);
-        let given = reader.and_then(|reader| reader.kustomization.namespace.as_ref());
-        let own = id.namespace.as_ref().map(Namespace::as_str);
-        given.is_some_and(|given| Some(given.value.as_str()) == own)
+        let Some(own) = id.namespace.as_ref().map(Namespace::as_str) else {
+            return false;
+        };
+
+        let applied = reader.map_or_else(
+            || self.folder.appliers().naming(path),
+            kustomize::Reader::root_naming,
+        );
+        reader.is_some_and(|reader| reader.naming().namespace == own)
+            || (applied.namespace_of(None) == Some(own) && !self.folder.names_namespace(own))
     }
 
     /// Whether a file holds nothing but the plain document of the only object that wants its path.

@@ -13,7 +13,7 @@ use yaml::encoding::is_json_name;
 
 const PLACEHOLDER: &str = ".gitkeep";
 
-/// Adds a placeholder to each applied directory that the edits empty.
+/// Adds a placeholder to each applied directory that the edits empty, and to an applied folder that has never existed.
 pub(super) fn add(edits: &mut Vec<FileEdit>, files: &Files, policy: &Policy) {
     let Some(sharing) = &policy.sharing else {
         return;
@@ -34,7 +34,14 @@ pub(super) fn add(edits: &mut Vec<FileEdit>, files: &Files, policy: &Policy) {
         .collect();
     // Subdirectories come first, because their placeholder keeps the parents too.
     for folder in applied.into_iter().rev() {
-        if folder.as_repo_path().is_none() || !removed.iter().any(|path| folder.contains(path)) {
+        let is_awaited = policy.bootstrap
+            && !policy.must_exist
+            && !sharing.has_no_applier
+            && *folder == policy.folder
+            && files.folder(folder).is_none();
+        if folder.as_repo_path().is_none()
+            || !(is_awaited || removed.iter().any(|path| folder.contains(path)))
+        {
             continue;
         }
         let is_written = |edit: &FileEdit| {

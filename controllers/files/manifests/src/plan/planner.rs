@@ -12,6 +12,7 @@ use sops::EncryptedBytes;
 
 use super::applied::is_edit;
 use super::built::{BuildChanges, Changes};
+use super::deployed::DeployedBuilds;
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::{Edit, FileWork, NewText, apply, apply_in_sections, document_at};
 use super::encrypt::EncryptionContext;
@@ -42,6 +43,7 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) policy: &'a Policy,
     pub(super) encryption_context: Option<EncryptionContext<'s>>,
     pub(super) texts: Texts<'a>,
+    pub(super) deployed: DeployedBuilds<'a>,
     work: BTreeMap<RepoPath, FileWork>,
     /// The desired rendered objects.
     pub(super) build_changes: BuildChanges,
@@ -92,6 +94,7 @@ impl<'a, 's> Planner<'a, 's> {
             folder,
             policy,
             texts: Texts::new(tree),
+            deployed: DeployedBuilds::new(folder, tree),
             work: BTreeMap::new(),
             build_changes: BuildChanges::new(),
             changed: Changes::new(),
@@ -130,6 +133,7 @@ impl<'a, 's> Planner<'a, 's> {
             let decision = match wish {
                 _ if self.policy.capture.exclude.excludes_object(id) => Some(Decision::NoChange),
                 DesiredChange::Upsert(object) => self.upsert(id, object)?,
+                DesiredChange::Remove(RemovalCause::Sweep) if self.deployed.lacks(id) => None,
                 DesiredChange::Remove(cause) => Some(self.remove(id, *cause)),
             };
             if let Some(decision) = decision {
@@ -143,9 +147,11 @@ impl<'a, 's> Planner<'a, 's> {
         let mut edits = self.edit_files(desired_changes)?;
         placeholder::add(&mut edits, self.tree.files, self.policy);
         edits.extend(self.sops_config()?);
-        // An applier fails on a path that does not exist.
-        let needs_folder = !edits.is_empty() || self.policy.sharing.is_some();
-        if self.policy.bootstrap && self.folder.is_empty() && needs_folder {
+        if self.policy.bootstrap
+            && !self.policy.is_owned()
+            && self.folder.is_empty()
+            && !edits.is_empty()
+        {
             edits.extend(bootstrap::files(&self.policy.folder));
             edits.sort_by(|a, b| a.path.cmp(&b.path));
         }
@@ -162,6 +168,15 @@ impl<'a, 's> Planner<'a, 's> {
         id: &ResourceId,
         object: &Arc<DesiredObject>,
     ) -> Result<Option<Decision>, ReadError> {
+        if let Some(removed) = self.policy.removed_folder(self.tree.files)
+            && (object.applier().is_none() || is_edit(object))
+            && object.other_applier().is_none()
+        {
+            return Ok(Some(Decision::refused(Refusal {
+                scope: model::RefusalScope::Object,
+                ..refuse::of_object(id, removed)
+            })));
+        }
         if is_edit(object)
             && object.other_applier().is_none()
             && let Some(refused) = self.refuse_unreadable(id)
@@ -326,7 +341,9 @@ impl<'a, 's> Planner<'a, 's> {
             (None, []) => match folder.in_closed_build(id) {
                 Some(document) => document.path.clone(),
                 None if self.policy.prune == PruneMode::Never => return Decision::NoChange,
-                None => return self.refuse_unreadable(id).unwrap_or(Decision::NoChange),
+                None => {
+                    return self.refuse_unreadable(id).unwrap_or(Decision::NoChange);
+                }
             },
         };
         let mut built = folder

@@ -1,9 +1,9 @@
 //! The settings of a target that affect planning.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::applier::ApplierBuild;
+use model::ApplierBuild;
 use model::{FolderPath, Namespace, Sharing};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -31,6 +31,12 @@ pub struct Policy {
     pub placement: Placement,
     /// Set if people own the folder: it is shared with an applier, or only edits are captured.
     pub sharing: Option<Sharing>,
+    /// The builds that deploy a working copy, in place of those of `sharing`.
+    pub deployed_by: Option<Vec<ApplierBuild>>,
+    /// The files of a working copy that another deployed build reads too, each with its path.
+    pub read_elsewhere: BTreeMap<model::RepoPath, FolderPath>,
+    /// Whether people own the folder and it has existed, so that its absence is their decision.
+    pub must_exist: bool,
     /// Set by `diff` and `pull`: people own the folder, and upserts are listed objects, not events.
     pub is_working_copy: bool,
     /// Whether edits of chart output become values, so that charts and values files do not refuse the folder.
@@ -42,7 +48,7 @@ pub struct Policy {
     /// The values that the API server fills in by itself.
     pub defaults: Defaults,
     /// Whether a first write into a folder that is missing or empty also brings `README.md` and `.gittargetignore`. An
-    /// adopted folder never gets them.
+    /// adopted folder never gets them, and neither does one that people own.
     pub bootstrap: bool,
     /// What may be written in a kustomize folder beyond documents and entries.
     pub kustomize: kustomize::WriteOptions,
@@ -61,6 +67,9 @@ impl Policy {
             source_namespaces: BTreeSet::new(),
             placement: Placement::default(),
             sharing: None,
+            deployed_by: None,
+            read_elsewhere: BTreeMap::new(),
+            must_exist: false,
             is_working_copy: false,
             edits_helm_values: false,
             capture: Arc::default(),
@@ -79,11 +88,7 @@ impl Policy {
             skips_other_files: self.follows_owner() || self.edits_helm_values,
             accepts_charts: self.edits_helm_values,
             skips_links: self.is_working_copy,
-            applied: self
-                .applier_builds()
-                .iter()
-                .map(|it| it.path.clone())
-                .collect(),
+            applied: self.applier_builds().to_vec(),
         }
     }
 
@@ -98,10 +103,20 @@ impl Policy {
     }
 
     pub(crate) fn applier_builds(&self) -> &[ApplierBuild] {
-        self.sharing
+        let shared = self
+            .sharing
             .as_ref()
-            .map(|it| it.builds.as_slice())
-            .unwrap_or_default()
+            .map(|sharing| sharing.builds.as_slice());
+        self.deployed_by.as_deref().or(shared).unwrap_or_default()
+    }
+
+    /// Returns the report for a folder that a commit has removed.
+    pub fn removed_folder(&self, files: &model::Files) -> Option<model::Refusal> {
+        let is_missing = self
+            .folder
+            .as_repo_path()
+            .is_some_and(|path| !files.is_folder(path));
+        (self.must_exist && is_missing).then(|| super::refuse::removed_folder(&self.folder))
     }
 
     /// Whether the `${…}` tokens of an object are patterns.

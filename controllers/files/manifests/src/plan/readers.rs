@@ -26,7 +26,17 @@ impl Planner<'_, '_> {
         let readers = match self.readers.take() {
             Some(readers) => readers,
             None => {
-                let (graph, roots) = readers_of(self.tree, &self.policy.folder, self.cache)?;
+                let (graph, mut roots) = readers_of(
+                    self.tree,
+                    &self.policy.folder,
+                    &self.folder.ignored_kustomizations(),
+                    self.cache,
+                )?;
+                // Examples below a kustomization that include it are no deployments of it.
+                let folder = &self.policy.folder;
+                roots.retain(|root| {
+                    !root.is_in(folder) || !graph.reached_from(root).contains(&folder)
+                });
                 Readers { graph, roots }
             }
         };
@@ -47,6 +57,14 @@ impl Planner<'_, '_> {
         if let Some(root) = closed.find(|root| self.folder.graph().may_change(root, is_changed)) {
             return Ok(Some(refuse::fan_in(&self.kustomization_of(root))));
         }
+        if let Some(refusal) = changed
+            .keys()
+            .filter(|path| is_changed(path))
+            .find_map(|path| self.refuse_shared_by_appliers(path))
+        {
+            return Ok(Some(refusal));
+        }
+
         if !self.has_readers()? {
             return Ok(None);
         }
@@ -91,6 +109,29 @@ impl Planner<'_, '_> {
             return Ok(None);
         }
         Ok(is_fan_in.then(|| refuse::shared_file(&kustomize::file_in(last))))
+    }
+
+    /// No kustomization shows that appliers share a file. The operator sees only those of its own objects, so it takes a
+    /// component beside an applier's path for shared.
+    fn refuse_shared_by_appliers(&self, file: &RepoPath) -> Option<Refusal> {
+        let policy = self.policy;
+        if policy.kustomize.edit_shared_files {
+            return None;
+        }
+        if let Some(other) = policy.read_elsewhere.get(file) {
+            return Some(refuse::shared_file(&kustomize::file_in(other)));
+        }
+
+        let is_component = self.folder.appliers().iter().any(|applier| {
+            let path = &applier.reach.build.path;
+            applier.reach.has_component_input(file)
+                && path.is_in(&policy.folder)
+                && !path.contains(file)
+        });
+        is_component.then(|| Refusal {
+            message: format!("{file} belongs to a component that other appliers may add too"),
+            ..refuse::shared_file(file)
+        })
     }
 
     /// Builds a kustomization on changed files, or says why that fails.

@@ -39,6 +39,14 @@ impl RenderedFolder<'_> {
         let mut fields = diff_by_name(&edited, &live);
         let copies_more = |it: &&FieldPath| copies_other_fields(&rendered, &live, it, changed);
         fields.extend(changed.iter().filter(copies_more).cloned());
+        if let Some(deployed) = self.deployed(object) {
+            fields.extend(
+                deployed
+                    .changed_fields()
+                    .into_iter()
+                    .filter(|field| super::deployed::differ(field, &rendered, &live)),
+            );
+        }
         // Encrypted values cannot be compared, and are encrypted again.
         let labels = FieldPath::of_keys(&["metadata", "labels"]);
         fields.retain(|it| {

@@ -21,7 +21,7 @@ use kustomize::env;
 
 /// Maps that the server drops when they are empty, where nothing is known of the type. Other empty mappings may
 /// be a choice: `emptyDir: {}` is one.
-const DROPPED_WHEN_EMPTY: [&str; 9] = [
+const DROPPED_WHEN_EMPTY: [&str; 10] = [
     "annotations",
     "binaryData",
     "data",
@@ -30,6 +30,7 @@ const DROPPED_WHEN_EMPTY: [&str; 9] = [
     "matchLabels",
     "nodeSelector",
     "requests",
+    "spec",
     "stringData",
 ];
 

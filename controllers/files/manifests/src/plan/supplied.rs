@@ -11,14 +11,18 @@ use model::fields::{Replaced, copies_other_fields, copy_fields, masked_values};
 use model::{DesiredObject, FieldPath, Location, ReadError, ResourceId};
 use serde_json::Value;
 
+use super::deployed::differ;
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::explain::{Difference, Explanation, ShownValue};
 use super::fields::RenderedFolder;
 use super::outcome::{Decision, ObjectDecision, Outcome};
+use super::overridden::Overridden;
 use super::wanted::{as_stored, wanted_whole};
 use super::{Mode, refuse, sensitive};
-use crate::yaml;
 use kustomize::fidelity::{divergences, has_reference};
+
+/// Stands for the field in the refusal of a creation or a deletion.
+const EXISTENCE: &str = "the existence";
 
 impl RenderedFolder<'_> {
     /// Returns those of the object's replaced fields whose value this commit does not explain. There are none if the
@@ -32,6 +36,22 @@ impl RenderedFolder<'_> {
         }
         let rendered = self.in_served_version(object)?;
         Ok(rendered.map_or_else(Vec::new, |rendered| self.unexplained(&rendered, object)))
+    }
+
+    fn removed(
+        &self,
+        id: &ResourceId,
+        owner: Option<&model::ApplierOwner>,
+        names: Vec<String>,
+        refused: Vec<FieldPath>,
+    ) -> Removed {
+        let supply = self.builds.supply(id, owner);
+        Removed {
+            names,
+            refused,
+            at: self.location(id),
+            applier: supply.map_or_else(|| "the applier".to_owned(), |supply| supply.title()),
+        }
     }
 
     fn in_served_version(&mut self, object: &DesiredObject) -> Result<Option<Value>, ReadError> {
@@ -51,10 +71,7 @@ impl RenderedFolder<'_> {
         let live = Value::Object(object.value());
         let is_supplied = |Replaced { field, value }: &&Replaced| {
             let in_git = field.get(rendered);
-            let differs = |state: &Value| match (in_git, field.get(state)) {
-                (Some(in_git), Some(other)) => !yaml::same(in_git, other),
-                (in_git, other) => in_git.is_some() != other.is_some(),
-            };
+            let differs = |state: &Value| differ(field, rendered, state);
             let is_secret =
                 object.is_sensitive() && !field.overlaps(&FieldPath::of_keys(&["metadata"]));
             if is_secret || in_git.is_some_and(sensitive::is_ciphertext) {
@@ -74,18 +91,6 @@ impl RenderedFolder<'_> {
         };
         let supplied = object.replaced().iter().filter(is_supplied);
         supplied.map(|one| one.field.clone()).collect()
-    }
-
-    /// Returns the fields to write that the applier's own `images` or `replicas` would set back.
-    fn overridden_fields(&self, rendered: &Value, object: &DesiredObject) -> Vec<FieldPath> {
-        let (Some(sharing), Some(changed)) = (&self.policy.sharing, object.changed_fields()) else {
-            return Vec::new();
-        };
-        let named = changed.iter().filter(|it| sharing.overrides(object, it));
-        named
-            .filter(|it| it.get(rendered) != it.get(&self.matching(rendered, object)))
-            .cloned()
-            .collect()
     }
 
     /// Returns the changed fields that cannot be written without copying a value that only the applier has, or
@@ -166,33 +171,58 @@ struct Removed {
     /// Empty if the edit ends with the applier's own values.
     refused: Vec<FieldPath>,
     at: Option<Location>,
+    applier: String,
 }
 
 /// Takes the supplied fields out of each edit, and the edit out of the batch if nothing is left of it.
 pub(super) fn take_out(
     changes: &mut DesiredChanges,
-    mut folder: RenderedFolder<'_>,
+    folder: &mut RenderedFolder<'_>,
+    overridden: &Overridden,
 ) -> Result<SuppliedFields, ReadError> {
     let mut found = SuppliedFields::default();
     let mut emptied = Vec::new();
     for (id, change) in changes.iter_mut() {
+        let undone = overridden.get(id);
+        let is_edit =
+            matches!(change, DesiredChange::Upsert(_)) && (undone.is_none() || folder.contains(id));
+        if undone.is_some() && !is_edit {
+            let removed = folder.removed(
+                id,
+                None,
+                vec![EXISTENCE.to_owned()],
+                vec![FieldPath::default()],
+            );
+            found.0.insert(id.clone(), removed);
+            emptied.push(id.clone());
+            continue;
+        }
         let DesiredChange::Upsert(object) = change else {
             continue;
         };
-        let is_whole = object.changed_fields().is_none() && object.replaced().is_empty();
+        let is_whole =
+            object.changed_fields().is_none() && object.replaced().is_empty() && undone.is_none();
         if is_whole || object.other_applier().is_some() || folder.has_environments(id) {
             continue;
         }
         let Some(rendered) = folder.in_served_version(object)? else {
             continue;
         };
+        if let Some(edit) = folder.as_edit(object)
+            && folder.dependent_fields(&rendered, object).is_empty()
+        {
+            *object = Arc::new(edit);
+        }
+
         let mut written = object
             .changed_fields()
             .map_or_else(|| vec![FieldPath::default()], <[_]>::to_vec);
         let mut supplied = folder.unexplained(&rendered, object);
         supplied.retain(|field| written.iter().any(|written| written.overlaps(field)));
         supplied.extend(folder.dependent_fields(&rendered, object));
-        supplied.extend(folder.overridden_fields(&rendered, object));
+        supplied.extend(undone.into_iter().flatten().cloned());
+        let of_applier = folder.applier_fields(object);
+        supplied.extend(of_applier.iter().map(|(field, _)| field.clone()));
         if supplied.is_empty() {
             continue;
         }
@@ -216,15 +246,12 @@ pub(super) fn take_out(
                 one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
             }) || is_back(field)
         });
+        supplied.retain(|field| is_back(field) || !of_applier.contains(&(field.clone(), true)));
         supplied.sort();
         supplied.dedup();
         let mut names = Vec::from_iter(supplied.iter().map(|it| name(it.clone(), &rendered)));
         names.dedup();
-        let removed = Removed {
-            names,
-            refused: supplied,
-            at: folder.location(object.id()),
-        };
+        let removed = folder.removed(object.id(), object.applier(), names, supplied);
         found.0.insert(object.id().clone(), removed);
         if written.is_empty() {
             emptied.push(id.clone());
@@ -241,7 +268,13 @@ pub(super) fn take_out(
 impl SuppliedFields {
     /// Adds the refusals to the outcome of the remaining changes.
     pub(super) fn complete(self, outcome: &mut Outcome, mode: Mode) {
-        for (id, Removed { names, refused, at }) in self.0 {
+        for (id, removed) in self.0 {
+            let Removed {
+                names,
+                refused,
+                at,
+                applier,
+            } = removed;
             let decisions = &mut outcome.decisions;
             let index = decisions.binary_search_by(|one| one.id.cmp(&id));
             let index = index.unwrap_or_else(|index| {
@@ -254,7 +287,12 @@ impl SuppliedFields {
             }
             let fields = refused.iter().map(|field| (id.clone(), field.clone()));
             outcome.supplied.extend(fields);
-            let refusal = refuse::supplied(&id, at, &names);
+            let mut refusal = refuse::supplied(&id, at, &names, &applier);
+            if names == [EXISTENCE] {
+                refusal.message = format!(
+                    "the change of {id} is not written, because the settings of {applier} would fail after it"
+                );
+            }
             match &mut decisions[index].decision {
                 Decision::Refused(_) => continue,
                 decision @ Decision::NoChange => *decision = Decision::refused(refusal),

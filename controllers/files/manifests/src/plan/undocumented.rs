@@ -63,6 +63,44 @@ impl Planner<'_, '_> {
         Some(Decision::LeftOut { why })
     }
 
+    /// Refuses a new document from which the appliers would not make this object.
+    pub(super) fn refuse_unapplied(
+        &self,
+        id: &ResourceId,
+        path: &RepoPath,
+        is_built: bool,
+    ) -> Option<Decision> {
+        let appliers = self.folder.appliers();
+        let mut namings = appliers
+            .of_file(path)
+            .into_iter()
+            .filter_map(|(_, route)| route.naming);
+        let namespace = id.namespace.as_ref().map(|namespace| namespace.as_str());
+
+        let cause = if self
+            .policy
+            .sharing
+            .as_ref()
+            .is_some_and(|sharing| sharing.has_only_values)
+        {
+            "its applier takes only Helm values from the folder".to_owned()
+        } else if is_built {
+            return None;
+        } else if appliers.exclude(path) {
+            "its applier excludes that file".to_owned()
+        } else if namespace.is_some()
+            && let Some(naming) = namings.find(|naming| naming.namespace_of(namespace) != namespace)
+        {
+            format!(
+                "its applier would move it to the namespace {}",
+                naming.namespace
+            )
+        } else {
+            return None;
+        };
+        Some(Decision::refused(refuse::unapplied(id, path, &cause)))
+    }
+
     /// Returns the directories of a plain folder that suit a new document better than its built-in path does.
     pub(super) fn better_directories<'s>(
         &'s self,
@@ -72,11 +110,9 @@ impl Planner<'_, '_> {
         let policy = self.policy;
         let (folder, builds) = (&policy.folder, policy.applier_builds());
         let is_read = |directory: &FolderPath| {
-            let is_below =
-                |top: &FolderPath| directory.as_repo_path().is_some_and(|it| top.contains(it));
-            builds
-                .iter()
-                .any(|it| it.path == *directory || (it.is_recursive && is_below(&it.path)))
+            directory
+                .join(builtin.file_name())
+                .is_ok_and(|file| !self.folder.appliers().of_file(&file).is_empty())
         };
         if policy.follows_owner()
             && let Some(directory) = self

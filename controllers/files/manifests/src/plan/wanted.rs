@@ -129,6 +129,8 @@ pub(crate) fn comparable(
         text.keep(held, &mut value);
     }
     if document.has_namespace() {
+        // An applier may replace it.
+        copy(held, &mut value, &["metadata", "namespace"]);
         value
     } else {
         without_namespace(value)

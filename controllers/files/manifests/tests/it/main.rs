@@ -7,6 +7,7 @@
 )]
 
 mod defaults;
+mod deployed_builds;
 mod edits;
 mod explain_properties;
 mod finalizers;

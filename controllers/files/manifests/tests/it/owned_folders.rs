@@ -4,26 +4,26 @@ use std::sync::Arc;
 
 use manifests::plan::Omission;
 use manifests::{Decision, Intent, PruneMode};
-use model::applier::ApplierBuild;
+use model::ApplierBuild;
 use model::capture::Bar;
 use model::fields::as_edit;
 use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, Sharing, TypeId};
 
 use crate::support::{TestRepo, decision, id};
 
-fn config(name: &str, data: &str) -> String {
+pub(crate) fn config(name: &str, data: &str) -> String {
     format!(
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\n  namespace: demo\ndata: {{{data}}}\n"
     )
 }
 
-fn web(replicas: u32) -> String {
+pub(crate) fn web(replicas: u32) -> String {
     format!(
         "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: demo\nspec:\n  replicas: {replicas}\n"
     )
 }
 
-fn edits_only() -> TestRepo {
+pub(crate) fn edits_only() -> TestRepo {
     let mut repo = TestRepo::new().with("apps/a.yaml", &config("a", "k: one"));
     repo.policy.sharing = Some(Sharing::default());
     repo.policy.prune = PruneMode::Always;
@@ -38,13 +38,7 @@ fn owner() -> ApplierOwner {
 }
 
 fn applied_from(mut repo: TestRepo, path: &str) -> TestRepo {
-    let build = ApplierBuild {
-        owner: owner(),
-        path: FolderPath::new(path).unwrap(),
-        is_recursive: false,
-        images: Vec::new(),
-        replicas: vec!["web".to_owned()],
-    };
+    let build = ApplierBuild::new(owner(), FolderPath::new(path).unwrap());
     repo.policy.sharing = Some(Sharing {
         builds: vec![build],
         ..Sharing::default()
@@ -59,11 +53,11 @@ fn captured(repo: &TestRepo, yaml: &str) -> DesiredObject {
         .unwrap()
 }
 
-fn edit(repo: &TestRepo, before: &str, after: &str) -> DesiredObject {
+pub(crate) fn edit(repo: &TestRepo, before: &str, after: &str) -> DesiredObject {
     as_edit(&captured(repo, before), &captured(repo, after))
 }
 
-fn event(object: DesiredObject) -> [Intent; 1] {
+pub(crate) fn event(object: DesiredObject) -> [Intent; 1] {
     [Intent::Upsert(Arc::new(object))]
 }
 
@@ -143,17 +137,6 @@ fn a_new_document_goes_where_the_applier_reads() {
         repo.mirror(&config("c", "k: one"));
         assert!(repo.find(&format!("{path}/c.yaml")).is_some());
     }
-}
-
-#[test]
-fn a_count_that_the_applier_names_is_refused() {
-    let mut repo = applied_from(TestRepo::new().with("apps/web.yaml", &web(2)), "apps");
-    let change = event(edit(&repo, &web(2), &web(3)).with_applier(Some(owner())));
-    let outcome = repo.apply(&change);
-    assert_eq!(
-        outcome.refusals().next().unwrap().code,
-        RefusalCode::SuppliedByApplier
-    );
 }
 
 #[test]

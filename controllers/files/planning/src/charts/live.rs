@@ -141,28 +141,11 @@ impl Work<'_> {
     }
 }
 
-/// Returns whether an Application has the mark of an applier of the folder, which proves its environment.
+/// Returns whether an applier of the folder applies an Application, which proves its environment.
 fn is_applied_from_folder(application: &serde_json::Value, policy: &Policy) -> bool {
-    let read = |map: &str, key: &str| {
-        application["metadata"][map][key]
-            .as_str()
-            .unwrap_or_default()
-    };
-    policy
-        .sharing
-        .iter()
-        .flat_map(|it| &it.builds)
-        .any(|build| match &build.owner {
-            ApplierOwner::ArgoCd { instance } => {
-                read("annotations", "argocd.argoproj.io/tracking-id")
-                    .starts_with(&format!("{instance}:"))
-            }
-            ApplierOwner::Flux { namespace, name } => {
-                read("labels", "kustomize.toolkit.fluxcd.io/namespace") == namespace
-                    && read("labels", "kustomize.toolkit.fluxcd.io/name") == name
-            }
-            ApplierOwner::HelmRelease { .. } | ApplierOwner::Manager { .. } => false,
-        })
+    let parent = deployed::spec::argocd::Application::read(application).applied_by;
+    let mut builds = policy.sharing.iter().flat_map(|sharing| &sharing.builds);
+    builds.any(|build| Some(&build.owner) == parent.as_ref())
 }
 
 /// Returns whether a refused edit is to be planned again.

@@ -69,7 +69,10 @@ impl Differences {
         let evidence = |field: &FieldPath| {
             if field.get(&live).or(field.get(&value)).is_none() {
                 // A removal ends the applier's ownership, and a webhook that drops the field does not.
-                return if is_skipped || owners.applier_lists(field) {
+                return if is_skipped
+                    || owners.applier_lists(field)
+                    || folder.may_skip(object, field)
+                {
                     Evidence::Automatic
                 } else {
                     MISSING
@@ -87,6 +90,19 @@ impl Differences {
             }
         };
         let mut fields: Vec<_> = fields.iter().map(|it| (it.clone(), evidence(it))).collect();
+
+        let deployed = std::cell::LazyCell::new(|| folder.deployed(object));
+        for (field, evidence) in &mut fields {
+            // What the applier's settings give is no edit, whoever manages the field.
+            if *evidence != Evidence::Automatic
+                && deployed
+                    .as_ref()
+                    .is_some_and(|deployed| deployed.is_supplied(field))
+            {
+                *evidence = Evidence::Automatic;
+            }
+        }
+
         if document["apiVersion"] != *object.served().api_version() {
             // Another version has other paths, so absence shows nothing.
             fields.retain(|(field, _)| field.get(&live).is_some());
@@ -97,6 +113,26 @@ impl Differences {
             live,
             is_opaque,
         }
+    }
+
+    /// Adds the fields that equal the document, although the applier gives them another value.
+    pub(super) fn add_overridden(&mut self, folder: &RenderedFolder<'_>, object: &DesiredObject) {
+        let Some(deployed) = folder.deployed(object) else {
+            return;
+        };
+
+        let mut further = Self::of(folder, &deployed.value, object).fields;
+        further.retain(|(field, evidence)| {
+            let is_known = self
+                .fields
+                .iter()
+                .any(|(known, evidence)| known.overlaps(field) && *evidence != Evidence::Automatic);
+            [Evidence::Edit, MISSING].contains(evidence)
+                && deployed.changes(field)
+                && !is_known
+                && !field.to_string().contains("${")
+        });
+        self.fields.append(&mut further);
     }
 
     /// Replaces one result with another, for the fields about which the caller knows more.
@@ -170,12 +206,12 @@ pub(super) fn hidden_edits(
     fields
 }
 
-/// Returns whether Kubernetes deletes the object of a document by itself.
+/// Returns whether Kubernetes or Argo CD deletes the object of a document by itself.
 pub(super) fn expires(folder: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<bool, ReadError> {
-    Ok(&*id.type_id.group == "batch"
-        && folder
-            .value(id)?
-            .is_some_and(|it| !it["spec"]["ttlSecondsAfterFinished"].is_null()))
+    Ok(folder.value(id)?.is_some_and(|document| {
+        (&*id.type_id.group == "batch" && !document["spec"]["ttlSecondsAfterFinished"].is_null())
+            || document["metadata"]["annotations"]["argocd.argoproj.io/hook"].is_string()
+    }))
 }
 
 /// Returns whether Flux leaves the object as it is, so that it may lack what an applied commit has.

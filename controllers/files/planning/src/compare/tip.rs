@@ -1,5 +1,6 @@
 //! Reduces live objects for a preview or a command, which know no commit that the cluster matched.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -61,11 +62,20 @@ pub(crate) fn keep_edits(
             {
                 continue;
             }
-            let Some(document) = tip.value(object.id())? else {
+            let document = tip.value(object.id())?;
+            let of_component = || {
+                policy
+                    .is_working_copy
+                    .then(|| tip.component_objects().get(object.id()).cloned())?
+            };
+            let Some(document) = document.or_else(of_component) else {
                 *object = Arc::new(object.restricted_to(is_applied.then(Vec::new)));
                 continue;
             };
             let mut differences = Differences::of(&tip, &document, object);
+            if policy.is_working_copy {
+                differences.add_overridden(&tip, object);
+            }
             let last_applied = last_applied(&differences, object);
             differences.revise(&MAY_BE_OLD, &Evidence::Edit, |_| {
                 !(is_snapshot && has_no_applier)
@@ -112,7 +122,10 @@ pub(crate) fn keep_edits(
         ..
     } in all
     {
-        if !differences.are_all_edits() || object.ownership().has_applier() {
+        if !differences.are_all_edits()
+            || object.ownership().has_applier()
+            || tip.deployed(object).is_some()
+        {
             let (edits, doubt) = differences.split(object);
             *object = Arc::new(object.restricted_to(Some(edits)));
             doubts.extend(doubt);
@@ -128,11 +141,12 @@ fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<
         protected,
     } = intent
     {
-        for id in tip.objects() {
-            if collection.holds(&id)
-                && expires(tip, &id)?
-                && objects.iter().all(|it| *it.id() != id)
-            {
+        let kept = BTreeSet::from_iter(objects.iter().map(|object| object.id()).chain(&*protected));
+        let mut absent = tip.objects();
+        absent.retain(|id| collection.holds(id) && !kept.contains(id));
+
+        for id in absent {
+            if expires(tip, &id)? {
                 protected.push(id);
             }
         }

@@ -628,7 +628,13 @@ impl BranchState {
     }
 
     pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
-        self.applies.shared_view(target)
+        Some(SharedView {
+            has_had_folder: self
+                .targets
+                .get(target)
+                .is_some_and(|state| state.has_had_folder),
+            ..self.applies.shared_view(target)?
+        })
     }
 
     pub(crate) fn read_request(&self, target: &TargetKey) -> ReadRequest {

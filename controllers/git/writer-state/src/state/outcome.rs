@@ -71,8 +71,8 @@ impl BranchState {
                 target.note_layout(now, scan.layout.clone(), scan.commit.clone());
                 target.stale_recipients.clone_from(&scan.stale_recipients);
                 target.forget_retained(now, &scan.removed);
-                let unreadable = target.note_unreadable_file(now, scan.unreadable_file.as_ref());
-                effects.extend(unreadable.map(|it| report_refused(&scan.target, it)));
+                let obstacle = target.note_obstacle(now, scan.obstacle.as_ref());
+                effects.extend(obstacle.map(|it| report_refused(&scan.target, it)));
                 if !is_news {
                     continue;
                 }
@@ -257,6 +257,7 @@ impl BranchState {
             // The target has left, but the outcome of its last changes is still reported.
             None => Additions::unrecorded(&verdict),
         };
+        self.targets.revisit_new_objects(&verdict);
         self.changes.note_verdict(draft, &verdict, &additions);
         let omitted = verdict
             .details

@@ -21,6 +21,8 @@ pub struct TargetState {
     pub layout: Option<LayoutView>,
     /// Its encrypted files with outdated recipients, as of the last scan.
     pub stale_recipients: Option<status_store::StaleRecipients>,
+    /// Whether a scan has found the folder.
+    pub(super) has_had_folder: bool,
     /// What differs and is not written.
     pub(crate) record: Record,
     /// The record's unobserved deletions, and their gaps by collection.
@@ -74,6 +76,7 @@ impl Targets {
                 let same_folder = state.config.folder == config.folder;
                 if !same_folder {
                     state.layout = None;
+                    state.has_had_folder = false;
                 }
                 let is_changed = *state.config != *config;
                 if is_changed {
@@ -262,6 +265,40 @@ impl Targets {
         }
     }
 
+    /// Has targets look again at new objects that are theirs, or that a commit may have tied to one application.
+    pub(super) fn revisit_new_objects(&mut self, verdict: &crate::cycle::Verdict) {
+        for (key, id) in &verdict.details.handed_over {
+            if let Some(target) = self.states.get_mut(key) {
+                target.request_snapshot_of(id);
+            }
+        }
+
+        if let Some(write) = &verdict.write {
+            let objects = write
+                .actions
+                .upserts
+                .iter()
+                .filter(|object| !object.is_sensitive());
+            let text = std::cell::LazyCell::new(|| {
+                serde_json::Value::from_iter(objects.map(|object| object.value())).to_string()
+            });
+            let is_named = |id: &ResourceId| text.contains(&format!("\"{}\"", id.name));
+
+            for target in self.states.values_mut() {
+                let ambiguous = target
+                    .record
+                    .of_reason(UnwrittenKind::Refused, model::RefusalCode::AmbiguousTarget);
+                for id in Vec::from_iter(
+                    ambiguous
+                        .filter_map(|entry| entry.refusal.object.clone())
+                        .filter(is_named),
+                ) {
+                    target.request_snapshot_of(&id);
+                }
+            }
+        }
+    }
+
     /// After an external change to the branch, refused objects may be writable.
     pub(super) fn reconsider_refusals(&mut self) {
         self.states
@@ -277,6 +314,7 @@ impl TargetState {
             folder: FolderState::NotChecked,
             layout: None,
             stale_recipients: None,
+            has_had_folder: false,
             record: Record::default(),
             unobserved: None,
             reported_gaps: BTreeMap::new(),
@@ -332,6 +370,7 @@ impl TargetState {
             self.refused_by_write = false;
         }
         self.scanned_at.clone_from(&scan.commit);
+        self.has_had_folder |= scan.exists;
         !self.refused_by_write
     }
 

@@ -965,7 +965,8 @@ fn a_layout_is_dated_by_its_last_change_not_the_last_scan() {
         let commit = |digit: &str| CommitId::new(digit.repeat(40)).unwrap();
         let scan = FolderScan {
             stale_recipients: None,
-            unreadable_file: None,
+            exists: true,
+            obstacle: None,
             target: target("a"),
             commit: at.map(commit),
             state: FolderState::Accepted,

@@ -36,8 +36,7 @@ impl Charts {
         policy: &Policy,
         branch: &Inspection,
     ) -> Option<Self> {
-        let mut settings = Settings::from(policy.capture.helm.as_ref()?);
-        settings.index = branch.releases.clone();
+        let settings = branch.helm_settings(policy)?;
         Some(Self {
             program: catalogs.helm(target)?,
             settings,

@@ -85,6 +85,7 @@ impl Cycle<'_> {
         };
         let conflicts = skip_conflicts(&mut self.history(), draft, &policy, &mut intents)?;
         let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
+        let division = self.divide(&target, &snapshot.files, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
         let files = &snapshot.files;
         let (mut outcome, mut values) =
@@ -109,6 +110,10 @@ impl Cycle<'_> {
         let mut details = super::details::details(draft, &mut outcome, &kept);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts);
+        match draft.kind {
+            DraftKind::Window { .. } => division.report(&mut details),
+            DraftKind::Resync(_) => division.hand_over(&mut details),
+        }
         details
             .values_files
             .extend(values.iter().flat_map(|it| it.objects.iter().cloned()));
@@ -117,6 +122,7 @@ impl Cycle<'_> {
         retained.extend(findings.unswept.iter().cloned());
         let mut refused = refused(&outcome);
         refused.extend(unmerged);
+        refused.extend(division.refused);
         if target.coordination.is_some()
             && !(refused.is_empty() && outcome.differences.remembered.is_empty())
         {
@@ -281,7 +287,8 @@ impl Cycle<'_> {
             state,
             layout,
             stale_recipients: None,
-            unreadable_file: None,
+            exists: false,
+            obstacle: None,
             removed: Vec::new(),
         };
         let files = match snapshot {
@@ -317,7 +324,14 @@ impl Cycle<'_> {
             FolderVerdict::Refused(issues) => FolderState::Refused(issues),
         };
         let mut scan = scan(state, Some(found.layout));
-        scan.unreadable_file = folder.unreadable_file();
+        scan.obstacle = folder
+            .unreadable_file()
+            .or_else(|| policy.removed_folder(&files));
+        scan.exists = files.folder(&target.folder).is_some();
+        if scan.exists {
+            inspection.note_folder(target);
+        }
+
         if let (Some(unobserved), Ok(folder)) =
             (self.request.unobserved.get(&target.key), folder.accept())
         {

@@ -385,7 +385,9 @@ impl GitContext {
         prune: manifests::PruneMode,
         types: &[Arc<ServedType>],
     ) -> Policy {
-        policy_of(self.catalogs.as_ref(), target, prune, types)
+        let mut policy = policy_of(self.catalogs.as_ref(), target, prune, types);
+        policy.must_exist = self.inspection.must_exist(target);
+        policy
     }
 }
 

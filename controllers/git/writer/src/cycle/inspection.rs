@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use deployed::OwnSources;
 use manifests::Outcome;
 use manifests::object_diff::DiffBase;
 use manifests::plan::{Change, ShownValue};
@@ -16,6 +17,7 @@ use repository::{Attempt, Store};
 use serde_json::Value;
 use status_store::explanation::{Difference, Fix, Supplier};
 use status_store::{Explanation, Explanations, MAX_EXPLAINED};
+use writer_state::message::TargetConfig;
 
 use super::cycle_error::folder_refusal;
 
@@ -31,7 +33,11 @@ const MAX_DIFF: usize = 32 << 10;
 pub struct Inspection {
     /// What the checkpoints store about commits that the cluster may lack.
     pub baselines: super::Baselines,
-    pub(super) releases: helm::carrier::Index,
+    /// The appliers and releases among the documents of the branch.
+    pub documents: deployed::Index,
+    sources: Mutex<Arc<OwnSources>>,
+    /// The folders that a scan has found.
+    found_folders: Mutex<BTreeMap<TargetKey, FolderPath>>,
     base: Mutex<Option<Arc<Base>>>,
     default_branch: Mutex<Option<BranchName>>,
     /// How often the remote's branches were listed, and the last list.
@@ -93,6 +99,67 @@ impl Inspection {
         (*lists, branches.iter().any(|it| it.as_str() == name))
     }
 
+    /// Returns which sources of an applier have the files of this branch.
+    pub fn sources(&self) -> Arc<OwnSources> {
+        Arc::clone(&lock(&self.sources))
+    }
+
+    /// Returns `None` unless the target edits values.
+    pub(super) fn helm_settings(
+        &self,
+        policy: &manifests::Policy,
+    ) -> Option<helm::carrier::Settings> {
+        let mut settings = helm::carrier::Settings::from(policy.capture.helm.as_ref()?);
+        settings.index = self.documents.clone();
+        if !policy
+            .sharing
+            .as_ref()
+            .is_some_and(|sharing| sharing.trusts_other_sources)
+        {
+            settings.sources = self.sources();
+        }
+        Some(settings)
+    }
+
+    /// Returns whether people own a target's folder, and it has existed.
+    pub fn must_exist(&self, target: &TargetConfig) -> bool {
+        let was_found = lock(&self.found_folders).get(&target.key) == Some(&target.folder);
+        target
+            .coordination
+            .as_ref()
+            .is_some_and(|coordination| was_found || coordination.recorded.has_had_folder)
+    }
+
+    pub(super) fn note_folder(&self, target: &TargetConfig) {
+        lock(&self.found_folders).insert(target.key.clone(), target.folder.clone());
+    }
+
+    /// Records which of the last listed branches are neither this one nor the base of its pull requests.
+    pub(super) fn note_sources(&self, identity: &crate::BranchIdentity, is_proposed: bool) {
+        let default = self.default_branch();
+        let base = identity
+            .parent
+            .as_ref()
+            .or(default.as_ref())
+            .filter(|_| is_proposed);
+        let is_other = |branch: &&BranchName| **branch != identity.branch && Some(*branch) != base;
+
+        let mut sources = OwnSources {
+            repositories: vec![identity.repository.clone()],
+            other_branches: lock(&self.branches)
+                .1
+                .iter()
+                .filter(is_other)
+                .map(ToString::to_string)
+                .collect(),
+            is_exact: true,
+        };
+        sources
+            .other_branches
+            .extend(default.as_ref().filter(is_other).map(|_| "HEAD".to_owned()));
+        *lock(&self.sources) = Arc::new(sources);
+    }
+
     pub(super) fn note_head(&self, advertisement: &repository::Advertisement) {
         let mut branches = lock(&self.branches);
         *branches = (
@@ -121,6 +188,7 @@ impl Inspection {
 
     pub(super) fn retain_targets(&self, keep: impl Fn(&TargetKey) -> bool) {
         lock(&self.explanations).retain(|target, _| keep(target));
+        lock(&self.found_folders).retain(|target, _| keep(target));
     }
 
     /// Keeps the explanations of a plan for the issues of its folder and for its objects.

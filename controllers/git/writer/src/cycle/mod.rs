@@ -15,6 +15,7 @@ mod history;
 mod inspection;
 mod keep;
 mod message;
+mod neighbours;
 mod order;
 mod overwrite;
 mod plan;

@@ -265,6 +265,9 @@ impl Cycle<'_> {
             .ls_remote()
             .map_err(|error| from_remote(&error))?;
         self.git.inspection.note_head(&advertisement);
+        self.git
+            .inspection
+            .note_sources(&self.git.identity, self.git.proposal.is_some());
         self.stand_on(&advertisement)
     }
 

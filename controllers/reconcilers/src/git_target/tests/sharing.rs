@@ -63,7 +63,7 @@ fn a_target_that_captures_edits_needs_no_applier_and_still_finds_one() {
         let observed = with_subject(observed, |it| {
             it.object = target("team-a/apps", "apps", spec);
         });
-        let config = crate::git_target::coordination::config(&observed).unwrap();
+        let config = crate::git_target::coordination::config(&observed, &[]).unwrap();
         assert_eq!(config.sharing.has_no_applier, has_no_applier);
         assert!(decision(&observed).status.sharing.is_some());
     }

@@ -1,9 +1,10 @@
 //! A folder that is shared with real Flux or real Argo CD.
 //!
 //! The scenarios are written against [`Applier`], and `suite_flux` and `suite_argocd` run them. Those in `drift`,
-//! `removals`, `backups`, `releases` and `transformations` have no claim. The tests of a suite share one control plane,
+//! `applications`, `removals`, `backups`, `releases` and `transformations` have no claim. The tests of a suite share one control plane,
 //! applier and operator (`suite`); each has its own namespace and repository (`folder`).
 
+mod applications;
 mod backups;
 mod client;
 mod default_flux;
@@ -184,7 +185,7 @@ macro_rules! common_tests {
 
         /// Nothing holds the applier, and it corrects drift.
         mod unclaimed {
-            use super::super::{backups, drift, measured, removals, transformations};
+            use super::super::{applications, backups, drift, measured, removals, transformations};
             use super::SUITE;
 
             super::super::tests! { $ignored;
@@ -192,6 +193,9 @@ macro_rules! common_tests {
                 drift::edits_reverted_after_their_commit_stay_in_git_and_return,
                 drift::a_reorder_keeps_a_reverted_edit_of_an_item,
                 removals::a_deleted_object_loses_its_document_although_the_applier_restores_it,
+                applications::each_change_in_a_namespace_goes_to_one_target,
+                applications::a_folder_that_a_commit_removes_does_not_return,
+                applications::an_edit_does_not_reach_another_instance_of_the_folder,
                 backups::a_mirror_into_another_repository_gets_every_write_of_the_applier,
                 transformations::fields_that_the_applier_supplies_are_refused_and_others_written,
                 transformations::objects_from_outside_of_the_folder_are_left_out,

@@ -138,7 +138,7 @@ pub(super) fn objects_from_outside_of_the_folder_are_left_out(suite: &'static Su
 pub(super) fn objects_under_a_name_prefix_get_no_second_document(suite: &'static Suite) {
     let folder = Folder::committed(suite, Options::kustomized().sweeping());
     folder.apply(PATH, &[Override::NamePrefix("prod-")]);
-    assert_renamed_objects_are_left_out(&folder, ["prod-web", "prod-db"]);
+    assert_edit_reaches_the_document(&folder, "prod-web");
 }
 
 pub(super) fn objects_moved_to_another_namespace_get_no_second_document(suite: &'static Suite) {
@@ -148,7 +148,7 @@ pub(super) fn objects_moved_to_another_namespace_get_no_second_document(suite: &
         documents["db"]["metadata"]["namespace"] = json!("base");
     });
     folder.apply(PATH, &[Override::Namespace(&folder.name)]);
-    assert_renamed_objects_are_left_out(&folder, ["web", "db"]);
+    assert_edit_reaches_the_document(&folder, "web");
 }
 
 /// Only for Flux. The folder has no kustomization.yaml.
@@ -210,13 +210,15 @@ pub(super) fn substituted_values_and_chart_output_stay_out_of_git(suite: &'stati
     scanner.check("the target", folder.target().to_string().as_bytes());
 }
 
-fn assert_renamed_objects_are_left_out(folder: &Folder, [web, db]: [&str; 2]) {
+fn assert_edit_reaches_the_document(folder: &Folder, web: &str) {
     folder.observe();
     assert_applies_cause_no_commit(folder, web);
-    folder.wait_left_out(&[web, db]);
+
+    let mut expected = folder.git().documents;
+    expected["web"]["data"]["color"] = json!("red");
     folder.edit(web, "color", "red");
-    wait_applied_elsewhere(folder, web, &folder.name);
-    folder.assert_no_commits();
+    folder.wait_in_git("web", "color", "red");
+    assert_eq!(folder.git().documents, expected);
 }
 
 /// Checks the first snapshot, an apply of a new commit, and another snapshot. `web` is the live name of that document.

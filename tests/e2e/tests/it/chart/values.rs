@@ -173,8 +173,9 @@ fn appliers_can_be_read_by_default_and_changed_only_on_request() {
         Value::from_iter(rules.into_iter().flatten().map(right))
     };
     let read = json!([
-        [["kustomizations"], ["get"]],
-        [["gitrepositories"], ["get"]],
+        [["kustomizations"], ["get", "list"]],
+        [["gitrepositories", "externalartifacts"], ["get"]],
+        [["artifactgenerators"], ["get"]],
         [["applications"], ["get", "list"]],
     ]);
     assert_eq!(rights(json!({})), read);

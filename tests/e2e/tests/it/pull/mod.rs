@@ -4,6 +4,7 @@ mod access;
 mod files;
 pub(crate) mod helm;
 mod namespaces;
+mod operands;
 pub(crate) mod root;
 
 use std::path::{Path, PathBuf};

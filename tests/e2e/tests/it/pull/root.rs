@@ -50,7 +50,8 @@ pub(crate) fn platform(namespace: &str) -> Vec<(String, Value)> {
 /// Edits a cluster that runs the two staging builds of [`platform`], and ends by deleting `old`.
 pub(crate) fn edit_staging(cli: &Cli, kubectl: impl Fn(&str)) {
     let (out, err) = cli.run("diff", 0);
-    assert!(out.is_empty() && err.lines().count() <= 5, "{out}{err}");
+    assert!(out.is_empty() && err.lines().count() <= 2, "{out}{err}");
+    let (_, err) = cli.run("diff --verbose", 0);
     assert!(
         err.contains("compared: clusters/staging, overlays/staging\n"),
         "{err}"

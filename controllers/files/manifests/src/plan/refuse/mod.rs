@@ -164,8 +164,46 @@ pub(crate) fn applied_elsewhere(object: &DesiredObject, owner: &ApplierOwner) ->
     }
 }
 
+/// A commit has removed a folder that people own.
+pub(crate) fn removed_folder(folder: &model::FolderPath) -> Refusal {
+    Refusal {
+        code: RefusalCode::FolderRemoved,
+        issue: None,
+        scope: RefusalScope::Target,
+        object: None,
+        at: None,
+        actor: Actor::Author,
+        message: format!("the folder {folder} was removed in Git, and is not created again"),
+        remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(),
+    }
+}
+
+/// No applier would deploy a new document as this object.
+pub(crate) fn unapplied(id: &ResourceId, path: &model::RepoPath, cause: &str) -> Refusal {
+    Refusal {
+        code: RefusalCode::UnrenderedPlacement,
+        issue: None,
+        scope: RefusalScope::Placement,
+        object: Some(id.clone()),
+        at: Some(Location {
+            path: path.clone(),
+            line: None,
+            field: None,
+        }),
+        actor: Actor::Author,
+        message: format!("{id} would be written to {path}, but {cause}"),
+        remedy: "add its document in Git where an applier reads it, or change the applier"
+            .to_owned(),
+    }
+}
+
 /// A user changed fields whose values the applier does not take from the folder.
-pub(crate) fn supplied(id: &ResourceId, at: Option<Location>, fields: &[String]) -> Refusal {
+pub(crate) fn supplied(
+    id: &ResourceId,
+    at: Option<Location>,
+    fields: &[String],
+    applier: &str,
+) -> Refusal {
     let names = listed(fields);
     Refusal {
         code: RefusalCode::SuppliedByApplier,
@@ -178,7 +216,7 @@ pub(crate) fn supplied(id: &ResourceId, at: Option<Location>, fields: &[String])
         }),
         actor: Actor::Author,
         message: format!(
-            "the change of {names} of {id} is not written, because the applier does not take that part of the object from the folder"
+            "the change of {names} of {id} is not written, because {applier} does not take that part of the object from the folder"
         ),
         remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(),
     }

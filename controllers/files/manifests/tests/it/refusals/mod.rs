@@ -100,7 +100,10 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::AutoscalersUnknown
         | RefusalCode::Autoscaled
         | RefusalCode::ClusterGenerated => Some("unwritten changes"),
-        RefusalCode::NoDocument | RefusalCode::UnreadableFile => Some("owned folders"),
+        RefusalCode::NoDocument
+        | RefusalCode::UnreadableFile
+        | RefusalCode::FolderRemoved
+        | RefusalCode::AmbiguousTarget => Some("owned folders"),
         RefusalCode::ParentNotMerged => Some("pull requests"),
         RefusalCode::HelmValues => Some("Helm values"),
         RefusalCode::ControllerOwned

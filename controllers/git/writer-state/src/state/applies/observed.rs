@@ -208,8 +208,11 @@ impl Observed {
         // Appliers delete only what they have applied.
         let is_applied = !delivery.writer.is_user();
         let is_running = is_applied && appliers.iter().any(|(_, seen)| seen.reading.is_running);
+        // From another cluster, an applier has an ordinary username.
+        let may_be_appliers = is_deletion && !self.capture.names(&delivery.author);
+        let is_remote = appliers.iter().any(|(_, seen)| seen.reading.is_remote);
         let objections: Option<Vec<String>> = (appliers.iter())
-            .map(|(owner, seen)| seen.objection(owner, delivery, is_running))
+            .map(|(owner, seen)| seen.objection(owner, delivery, is_running, &self.capture))
             .collect();
         let objection = match objections {
             Some(none) if none.is_empty() && is_applied => unreadable("its applier", delivery),
@@ -218,7 +221,8 @@ impl Observed {
         if delivery.writer != Writer::UnknownMigration {
             evidence.objection = evidence.objection.take().or(objection);
         }
-        evidence.is_complete = !is_running || evidence.is_editors;
+        evidence.is_complete =
+            !is_running || (evidence.is_editors && !(is_remote && may_be_appliers));
         if !evidence.is_complete || !is_applied {
             return;
         }
@@ -286,9 +290,8 @@ impl Observed {
     /// Adds what the appliers allow a snapshot to remove from Git.
     pub(super) fn limit(&self, snapshot: &Snapshot, is_claimed: bool, base: &mut SnapshotBase) {
         for (owner, seen) in self.applying() {
-            if self.overdue.is_empty() && !seen.reading.is_new {
-                base.verified
-                    .extend((!seen.reading.may_drop_fields).then(|| owner.clone()));
+            if self.overdue.is_empty() && !seen.reading.is_new && !seen.reading.lacks_commit {
+                base.verified.extend([owner.clone()]);
                 base.inventories.extend(seen.reading.inventory.clone());
             }
             if is_claimed && seen.reading.is_stopped {
@@ -413,6 +416,7 @@ impl Seen {
         owner: &ApplierOwner,
         delivery: &Delivery,
         is_running: bool,
+        capture: &model::Capture,
     ) -> Option<String> {
         let is_deletion = matches!(delivery.change, Change::Remove { .. });
         let inventory = self.reading.inventory.as_ref();
@@ -421,10 +425,14 @@ impl Seen {
             ApplierState::Elsewhere => Some(format!("{owner} does not apply this folder")),
             // It does not delete what it never applied.
             _ if delivery.writer.is_user() => None,
+ApplierState::Unreadable if is_deletion => (!capture.names(&delivery.author)).then(|| {
+format!("{owner} cannot be read and may have deleted it; such a deletion is written only if spec.editors names its author")
+}),
             ApplierState::Unreadable => unreadable(&owner.to_string(), delivery),
             _ if self.reading.is_new => Some(format!(
                 "{owner} was created again or has a new source, and has applied nothing yet"
             )),
+ApplierState::Applying if self.reading.lacks_commit => Some(format!("the commit of {owner} is unknown; set originRevision in its ArtifactGenerator")),
             ApplierState::OtherSource if !is_deletion || inventory.is_none() => {
                 unreadable(&format!("the source of {owner}"), delivery)
             }

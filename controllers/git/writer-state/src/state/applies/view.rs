@@ -17,6 +17,7 @@ impl Applies {
         let observed = applier.observed.get(target)?;
         let left_out = observed.left_out.iter().take(NAMED_OBJECTS);
         Some(SharedView {
+            has_had_folder: false,
             base_commit: applier.base.clone(),
             applied_commit: observed.oldest_applied(&self.tips).cloned(),
             is_git_ahead: applier.by_hand.is_none()

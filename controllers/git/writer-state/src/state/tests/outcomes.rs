@@ -156,7 +156,8 @@ fn end_cycle(sim: &mut Simulation, end: End, is_broken: bool) {
         },
         layout: None,
         stale_recipients: None,
-        unreadable_file: None,
+        exists: true,
+        obstacle: None,
         removed: Vec::new(),
     });
     sim.feed(Event::CycleDone(Box::new(outcome)));

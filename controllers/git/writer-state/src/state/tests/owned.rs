@@ -28,7 +28,8 @@ fn scan(sim: &mut Simulation, documents: &[&str]) -> Vec<String> {
         state: FolderState::Accepted,
         layout: None,
         stale_recipients: None,
-        unreadable_file: None,
+        exists: true,
+        obstacle: None,
         removed,
     });
     sim.feed(Event::CycleDone(Box::new(outcome)));

@@ -54,7 +54,8 @@ impl Simulation {
                 state: FolderState::Accepted,
                 layout: None,
                 stale_recipients: None,
-                unreadable_file: None,
+                exists: true,
+                obstacle: None,
                 removed: removed.iter().map(|name| id(name)).collect(),
             }],
             ..CycleOutcome::default()

@@ -178,25 +178,28 @@ impl TargetState {
         }
     }
 
-    /// Replaces the entry about a file that cannot be read. Returns its refusal if that is news.
-    pub(super) fn note_unreadable_file(
+    /// Replaces the entry about what keeps new documents from being written. Returns its refusal if that is news.
+    pub(super) fn note_obstacle(
         &mut self,
         now: Now,
-        file: Option<&Refusal>,
+        obstacle: Option<&Refusal>,
     ) -> Option<Refusal> {
-        let code = RefusalCode::UnreadableFile;
-        if self
-            .record
-            .of_reason(UnwrittenKind::State, code)
-            .any(|it| Some(&it.refusal) != file)
-        {
-            self.record.resolve_periods(|it| it.refusal.code == code);
-            // The documents of a repaired file have not been compared.
-            self.lost.extend(self.collections.keys().cloned());
+        for code in [RefusalCode::UnreadableFile, RefusalCode::FolderRemoved] {
+            if self
+                .record
+                .of_reason(UnwrittenKind::State, code)
+                .any(|entry| Some(&entry.refusal) != obstacle)
+            {
+                self.record
+                    .resolve_periods(|entry| entry.refusal.code == code);
+                // The documents of a repaired file or a restored folder have not been compared.
+                self.lost.extend(self.collections.keys().cloned());
+            }
         }
-        let file = file?;
-        let entry = entries::found(now, UnwrittenKind::State, file.clone());
-        self.record.insert(entry).then(|| file.clone())
+
+        let obstacle = obstacle?;
+        let entry = entries::found(now, UnwrittenKind::State, obstacle.clone());
+        self.record.insert(entry).then(|| obstacle.clone())
     }
 
     /// Replaces the entry about an object's leftovers.

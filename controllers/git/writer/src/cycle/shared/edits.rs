@@ -18,6 +18,8 @@ use crate::cycle::{CycleError, CycleOutcome, CycleRequest};
 
 /// How many commits are read if none is known to be applied.
 const RECENT_COMMITS: usize = 50;
+/// How many are read besides if the deployed build is known.
+const LAST_COMMITS: usize = 8;
 /// How many of the commits since a known one are read.
 const MAX_READ: usize = 250;
 
@@ -183,8 +185,19 @@ impl<'a> SharedEdits<'a> {
                         .read_at(commit, policy, |applied| Ok(applied.contains(object.id())))?
                         == Some(true);
             }
-            if is_removed && !self.has_foreign_values(history, object)? {
-                **object = object.clone().with_applier(None).without_creator();
+            if !is_removed {
+                continue;
+            }
+
+            let mut restored = object.clone();
+            for commit in &folder.applied {
+                let read = history.read_at(commit, policy, |applied| {
+                    Ok(applied.without_supplied(&restored))
+                })?;
+                restored = read.flatten().unwrap_or(restored);
+            }
+            if !self.has_foreign_values(history, &restored)? {
+                **object = restored.with_applier(None).without_creator();
             }
         }
         let is_open = |edited: &[&mut DesiredObject]| {
@@ -200,7 +213,16 @@ impl<'a> SharedEdits<'a> {
             }
         }
         if is_open(&edited) {
-            for commit in self.recent_commits(history)? {
+            let mut commits = self.recent_commits(history)?;
+            // An edit from the journal may be older than the recorded commit. The planner still refuses what the build overrides.
+            if policy
+                .sharing
+                .iter()
+                .any(|sharing| !sharing.builds.is_empty())
+            {
+                commits.extend(last_commits(history, LAST_COMMITS)?);
+            }
+            for commit in commits {
                 history.read_at(&commit, policy, |applied| {
                     keep_supplied(&mut edited, applied)
                 })?;
@@ -222,18 +244,27 @@ impl<'a> SharedEdits<'a> {
                 commits = history.commits_since(base)?;
             }
         }
-        if let Some(tip) = history
-            .tip_after(None)
-            .filter(|_| folder.applied.is_empty())
-        {
-            let recent = history.search(&tip, None, |it| it.commits.len() >= RECENT_COMMITS);
-            commits = recent?.commits;
-            commits.truncate(RECENT_COMMITS);
+        if folder.applied.is_empty() {
+            commits = last_commits(history, RECENT_COMMITS)?;
         }
         commits.truncate(MAX_READ);
         commits.extend(folder.backlog_base.clone());
         Ok(commits)
     }
+}
+
+fn last_commits(
+    history: &mut History<'_>,
+    count: usize,
+) -> Result<Vec<model::CommitId>, CycleError> {
+    let Some(tip) = history.tip_after(None) else {
+        return Ok(Vec::new());
+    };
+    let mut commits = history
+        .search(&tip, None, |found| found.commits.len() >= count)?
+        .commits;
+    commits.truncate(count);
+    Ok(commits)
 }
 
 fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<DesiredObject>> {

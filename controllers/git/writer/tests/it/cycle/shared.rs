@@ -22,6 +22,7 @@ fn shared() -> Arc<TargetConfig> {
     Arc::new(TargetConfig {
         prune: manifests::PruneMode::Always,
         coordination: Some(Coordination {
+            coverage: None,
             claim: Some((
                 claim,
                 Applier::parse("Kustomization/flux-system/apps").unwrap(),
@@ -142,7 +143,7 @@ fn an_empty_folder_gets_a_commit_so_that_it_can_be_applied() {
     let mut fixture = Fixture::new(None);
     fixture.server(|server| server.commit("README.md", "root"));
     publish_snapshot(&mut fixture, Vec::new(), None);
-    assert!(fixture.server(|server| server.has_file("apps/README.md")));
+    assert!(fixture.server(|server| server.has_file("apps/.gitkeep")));
 }
 
 #[test]

@@ -188,6 +188,7 @@ impl Simulation {
         if let BranchMessage::ConfigureTarget(config) = &mut message {
             config.prune = manifests::PruneMode::Always;
             config.coordination = Some(Coordination {
+                coverage: None,
                 claim: self.is_claimed.then(|| {
                     (
                         claim(),

@@ -49,7 +49,10 @@ fn an_applier_that_is_deleted_or_changed_removes_no_document() {
     for (state, cause) in [
         (ApplierState::Gone, "is deleted"),
         (ApplierState::Elsewhere, "does not apply this folder"),
-        (ApplierState::Unreadable, "not attributed to a user"),
+        (
+            ApplierState::Unreadable,
+            "only if spec.editors names its author",
+        ),
         (ApplierState::Applying, "does not apply the object any more"),
     ] {
         let mut sim = start_simulation();
@@ -132,10 +135,10 @@ fn differences_that_may_be_unlisted_entries_are_held_back_and_listed() {
 }
 
 #[test]
-fn a_field_that_a_patch_drops_stays_in_git() {
+fn a_missing_field_stays_in_git_while_the_applied_commit_is_unknown() {
     let mut sim = start_simulation();
     let first = sim.git.tip();
-    sim.applier.may_drop_fields = true;
+    sim.applier.lacks_commit = true;
     sim.cluster.apply("app", Some(&Data::new()), true);
     sim.record_status();
     sim.start();

@@ -1,0 +1,190 @@
+//! Describes the sources of an Application.
+
+use kustomize::ImageReference;
+use model::applier_build::{FileSelection, IgnoredFields, Overrides};
+use model::{ApplierBuild, Naming};
+use serde_json::{Value, json};
+
+use super::{Deployment, add_components, directory, literal, pointer_keys};
+use crate::spec::argocd::{Application, ApplicationSource, IgnoreDifference, Kustomize, Replicas};
+use crate::spec::first;
+
+impl Application {
+    /// Returns one description for each source.
+    pub fn deployments(&self) -> Vec<Deployment> {
+        let describe = |index, source: &ApplicationSource| Deployment {
+            owner: self.owner(),
+            source: Some(source.source()).filter(|_| source.chart.is_empty()),
+            index,
+            build: self.build(index, source),
+            remote_cluster: self.spec.destination.remote_cluster().map(str::to_owned),
+            substitutes: false,
+            decrypts: false,
+            has_plugin: self.source_type(index) == "Plugin",
+        };
+
+        match &self.spec.hydrator {
+            Some(hydrator) => {
+                let synced = ApplicationSource {
+                    repo_url: hydrator.dry_source.repo_url.clone(),
+                    target_revision: hydrator.sync_source.target_branch.clone(),
+                    path: hydrator.sync_source.path.clone(),
+                    ..ApplicationSource::default()
+                };
+                vec![describe(None, &synced)]
+            }
+            None => self
+                .sources()
+                .map(|(index, source)| describe(index, source))
+                .collect(),
+        }
+    }
+
+    fn build(
+        &self,
+        index: Option<usize>,
+        source: &ApplicationSource,
+    ) -> Result<ApplierBuild, &'static str> {
+        let path = source.path.as_deref().unwrap_or_default();
+        if !source.chart.is_empty() || (!source.reference.is_empty() && path.is_empty()) {
+            return Err(Deployment::HELM_SOURCE);
+        }
+
+        let unmodelled = match self.source_type(index) {
+            _ if self.spec.hydrator.is_some() => Some("the hydrator".to_owned()),
+            found if found == "Plugin" || source.plugin.is_some() => Some("a plugin".to_owned()),
+            found if found == "Helm" || source.helm.is_some() => {
+                Some(ApplierBuild::CHART.to_owned())
+            }
+            _ => self
+                .unmodelled
+                .clone()
+                .filter(|field| !field.contains(".helm.")),
+        };
+        let files = source.directory.clone().unwrap_or_default();
+        let kustomize = source.kustomize.clone().unwrap_or_default();
+
+        let mut build = ApplierBuild {
+            files: FileSelection {
+                is_recursive: files.recurse,
+                include: files.include,
+                exclude: files.exclude,
+                ..FileSelection::default()
+            },
+            overrides: overrides(&kustomize),
+            naming: Naming {
+                namespace: kustomize.namespace,
+                default_namespace: self.spec.destination.namespace.clone(),
+                prefix: kustomize.name_prefix,
+                suffix: kustomize.name_suffix,
+            },
+            ignored: self
+                .spec
+                .ignore_differences
+                .iter()
+                .flat_map(ignored_fields)
+                .collect(),
+            unmodelled,
+            ..ApplierBuild::new(self.owner(), directory(path)?)
+        };
+        add_components(&mut build, &kustomize.components);
+        Ok(build)
+    }
+}
+
+impl Deployment {
+    /// Why a packaged chart has no build, and neither has a source that only lends values files to one.
+    pub const HELM_SOURCE: &'static str = "it is a chart";
+}
+
+pub(crate) fn overrides(kustomize: &Kustomize) -> Overrides {
+    let mut overrides = Overrides {
+        images: kustomize
+            .images
+            .iter()
+            .map(|image| image_entry(image))
+            .collect(),
+        replicas: kustomize.replicas.iter().map(replicas_entry).collect(),
+        patches: kustomize.patches.clone(),
+        common_annotations: kustomize.common_annotations.clone(),
+        ..Overrides::default()
+    };
+
+    let labels = &kustomize.common_labels;
+    if kustomize.label_without_selector && !labels.is_empty() {
+        overrides
+            .labels
+            .push(json!({"pairs": labels, "includeTemplates": kustomize.label_include_templates}));
+    } else {
+        overrides.common_labels.clone_from(labels);
+    }
+    overrides
+}
+
+/// Reads `[NAME=]IMAGE`.
+fn image_entry(text: &str) -> Value {
+    let renamed = text.split_once('=');
+    let image = ImageReference::read(renamed.map_or(text, |(_, image)| image));
+    let fields = [
+        ("name", Some(renamed.map_or(&*image.name, |(name, _)| name))),
+        ("newName", renamed.and(Some(&*image.name))),
+        ("newTag", image.tag.as_deref()),
+        ("digest", image.digest.as_deref()),
+    ];
+    fields
+        .into_iter()
+        .filter_map(|(key, text)| Some((key, text?)))
+        .collect()
+}
+
+fn replicas_entry(replicas: &Replicas) -> Value {
+    let count = replicas
+        .count
+        .as_u64()
+        .or_else(|| replicas.count.as_str()?.parse().ok());
+    json!({"name": replicas.name, "count": count})
+}
+
+fn ignored_fields(rule: &IgnoreDifference) -> Vec<IgnoredFields> {
+    let of_pointers = IgnoredFields {
+        group: literal(&rule.group),
+        kind: literal(&rule.kind),
+        namespace: first(&[&rule.namespace]).and_then(literal),
+        name: first(&[&rule.name]).and_then(literal),
+        paths: rule
+            .json_pointers
+            .iter()
+            .map(|pointer| pointer_keys(pointer))
+            .collect(),
+        item: None,
+    };
+    let of_expressions = rule.jq_paths.iter().map(|expression| IgnoredFields {
+        paths: vec![jq_keys(expression)],
+        item: jq_item(expression),
+        ..of_pointers.clone()
+    });
+    of_expressions.chain([of_pointers.clone()]).collect()
+}
+
+/// Returns the name in `select(.name == "NAME")`.
+fn jq_item(expression: &str) -> Option<String> {
+    let compact = expression.replace(' ', "");
+    let (_, rest) = compact.split_once("select(.name==\"")?;
+    literal(rest.split_once("\")")?.0).filter(|_| !compact.contains(','))
+}
+
+/// Returns the keys with which a jq expression begins. Whatever it selects lies below them.
+fn jq_keys(expression: &str) -> Vec<String> {
+    if expression.contains(',') || !expression.starts_with('.') {
+        return Vec::new();
+    }
+
+    let plain = expression.replace("[]", "").replace('?', "");
+    let start = plain
+        .split(|letter: char| !letter.is_ascii_alphanumeric() && !"._".contains(letter))
+        .next();
+    let keys = start.unwrap_or_default().split('.').skip(1);
+    keys.take_while(|key| !key.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
