@@ -85,7 +85,7 @@ pub(super) fn an_edit_does_not_reach_another_instance_of_the_folder(suite: &'sta
     folder.wait_live("prod-web", "size", "small");
     folder.observe();
 
-    folder.wait_warning("SharedByClusters", &[&other]);
+    folder.wait_warning("SharedByClusters", &[&folder.name]);
     folder.edit("test-web", "shape", "round");
     folder.wait_warning("AppliedElsewhere", &["test-web"]);
     folder.assert_no_commits();

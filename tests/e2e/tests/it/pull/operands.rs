@@ -11,7 +11,7 @@ fn objects_and_paths_select_what_is_written() {
     for name in ["web", "db", "cache"] {
         fs::create_dir(shop.repository.path(name)).unwrap();
         let text = serde_yaml::to_string(&config_map(name)).unwrap();
-        fs::write(shop.repository.path(&format!("{name}/settings.yaml")), text).unwrap();
+        fs::write(shop.repository.path(format!("{name}/settings.yaml")), text).unwrap();
         shop.kubectl(&format!("label configmap {name} tier=front"));
     }
     shop.commit();
