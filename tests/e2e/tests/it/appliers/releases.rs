@@ -403,7 +403,12 @@ impl Folder {
     fn assert_only_commits(&self, authors: &[&str]) {
         self.wait_quiet();
         assert_eq!(self.our_commits(), authors);
-        let refusals = self.suite.client.get(&REFUSAL.collection(&self.name));
-        assert_eq!(refusals.unwrap()["items"], json!([]));
+
+        // The report of an edit that has waited ends only with the next snapshot.
+        self.wait("the refusals to end", || {
+            let refusals = self.suite.client.get(&REFUSAL.collection(&self.name))?;
+            ensure!(refusals["items"] == json!([]), "{refusals}");
+            Ok(())
+        });
     }
 }
