@@ -14,7 +14,7 @@ fn document(name: &str) -> Value {
 }
 
 #[test]
-fn with_an_unreadable_applier_only_a_persons_delete_removes_a_document() {
+fn with_an_unreadable_applier_only_a_named_editors_delete_removes_a_document() {
     let names = ["pruned", "deleted"];
     let file = |name: &str| format!("{FOLDER}/{name}.yaml");
     let seed = names.map(|name| (file(name), serde_yaml::to_string(&document(name)).unwrap()));
@@ -22,7 +22,8 @@ fn with_an_unreadable_applier_only_a_persons_delete_removes_a_document() {
         seed: seed.to_vec(),
         ..options()
     });
-    let account = "system:serviceaccount:flux-system:kustomize-controller";
+    // From a management cluster, an applier may have an ordinary username.
+    let account = "deployer";
     let flux = User::named(&fixture.env.control_plane, account);
     let [pruned, deleted] = names.map(|name| {
         let (path, mut object) = (format!("{CONFIG_MAPS}/{name}"), document(name));
@@ -33,7 +34,7 @@ fn with_an_unreadable_applier_only_a_persons_delete_removes_a_document() {
         path
     });
     let target = format!("{OURS}/gittargets/demo");
-    let shared = json!({"spec": {"appliedBy": "Flux"}});
+    let shared = json!({"spec": {"appliedBy": "Flux", "editors": ["alice"]}});
     fixture.alice.api.merge(&target, &shared).unwrap();
     fixture.start();
 
