@@ -305,6 +305,10 @@ helmValues:
   enabled: false
   # -- URL prefixes from which charts may be downloaded. Charts in Git and Flux's artifacts need none.
   chartSources: []
+  # -- Also request the token services, archives and redirects that those sources name, as public registries need.
+  followSources: false
+  # -- Namespaces in which the operator may list Secrets, to read Helm's releases. rbac.watchTypes.mode=any covers all.
+  releaseNamespaces: []
   # -- Flux's namespace, if it has NetworkPolicies. It gets one more, which admits the operator to source-controller.
   fluxNamespace: ""
 

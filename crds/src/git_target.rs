@@ -126,6 +126,11 @@ pub struct GitTargetSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Everything"))]
     pub capture: Option<Capture>,
+    /// What happens to a new value that looks like a credential and would not be encrypted. Write commits it. Withhold
+    /// reports it instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = "Write"))]
+    pub passwords: Option<Passwords>,
     /// Usernames and field managers whose changes count as edits, besides people and their tools. * matches any text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 253)))]
@@ -324,6 +329,16 @@ pub struct Prune {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub limit: Option<i64>,
+}
+
+words! {
+    /// What happens to a value that looks like a credential.
+    pub enum Passwords {
+        /// It is committed like any other.
+        Write = "Write",
+        /// It is reported and not committed.
+        Withhold = "Withhold",
+    }
 }
 
 words! {

@@ -42,6 +42,7 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
     let past = Past::new(&base);
     let live = Live {
         deleted: input.deleted.clone(),
+        is_submitted: input.is_submitted,
         ..Live::new(&past)
     };
     let planner = Planner {

@@ -568,6 +568,13 @@ spec:
               parentBranch:
                 description: 'Always refused: the parent is named by the GitBranch in gitBranchRef.'
                 type: string
+              passwords:
+                default: Write
+                description: 'What happens to a new value that looks like a credential and would not be encrypted. Write commits it. Withhold reports it instead. Default: "Write".'
+                enum:
+                - Write
+                - Withhold
+                type: string
               path:
                 description: The folder to write, relative to the root of the repository; . is the root itself.
                 maxLength: 4096

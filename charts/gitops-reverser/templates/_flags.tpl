@@ -29,6 +29,9 @@
 {{- if (.Values.helmValues).enabled }}
 - --helm-program=/helm
 - --helm-chart-sources={{ join "," .Values.helmValues.chartSources }}
+{{- if .Values.helmValues.followSources }}
+- --helm-follow-sources=true
+{{- end }}
 {{- end }}
 - --api-bind-address={{ .Values.servers.api.bindAddress }}
 - --api-tls-mode={{ ternary "self" "secret" (eq .Values.tls.mode "self") }}

@@ -9,8 +9,8 @@
 {{- fail "applierAccess only adds RBAC rules and needs rbac.create=true" }}
 {{- end }}
 {{- with .Values.helmValues }}
-{{- if and (not .enabled) (or .chartSources .fluxNamespace) }}
-{{- fail "helmValues.chartSources and helmValues.fluxNamespace need helmValues.enabled=true" }}
+{{- if and (not .enabled) (or .chartSources .followSources .releaseNamespaces .fluxNamespace) }}
+{{- fail "helmValues.chartSources, followSources, releaseNamespaces and fluxNamespace need helmValues.enabled=true" }}
 {{- end }}
 {{- end }}
 {{- if and (eq .Values.rbac.watchTypes.mode "selected") (not .Values.rbac.watchTypes.selected) }}

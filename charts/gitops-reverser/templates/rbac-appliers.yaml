@@ -22,6 +22,10 @@ rules:
   - apiGroups: [source.extensions.fluxcd.io]
     resources: [artifactgenerators]
     verbs: [get]
+  # Find the Kustomization that may have substituted a secret into a chart's output.
+  - apiGroups: [helm.toolkit.fluxcd.io]
+    resources: [helmreleases]
+    verbs: [get]
   # A tracking annotation has the name of its Application, but not always the namespace.
   - apiGroups: [argoproj.io]
     resources: [applications]

@@ -104,6 +104,7 @@ fn plan_with_helm<'p>(
         helm: Some(planning::Helm {
             program: &mut Helm::new(runner, progress.into()),
             settings: &settings,
+            commits: None,
         }),
         prune_limit: planner.prune_limit,
         ..Planner::new(planner.folder, planner.tree)
@@ -141,6 +142,7 @@ pub(super) fn plan_live_objects<'p>(
         helm: planner.helm.map(|it| planning::Helm {
             program: it.program,
             settings: it.settings,
+            commits: it.commits,
         }),
         ..planner
     };
@@ -231,6 +233,12 @@ pub(super) fn report(
     };
     let mut diagnostics = diagnostics(&facts);
     diagnostics.extend(outcome.differences.autoscaler_conflicts.values().cloned());
+    diagnostics.extend(outcome.differences.passwords.iter().map(|(id, field)| {
+        format!(
+            "warning: {field} of {id} gets {}",
+            manifests::text_check::passwords::WARNING
+        )
+    }));
     if !outcome.shared_builds.is_empty() {
         let builds: Vec<&str> = outcome
             .shared_builds

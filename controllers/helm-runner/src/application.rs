@@ -1,12 +1,17 @@
 //! Reads what Argo CD has deployed from the status of an Application.
 
 use deployed::spec::argocd::{Application, Resource};
+use helm::carrier::Deployed;
 use helm::carrier::Release;
+use helm::{DeployedValues, Installed};
 use helm::{Failure, Past, Program};
 use model::{ApplierOwner, CommitId, FileTree};
 use serde_json::{Value, json};
 
 use crate::render_failed;
+
+const FORGET_HISTORY: &str =
+    "lower its revisionHistoryLimit for one sync, or make the change in Git";
 
 /// Sources, each with its commit or chart version.
 pub type Revision<'a> = Vec<(&'a Value, &'a str)>;
@@ -94,6 +99,95 @@ pub fn resources(application: &Value) -> Option<Vec<Value>> {
     Some(applied.map(stub).collect())
 }
 
+/// Returns the manifest and the values of the applied revision.
+///
+/// # Errors
+/// Fails like [`render`], or before the first sync.
+pub fn installed(
+    application: &Value,
+    release: &Release,
+    program: &mut dyn Program,
+    tree: FileTree<'_>,
+    past: &mut Past<'_>,
+) -> Result<Installed, Failure> {
+    let revision = applied(application);
+    if revision.is_empty() {
+        return Err(Failure::unknown_values(
+            "its Application has no applied revision",
+            "sync the Application",
+        ));
+    }
+    let (applied, current) = render(application, &revision, release, program, tree, past)?;
+
+    let (mut others, mut unknown) = (Vec::new(), applied.unread_source());
+    for other in revisions_since(application, Some("")) {
+        // What its files gave was in Git, so its commit is read only for a file that the tip lacks.
+        let mut then = release_of(application, &other, release, tree);
+        if then.as_ref().and_then(Release::unread_source).is_some() {
+            for commit in other
+                .iter()
+                .flat_map(|(_, revision)| CommitId::new(*revision))
+            {
+                past(&commit, &mut |tree| {
+                    then = release_of(application, &other, release, tree);
+                });
+            }
+        }
+
+        let unread = then.as_ref().and_then(Release::unread_source);
+        unknown = unknown.or(unread.map(|failure| {
+            Failure::unknown_values(
+                format!("in its Application's history, {}", failure.message),
+                FORGET_HISTORY,
+            )
+        }));
+        others.extend(then.map(|then| then.hidden));
+    }
+
+    let values = match unknown {
+        Some(failure) => DeployedValues::Unknown(failure),
+        None => DeployedValues::Known {
+            current: applied.all_values(),
+            others,
+        },
+    };
+    let live = helm::carrier::of_application(application, release, tree)
+        .unwrap_or_default()
+        .into_iter();
+    Ok(Installed {
+        parameters: live
+            .filter(|live| live.name.name == release.name.name)
+            .flat_map(|live| live.live_parameters)
+            .collect(),
+        deployed: Some(Deployed::Known {
+            current,
+            older: Vec::new(),
+        }),
+        values,
+    })
+}
+
+fn release_of(
+    application: &Value,
+    revision: &Revision<'_>,
+    like: &Release,
+    tree: FileTree<'_>,
+) -> Option<Release> {
+    let mut then = application.clone();
+    then["spec"]["sources"] = Value::from_iter(revision.iter().filter_map(|(source, revision)| {
+        let mut source = source.as_object()?.clone();
+        // A branch keeps its name, which says whether its files are ours.
+        if CommitId::new(*revision).is_err() {
+            source.insert("targetRevision".to_owned(), (*revision).into());
+        }
+        Some(source)
+    }));
+
+    let all = helm::carrier::of_application(&then, like, tree).ok()?;
+    all.into_iter()
+        .find(|release| release.name.name == like.name.name)
+}
+
 /// Renders a release as Argo CD does for a revision.
 ///
 /// # Errors
@@ -105,22 +199,14 @@ pub fn render(
     program: &mut dyn Program,
     tree: FileTree<'_>,
     past: &mut Past<'_>,
-) -> Result<String, Failure> {
-    let mut then = application.clone();
-    then["spec"]["sources"] = Value::from_iter(revision.iter().filter_map(|(source, revision)| {
-        let mut source = source.as_object()?.clone();
-        // A branch keeps its name, which says whether its files are ours.
-        if CommitId::new(*revision).is_err() {
-            source.insert("targetRevision".to_owned(), (*revision).into());
-        }
-        Some(source)
-    }));
+) -> Result<(Release, String), Failure> {
     let failed = |message| render_failed(message, "sync the Application");
     let mut render = |tree: FileTree<'_>| {
-        let all = helm::carrier::of_application(&then, release, tree).unwrap_or_default();
-        let same = all.iter().find(|it| it.name.name == release.name.name);
-        same.ok_or_else(|| failed("the applied revision lacks the release".to_owned()))?
-            .render(program, tree)
+        let mut then = release_of(application, revision, release, tree)
+            .ok_or_else(|| failed("the applied revision lacks the release".to_owned()))?;
+        then.options.skips_crds = release.options.skips_crds;
+        let output = then.render(program, tree)?;
+        Ok((then, output))
     };
     let commits = Vec::from_iter(revision.iter().flat_map(|it| CommitId::new(it.1)));
     let Some(first) = commits.first() else {

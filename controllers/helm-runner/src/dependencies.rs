@@ -67,6 +67,35 @@ pub(crate) fn listed(chart: &ChartFiles, extension: &str) -> Vec<Value> {
         .unwrap_or_default()
 }
 
+/// Returns the repositories of the dependencies that a chart in Git does not contain.
+pub fn repositories_of(
+    tree: model::files::FileTree<'_>,
+    folder: &model::FolderPath,
+) -> Vec<String> {
+    repositories_at(&Location::Tree(tree, folder.as_str().to_owned()), 0).unwrap_or_default()
+}
+
+fn repositories_at(location: &Location<'_>, depth: usize) -> io::Result<Vec<String>> {
+    check_limits(0, depth)?;
+    let chart = location.read()?;
+    let present = Vec::from_iter(chart.subcharts().flatten().map(|subchart| subchart.name()));
+
+    let mut found = Vec::new();
+    for (_, repository, _) in wanted(&chart)
+        .into_iter()
+        .filter(|(name, ..)| !present.contains(name))
+    {
+        match repository
+            .as_deref()
+            .and_then(|url| url.strip_prefix("file://"))
+        {
+            Some(relative) => found.extend(repositories_at(&location.join(relative), depth + 1)?),
+            None => found.extend(repository),
+        }
+    }
+    Ok(found)
+}
+
 /// Returns the name, repository and version of each dependency. The lock file resolves ranges.
 fn wanted(chart: &ChartFiles) -> BTreeSet<(String, Option<String>, Option<String>)> {
     let mut locks = listed(chart, "lock");

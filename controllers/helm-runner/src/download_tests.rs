@@ -46,6 +46,7 @@ fn charts_and_dependencies_are_pulled_with_the_users_login() {
             name: "web".into(),
         };
         let request = RenderRequest {
+            options: Default::default(),
             release,
             values: &helm::Values::default(),
             prints_values: false,

@@ -13,7 +13,7 @@ pub(crate) fn over_defaults(chart: &Chart, values: &Values) -> Value {
             chart
                 .templates
                 .iter()
-                .all(|(keys, _)| keys.first() != Some(key))
+                .all(|template| template.keys.first() != Some(key))
         });
     }
     delete_defaults(&mut merged, &defaults);

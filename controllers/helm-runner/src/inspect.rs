@@ -44,13 +44,21 @@ impl Inspection {
     fn visit(&mut self, files: &ChartFiles, keys: &[String], depth: usize) -> io::Result<()> {
         self.size += files.size;
         check_limits(self.size, depth)?;
-        for (_, bytes) in files
+        for bytes in ["Chart.yaml", "values.yaml"]
+            .into_iter()
+            .filter_map(|path| files.get(path))
+        {
+            self.chart.defaults += &String::from_utf8_lossy(bytes);
+        }
+        for (path, bytes) in files
             .iter()
             .filter(|(path, _)| path.starts_with("templates/"))
         {
-            self.chart
-                .templates
-                .push((keys.to_vec(), String::from_utf8_lossy(bytes).into_owned()));
+            self.chart.templates.push(helm::Template {
+                keys: keys.to_vec(),
+                path: path.to_owned(),
+                text: String::from_utf8_lossy(bytes).into_owned(),
+            });
         }
         if !self.skips_schemas
             && !files
@@ -166,7 +174,7 @@ mod tests {
             .chart
             .templates
             .iter()
-            .map(|(keys, _)| keys.join("."))
+            .map(|template| template.keys.join("."))
             .collect();
         assert_eq!(keys, ["db", "cache"]);
         assert!(found.skips_schemas);

@@ -30,7 +30,7 @@ use sha2::{Digest, Sha256};
 use self::files::{ChartFiles, Location};
 use self::process::Helm;
 
-pub use dependencies::is_pinned;
+pub use dependencies::{is_pinned, repositories_of};
 pub use download::Remote;
 pub use renderer::{Capabilities, Renderer};
 pub use scratch::clean_up;

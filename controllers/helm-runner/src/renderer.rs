@@ -19,11 +19,12 @@ use crate::{digest, input, inspect, unavailable, unreadable};
 const DISK_BYTES: u64 = 128 << 20;
 const BLOCK_BYTES: usize = 4096;
 const CACHE_BYTES: usize = 16 << 20;
+const UNSHOWN: &str = "its error is not shown, because it may quote values that are not from Git";
 /// Helm renders in reverse order of names, so this runs before most templates that change `.Values`.
 const VALUES_TEMPLATE: &str = "chart/templates/zz-gitops-reverser";
 
 /// What templates see as `.Capabilities`.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Hash)]
 pub struct Capabilities {
     pub kube_version: Option<String>,
     pub api_versions: Vec<String>,
@@ -147,7 +148,10 @@ impl Renderer {
         }
         let directory = Scratch::new()?;
         // The values files of releases often lie in the chart, and may have passwords.
-        let reads_files = chart.templates.iter().any(|it| it.1.contains(".Files"));
+        let reads_files = chart
+            .templates
+            .iter()
+            .any(|template| template.text.contains(".Files"));
         let is_needed = |path: &str| {
             reads_files
                 || path.contains('/')
@@ -191,9 +195,13 @@ impl Renderer {
             command.env(name, copy.directory.path(name));
         }
         command
-            .args(["template", "--skip-tests", "--include-crds", "--values=-"])
+            .args(["template", "--skip-tests", "--values=-"])
+            .args((!request.options.skips_crds).then_some("--include-crds"))
             .arg(format!("--namespace={}", request.release.namespace))
-            .args(copy.skips_schemas.then_some("--skip-schema-validation"))
+            .args(
+                (copy.skips_schemas || request.options.skips_schema)
+                    .then_some("--skip-schema-validation"),
+            )
             .args(
                 capabilities
                     .kube_version
@@ -206,7 +214,7 @@ impl Renderer {
                     .chunks(100)
                     .map(|it| format!("--api-versions={}", it.join(","))),
             )
-            .args(request.values.parameters.iter().map(input::argument))
+            .args(request.values.arguments().map(input::argument))
             .args(["--", &request.release.name])
             .arg(copy.directory.path("chart"));
         if request.prints_values {
@@ -244,15 +252,11 @@ impl Renderer {
         } else {
             request.values.merged()
         };
-        let parameters: Vec<_> = request
-            .values
-            .parameters
-            .iter()
-            .map(input::argument)
-            .collect();
+        let parameters: Vec<_> = request.values.arguments().map(input::argument).collect();
         let inputs = format!(
             "{} {:?} {capabilities:?} {parameters:?} {values}",
-            chart.digest, request.release
+            chart.digest,
+            (request.release, request.options)
         );
         let key = digest([inputs.as_bytes()]);
         if let Some(known) = self.renders.get(&key).filter(|_| !request.prints_values) {
@@ -265,6 +269,13 @@ impl Renderer {
                     "cannot render the chart {}: {}",
                     chart.name, failure.message
                 ),
+                output: failure.output.map(|error| {
+                    if request.values.hidden.is_null() {
+                        error
+                    } else {
+                        UNSHOWN.to_owned()
+                    }
+                }),
                 ..failure
             })?;
         if self

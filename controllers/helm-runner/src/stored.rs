@@ -57,6 +57,10 @@ pub fn decode_release(data: &Value) -> Option<StoredRelease> {
         chart_name: chart["name"].as_str()?.to_owned(),
         chart_version: chart["version"].as_str()?.to_owned(),
         manifest: release["manifest"].as_str().unwrap_or_default().to_owned(),
-        values: release["config"].clone(),
+        values: release["config"]
+            .as_object()
+            .cloned()
+            .unwrap_or_default()
+            .into(),
     })
 }

@@ -58,7 +58,7 @@ impl Artifact {
 
     pub(crate) fn download(&self, deadline: Instant) -> Result<Vec<u8>, Failure> {
         // After a restart, source-controller answers 404 until it has built the artifact again.
-        let response = http::request(&self.url, deadline, false).and_then(|it| http::send(it, &self.url)).and_then(http::successful).map_err(|it| {
+        let response = http::request(&self.url, deadline, false, &[]).and_then(|it| http::send(it, &self.url)).and_then(http::successful).map_err(|it| {
             passing(format!("cannot download Flux's artifact: {}", it.message), "check that source-controller runs, and that helmValues.fluxNamespace names its namespace")
         })?;
         http::body(response, http::ARCHIVE_MIB, Some(&self.digest))

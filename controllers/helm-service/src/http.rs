@@ -16,17 +16,21 @@ pub(crate) const CHECK_SERVER: &str = "check that server and the network";
 /// A NetworkPolicy drops packets, and the branch waits meanwhile.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Prepares a request that follows no redirect.
+/// Prepares a request that follows no redirect. With `addresses`, its host is not resolved again.
 pub(crate) fn request(
     url: &Url,
     deadline: Instant,
     uses_proxy: bool,
+    addresses: &[std::net::SocketAddr],
 ) -> Result<RequestBuilder, Failure> {
     let mut client = Client::builder()
         .redirect(reqwest::redirect::Policy::none())
         .user_agent("gitops-reverser")
         .connect_timeout(CONNECT_TIMEOUT)
         .gzip(url.path().ends_with("/index.yaml"));
+    if let Some(host) = url.domain().filter(|_| !addresses.is_empty()) {
+        client = client.resolve_to_addrs(host, addresses);
+    }
     if !uses_proxy {
         client = client.no_proxy();
     }

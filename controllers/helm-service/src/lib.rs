@@ -1,12 +1,17 @@
 //! Gives each plan of the operator its [`helm::Program`].
 //!
 //! A `session` serves one plan of one target. It reads `releases` and Flux's `artifact` from the target's `cluster`, or
-//! pulls from a `repository` among the allowed `sources`, over `http`. Sessions share the [`Service`]: its cache of
+//! pulls from a `repository` among the allowed `sources`, over `http`. `index` reads its index, and `follow`
+//! judges the other addresses that it names.
+//!
+//! Sessions share the [`Service`]: its cache of
 //! archives, and one renderer at which they take turns. No request is made during a turn.
 
 mod artifact;
 mod cluster;
+mod follow;
 mod http;
+mod index;
 mod releases;
 mod repository;
 mod session;
@@ -41,11 +46,15 @@ const MAX_NODES: usize = 200_000;
 pub struct HelmSettings {
     pub program: PathBuf,
     pub chart_sources: Vec<ChartPrefix>,
+    /// Whether the addresses that such a source names are allowed too.
+    pub follows_sources: bool,
 }
 
 /// What all plans share.
 pub struct Service {
     sources: Vec<ChartPrefix>,
+    follows_sources: bool,
+    searches: session::search::Searches,
     /// Tokio's locks serve their waiters in order.
     renderer: tokio::sync::Mutex<Renderer>,
     /// Each namespace has one place in the renderer's queue, however many branches and previews it has.
@@ -62,6 +71,8 @@ impl Service {
     pub fn new(settings: HelmSettings) -> Self {
         Self {
             sources: settings.chart_sources,
+            follows_sources: settings.follows_sources,
+            searches: Default::default(),
             renderer: Renderer::confined(settings.program).into(),
             places: Mutex::default(),
             archives: Mutex::default(),

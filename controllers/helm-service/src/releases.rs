@@ -13,6 +13,8 @@ use crate::{Cluster, affordable, block_on, lasting, passing, text};
 
 /// Helm's default for `--history-max`.
 const MAX_REVISIONS: usize = 10;
+/// How many revisions' values are read for the text check.
+const MAX_CHECKED: usize = 100;
 const MAX_BYTES: usize = 32 << 20;
 const BY_HAND: &str = "make the change in Git";
 
@@ -37,12 +39,14 @@ impl<'a> Revisions<'a> {
             },
             &release.name,
         );
-        cluster.check_grant(
-            &format!("the Secret of release {namespace}/{name}"),
-            &[namespace],
-        )?;
-        let mut secrets =
-            block_on(cluster.api.release_secrets(namespace, name)).map_err(failure)?;
+        cluster
+            .check_grant(
+                &format!("the Secret of release {namespace}/{name}"),
+                &[namespace],
+            )
+            .map_err(forbidden)?;
+        let mut secrets = block_on(cluster.api.release_secrets(namespace, name))
+            .map_err(|error| unread(namespace, error))?;
         let revision = |it: &Value| revision_of(name, text(&it["name"]));
         secrets.retain(|it| revision(it).is_some());
         secrets.sort_by_key(|it| Reverse(revision(it)));
@@ -52,7 +56,7 @@ impl<'a> Revisions<'a> {
     /// Takes out the deployed revision, or else the newest.
     pub(crate) fn take_current(&mut self) -> Result<StoredRelease, Failure> {
         if self.secrets.is_empty() {
-            return Err(lasting("the release has no Secret", BY_HAND));
+            return Err(Failure::not_stored());
         }
         let at = self
             .secrets
@@ -64,22 +68,35 @@ impl<'a> Revisions<'a> {
 
     pub(crate) fn installed(mut self) -> Result<Installed, Failure> {
         let current = self.take_current()?;
-        self.secrets.truncate(MAX_REVISIONS);
+        let (mut older, mut others) = (Vec::new(), Vec::new());
+        for secret in self.secrets.iter().take(MAX_CHECKED) {
+            let revision = self.read(secret)?;
+            if older.len() < MAX_REVISIONS {
+                add_manifest(&mut older, revision.manifest)?;
+            }
+            if !others.contains(&revision.values) {
+                others.push(revision.values);
+            }
+        }
+
         Ok(Installed {
+            parameters: Vec::new(),
             deployed: Some(Deployed::Known {
                 current: affordable("the deployed manifest", current.manifest)?,
-                older: self.manifests(&self.secrets)?,
+                older,
             }),
-            values: Some(current.values),
+            values: helm::DeployedValues::Known {
+                current: current.values,
+                others,
+            },
         })
     }
 
     pub(crate) fn since(&self, since: Option<&str>) -> Result<Vec<String>, Failure> {
-        if self
-            .secrets
-            .first()
-            .is_none_or(|it| text(&it["labels"]["status"]).starts_with("uninstall"))
-        {
+        let Some(newest) = self.secrets.first() else {
+            return Ok(Vec::new());
+        };
+        if text(&newest["labels"]["status"]).starts_with("uninstall") {
             return Ok(vec![String::new()]);
         }
         let recent = self
@@ -93,22 +110,9 @@ impl<'a> Revisions<'a> {
                 BY_HAND,
             ));
         }
-        self.manifests(&self.secrets[..recent.max(1)])
-    }
-
-    fn manifests(&self, secrets: &[Value]) -> Result<Vec<String>, Failure> {
         let mut all = Vec::new();
-        for secret in secrets {
-            all.push(affordable(
-                "a deployed manifest",
-                self.read(secret)?.manifest,
-            )?);
-            if all.iter().map(String::len).sum::<usize>() > MAX_BYTES {
-                return Err(lasting(
-                    "the release's history is too large",
-                    "lower its maximum history",
-                ));
-            }
+        for secret in &self.secrets[..recent.max(1)] {
+            add_manifest(&mut all, self.read(secret)?.manifest)?;
         }
         Ok(all)
     }
@@ -122,7 +126,7 @@ impl<'a> Revisions<'a> {
                 ApiError::NotFound(_) => {
                     passing("the release changed while it was read", "let Helm finish")
                 }
-                other => failure(other),
+                other => unread(namespace, other),
             })?;
         decode_release(&secret["data"]).ok_or_else(|| {
             lasting(
@@ -130,5 +134,38 @@ impl<'a> Revisions<'a> {
                 BY_HAND,
             )
         })
+    }
+}
+
+fn add_manifest(all: &mut Vec<String>, manifest: String) -> Result<(), Failure> {
+    all.push(affordable("a deployed manifest", manifest)?);
+    if all.iter().map(String::len).sum::<usize>() > MAX_BYTES {
+        return Err(lasting(
+            "the release's history is too large",
+            "lower its maximum history",
+        ));
+    }
+    Ok(())
+}
+
+fn unread(namespace: &str, error: ApiError) -> Failure {
+    let ApiError::Forbidden(..) = error else {
+        return failure(error);
+    };
+    let remedy = format!(
+        "add {namespace} to the operator's chart value helmValues.releaseNamespaces, or let the KubeProvider's identity get and list Secrets there"
+    );
+    forbidden(lasting(
+        format!("the release Secrets in {namespace} may not be read"),
+        &remedy,
+    ))
+}
+
+/// Edits wait until somebody grants the access.
+fn forbidden(failure: Failure) -> Failure {
+    Failure {
+        issue: model::IssueKind::HelmValuesUnknown,
+        is_passing: true,
+        ..failure
     }
 }

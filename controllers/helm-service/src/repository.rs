@@ -1,6 +1,7 @@
 //! Downloads from chart repositories and OCI registries. `helm pull` would follow any URL that they name.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{BufReader, Read};
+use std::net::SocketAddr;
 use std::time::Instant;
 
 use helm::Failure;
@@ -9,24 +10,28 @@ use reqwest::blocking::Response;
 use reqwest::{StatusCode, Url};
 use serde_json::Value;
 
+use crate::follow;
 use crate::http::{self, ARCHIVE_MIB, CHECK_SERVER, shown};
+use crate::index::{DOCUMENT_MIB, entries_with};
 use crate::sources::http_url;
 use crate::{ChartLogin, ChartPrefix, affordable, lasting, passing, text};
 
 const INDEX_MIB: u64 = 128;
-/// For what is parsed: a manifest, a token, or the part of an index that may be about the chart.
-const DOCUMENT_MIB: u64 = 4;
 const MAX_REDIRECTS: usize = 5;
 const ACCEPT: &str = "application/vnd.oci.image.manifest.v1+json, */*";
 const CHART_LAYERS: [&str; 2] = [
     "application/vnd.cncf.helm.chart.content.v1.tar+gzip",
     "application/tar+gzip",
 ];
+const ALLOW_OR_FOLLOW: &str = "ask the administrator to add it to helmValues.chartSources or, if a listed source leads to it, to set helmValues.followSources";
 const CHECK_CHART: &str = "check the chart's repository, name and version";
 
 /// The download of one chart.
 pub(crate) struct Download<'a> {
     pub(crate) sources: &'a [ChartPrefix],
+    pub(crate) follows_sources: bool,
+    /// The allowed source with its addresses, while what it names may be followed.
+    pub(crate) source: Option<&'a (Url, Vec<SocketAddr>)>,
     pub(crate) login: Option<&'a ChartLogin>,
     pub(crate) deadline: Instant,
 }
@@ -57,9 +62,21 @@ impl Download<'_> {
                 CHECK_CHART,
             )
         })?;
-        match repository.starts_with("oci://") {
-            true => self.of_registry(below(&url, remote.name), version),
-            false => self.of_index(&below(&url, "index.yaml"), remote.name, version),
+        let is_registry = repository.starts_with("oci://");
+        let url = match is_registry {
+            true => self.with_listed_scheme(below(&url, remote.name)),
+            false => below(&url, "index.yaml"),
+        };
+
+        let source =
+            (self.follows_sources && self.allows(&url)).then(|| (url.clone(), resolved(&url)));
+        let download = Download {
+            source: source.as_ref(),
+            ..*self
+        };
+        match is_registry {
+            true => download.of_registry(&url, version),
+            false => download.of_index(&url, remote.name, version),
         }
     }
 
@@ -87,7 +104,7 @@ impl Download<'_> {
             && let Some((chart, tag)) = address.rsplit_once(':')
             && let Some(chart) = http_url(chart)
         {
-            return self.of_registry(chart, tag);
+            return self.of_registry(&self.with_listed_scheme(chart), tag);
         }
         let digest = entry["digest"].as_str().filter(|it| !it.is_empty());
         http::body(
@@ -97,17 +114,21 @@ impl Download<'_> {
         )
     }
 
-    fn of_registry(&self, mut chart: Url, version: &str) -> Result<Vec<u8>, Failure> {
+    /// Returns the address of a registry without TLS, if only that is listed.
+    fn with_listed_scheme(&self, chart: Url) -> Url {
         let mut plain = chart.clone();
-        if plain.set_scheme("http").is_ok() && !self.allows(&chart) && self.allows(&plain) {
-            chart = plain;
-        }
-        let url = below(&chart, &format!("manifests/{}", version.replace('+', "_")));
+        let is_plain =
+            plain.set_scheme("http").is_ok() && !self.allows(&chart) && self.allows(&plain);
+        if is_plain { plain } else { chart }
+    }
+
+    fn of_registry(&self, chart: &Url, version: &str) -> Result<Vec<u8>, Failure> {
+        let url = below(chart, &format!("manifests/{}", version.replace('+', "_")));
         let (mut response, mut token) = (self.get(&url, None)?, None);
         if response.status() == StatusCode::UNAUTHORIZED
             && let Some(challenge) = header(&response, "www-authenticate").strip_prefix("Bearer ")
         {
-            token = Some(self.token(&chart, challenge)?);
+            token = Some(self.token(chart, challenge)?);
             response = self.get(&url, token.as_deref())?;
         }
         let manifest = json(response, version.starts_with("sha256:").then_some(version))?;
@@ -115,7 +136,7 @@ impl Download<'_> {
         let layer = layers.find(|it| CHART_LAYERS.contains(&text(&it["mediaType"])));
         let digest =
             text(&layer.ok_or_else(|| lasting("it is not a Helm chart", CHECK_CHART))?["digest"]);
-        let blob = self.get(&below(&chart, &format!("blobs/{digest}")), token.as_deref())?;
+        let blob = self.get(&below(chart, &format!("blobs/{digest}")), token.as_deref())?;
         http::body(http::successful(blob)?, ARCHIVE_MIB, Some(digest))
     }
 
@@ -156,17 +177,45 @@ impl Download<'_> {
         self.sources.iter().any(|it| it.covers(url))
     }
 
+    /// Returns the addresses that a request must go to; none if its host may be resolved as usual.
+    fn admit(&self, redirected_by: Option<&Url>, url: &Url) -> Result<Vec<SocketAddr>, Failure> {
+        let denied = |why: String, remedy| {
+            Err(passing(
+                format!("{} is not an allowed chart source{why}", shown(url)),
+                remedy,
+            ))
+        };
+        let Some((source, own)) = self.source else {
+            return if self.allows(url) {
+                Ok(Vec::new())
+            } else {
+                denied(String::new(), ALLOW_OR_FOLLOW)
+            };
+        };
+        if url.origin() == source.origin() && (self.allows(url) || url.scheme() == "https") {
+            return Ok(own.clone());
+        }
+        if self.allows(url) {
+            return Ok(Vec::new());
+        }
+
+        let addresses = resolved(url);
+        match follow::objection(own, redirected_by.unwrap_or(source), url, &addresses) {
+            Some(why) => denied(
+                format!(", and {why}"),
+                "ask the administrator to add it to helmValues.chartSources",
+            ),
+            None => Ok(addresses),
+        }
+    }
+
     /// Every request goes through here.
     fn get(&self, first: &Url, token: Option<&str>) -> Result<Response, Failure> {
-        let mut url = first.clone();
+        let (mut url, mut redirected_by) = (first.clone(), None);
         for _ in 0..=MAX_REDIRECTS {
-            if !self.allows(&url) {
-                return Err(lasting(
-                    format!("{} is not an allowed chart source", shown(&url)),
-                    "ask the administrator to add it to helmValues.chartSources, or keep the chart in Git",
-                ));
-            }
-            let mut request = http::request(&url, self.deadline, true)?.header("accept", ACCEPT);
+            let addresses = self.admit(redirected_by.as_ref(), &url)?;
+            let mut request =
+                http::request(&url, self.deadline, true, &addresses)?.header("accept", ACCEPT);
             if let Some(token) = token.filter(|_| url.origin() == first.origin()) {
                 request = request.bearer_auth(token);
             } else if let Some(login) = self.login.filter(|it| it.url.covers(&url)) {
@@ -176,7 +225,7 @@ impl Download<'_> {
             if !response.status().is_redirection() {
                 return Ok(response);
             }
-            url = joined(&url, header(&response, "location"))?;
+            url = joined(redirected_by.insert(url), header(&response, "location"))?;
         }
         Err(lasting(
             format!("{} redirects too often", shown(first)),
@@ -185,35 +234,8 @@ impl Download<'_> {
     }
 }
 
-/// Reads an index without the list items that lack one of the words, since parsing all of it can take gigabytes.
-/// `None` if too much remains.
-fn entries_with(mut index: impl BufRead, words: [&str; 2]) -> io::Result<Option<String>> {
-    let (mut kept, mut item) = (String::new(), None);
-    while (kept.len() as u64) < DOCUMENT_MIB << 20 {
-        let mut line = Vec::new();
-        index
-            .by_ref()
-            .take(DOCUMENT_MIB << 20)
-            .read_until(b'\n', &mut line)?;
-        let line = String::from_utf8_lossy(&line);
-        let content = line.trim_start();
-        let indent = line.len() - content.len();
-        let is_blank = !line.is_empty() && (content.is_empty() || content.starts_with('#'));
-        if let Some((start, _)) =
-            item.take_if(|it: &mut (usize, usize)| !is_blank && indent <= it.1)
-            && !words.iter().all(|it| kept[start..].contains(it))
-        {
-            kept.truncate(start);
-        }
-        if line.is_empty() {
-            return Ok(Some(kept));
-        }
-        if content.starts_with("- ") {
-            item.get_or_insert((kept.len(), indent));
-        }
-        kept += &line;
-    }
-    Ok(None)
+fn resolved(url: &Url) -> Vec<SocketAddr> {
+    url.socket_addrs(|| None).unwrap_or_default()
 }
 
 fn json(response: Response, digest: Option<&str>) -> Result<Value, Failure> {

@@ -49,6 +49,15 @@ fn answer(path: &str, request: &str) -> String {
 
 /// Returns the result and the requested paths, with `+` for the login. That is for the first allowed path.
 fn pull(repository: &str, version: &str, allowed: &[&str]) -> (Result<Vec<u8>, Failure>, String) {
+    pull_following(repository, version, allowed, false)
+}
+
+fn pull_following(
+    repository: &str,
+    version: &str,
+    allowed: &[&str],
+    follows_sources: bool,
+) -> (Result<Vec<u8>, Failure>, String) {
     let _installed = rustls::crypto::ring::default_provider().install_default();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let host = listener.local_addr().unwrap().to_string();
@@ -74,6 +83,8 @@ fn pull(repository: &str, version: &str, allowed: &[&str]) -> (Result<Vec<u8>, F
     };
     let download = repository::Download {
         sources: &sources,
+        follows_sources,
+        source: None,
         login: Some(&login),
         deadline: Instant::now() + CACHE_AGE,
     };
@@ -86,7 +97,7 @@ fn pull(repository: &str, version: &str, allowed: &[&str]) -> (Result<Vec<u8>, F
 }
 
 #[test]
-fn only_allowed_urls_are_requested_and_only_an_outage_passes() {
+fn only_allowed_urls_are_requested_and_a_missing_chart_does_not_wait() {
     for (version, allowed, problem, requests) in [
         ("1.0.0", "/b", "not an allowed", ""),
         ("1.x", "/a", "exact version", ""),
@@ -106,7 +117,13 @@ fn only_allowed_urls_are_requested_and_only_an_outage_passes() {
             message.contains(problem) && !message.contains("heron"),
             "{message}"
         );
-        assert_eq!((is_passing, &*seen), (version == "1.0.3", requests));
+        assert_eq!(
+            (is_passing, &*seen),
+            (
+                ["answers 503", "not an allowed"].contains(&problem),
+                requests
+            )
+        );
     }
 }
 
@@ -196,4 +213,22 @@ fn aliases_and_all_documents_count_towards_the_size_of_a_render() {
     );
     assert!(affordable("it", document.repeat(2)).is_err());
     assert!(affordable("it", document).is_ok());
+}
+
+#[test]
+fn only_an_allowed_source_is_followed() {
+    let (result, seen) = pull_following("http://HOST/a", "1.0.2", &["/a"], true);
+    assert_eq!(
+        (result.is_ok(), &*seen),
+        (true, "/a/index.yaml+ /a/moved+ /ab/web.tgz")
+    );
+    assert!(
+        pull_following("oci://HOST", "1.0.0", &["/v2"], true)
+            .0
+            .is_ok()
+    );
+    assert_eq!(
+        pull_following("http://HOST/a", "1.0.2", &["/b"], true).1,
+        ""
+    );
 }

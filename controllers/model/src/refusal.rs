@@ -119,6 +119,8 @@ vocabulary!(
         GitMayBeAhead = "GitMayBeAhead",
         /// The object has, or may have, a value that its applier takes from a Secret.
         SubstitutedSecret = "SubstitutedSecret",
+        /// A new value looks like a credential, and the target withholds those.
+        PasswordWithheld = "PasswordWithheld",
         /// An edit of a chart's output cannot be written to its values.
         HelmValues = "HelmValues",
         /// The Git host refuses the commit of the object, and accepts others.
@@ -203,6 +205,10 @@ vocabulary!(
         HelmValuesNotWritable = "helm-values-not-writable",
         /// The chart, or a dependency of it, cannot be had.
         HelmChartUnavailable = "helm-chart-unavailable",
+        /// The values that were deployed cannot be read.
+        HelmValuesUnknown = "helm-values-unknown",
+        /// The search for a value goes on while other edits are written.
+        HelmSearchRunning = "helm-search-running",
         /// Helm is missing, has failed or has exceeded a limit.
         HelmRenderFailed = "helm-render-failed",
         /// Edits of this kind never become values.

@@ -208,6 +208,7 @@ impl Settings {
                 .map(|program| supervisor::HelmSettings {
                     program,
                     chart_sources: flags.helm.helm_chart_sources.0.clone(),
+                    follows_sources: flags.helm.helm_follow_sources,
                 }),
             api: api(&flags.api, &identity)?,
             servers: servers(&flags.servers, &flags.ingress.receiver_bind_address),

@@ -167,7 +167,10 @@ impl Catalogs for CatalogsByTarget {
         owner: &model::ApplierOwner,
         since: model::Millis,
     ) -> Result<SubstitutedSecrets, String> {
-        if owner.kind() != Some(model::ApplierKind::Flux) {
+        if !matches!(
+            owner,
+            model::ApplierOwner::Flux { .. } | model::ApplierOwner::HelmRelease { .. }
+        ) {
             return Ok(SubstitutedSecrets::default());
         }
         let clusters = self.clusters.load_full();

@@ -45,6 +45,7 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
     }
     let created = target.metadata.creation_timestamp.as_ref();
     Ok(model::Capture {
+        withholds_passwords: target.spec.passwords == Some(crds::git_target::Passwords::Withhold),
         edits_only: target.spec.capture == Some(crds::git_target::Capture::Edits),
         since: created.and_then(|it| u64::try_from(it.0.as_millisecond()).ok()),
         editors: target.spec.editors.clone().unwrap_or_default(),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use applier_api::installer::applications;
 use deployed::spec::argocd::Application;
+use helm::ChartSource;
 use helm::carrier::{Release, Settings};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
@@ -140,6 +141,36 @@ impl<'a> Releases<'a> {
             .map(|resource| [resource.group, resource.kind, resource.namespace])
             .collect()
     }
+}
+
+/// Returns the repositories that the operator has to download from. Flux serves the charts of its releases.
+pub(super) fn chart_sources(releases: &[Release], tree: FileTree<'_>) -> BTreeSet<String> {
+    let downloaded = releases
+        .iter()
+        .filter(|release| !matches!(release.owner, Some(ApplierOwner::HelmRelease { .. })));
+    let repositories = downloaded.flat_map(|release| match &release.chart {
+        ChartSource::Remote { repository, .. } => vec![repository.clone()],
+        ChartSource::Git(folder) | ChartSource::GitTemplates(folder) => {
+            helm_runner::repositories_of(tree, folder)
+        }
+        ChartSource::Unknown(_) => Vec::new(),
+    });
+
+    // A login must not be printed, and a quote would end the argument.
+    let is_plain = |url: &String| {
+        url.chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || ":/._-~%".contains(letter))
+    };
+    repositories
+        .filter(is_plain)
+        .map(|url| {
+            if url.contains("://") {
+                url
+            } else {
+                format!("oci://{url}")
+            }
+        })
+        .collect()
 }
 
 fn text(value: &Value) -> String {

@@ -577,6 +577,7 @@ impl Part {
         all.scaled.extend(one.scaled);
         all.partly_refused.extend(one.partly_refused);
         all.differences.omitted.extend(one.differences.omitted);
+        all.differences.passwords.extend(one.differences.passwords);
         all.differences.opaque.extend(one.differences.opaque);
         all.differences
             .autoscaler_conflicts
@@ -593,7 +594,7 @@ impl Part {
         self.released.extend(part.released);
         self.helm.extend(part.helm);
         self.locked.extend(part.locked);
-        self.live.has_unwritten |= part.live.has_unwritten;
+
         self.live.without_key += part.live.without_key;
         self.is_complete &= part.is_complete;
     }
@@ -668,8 +669,7 @@ impl Part {
                 ..run.checkout.clone()
             },
             files: run.tree.files.clone(),
-            has_omissions: live.has_unwritten
-                || !outcome.differences.omitted.is_empty()
+            has_omissions: !outcome.differences.omitted.is_empty()
                 || counts.retained > 0
                 || counts.unchanged == 0,
             edits: outcome.edits,

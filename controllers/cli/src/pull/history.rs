@@ -1,8 +1,10 @@
 //! Reads the recent commits of the folder with the user's `git`.
 
+use std::cell::OnceCell;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use model::CommitId;
 use model::{
     Content, ContentId, Contents, FileEntry, FileTree, Files, FolderPath, LARGEST_FILE, ReadError,
     RepoPath,
@@ -47,6 +49,61 @@ impl History for Commits<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// The last commits of the checked-out branch, for the versions of a release.
+pub(super) struct FirstParents<'a> {
+    checkout: &'a Checkout,
+    is_hidden: &'a dyn Fn(&RepoPath) -> bool,
+    commits: OnceCell<Vec<CommitId>>,
+    blobs: RefCell<Blobs<'a>>,
+}
+
+impl<'a> FirstParents<'a> {
+    pub(super) fn new(checkout: &'a Checkout, is_hidden: &'a dyn Fn(&RepoPath) -> bool) -> Self {
+        Self {
+            checkout,
+            is_hidden,
+            commits: OnceCell::new(),
+            blobs: Blobs::new(checkout).into(),
+        }
+    }
+
+    fn commits(&self) -> &[CommitId] {
+        self.commits.get_or_init(|| {
+            let limit = format!("--max-count={}", planning::MAX_COMMITS);
+            let log = self
+                .checkout
+                .git(&["rev-list", "--first-parent", &limit, "HEAD"])
+                .unwrap_or_default();
+            log.lines().flat_map(CommitId::new).collect()
+        })
+    }
+}
+
+impl planning::Commits for FirstParents<'_> {
+    fn tip(&self) -> Option<CommitId> {
+        self.commits().first().cloned()
+    }
+
+    fn parent(&self, commit: &CommitId) -> Option<CommitId> {
+        self.commits()
+            .iter()
+            .skip_while(|other| *other != commit)
+            .nth(1)
+            .cloned()
+    }
+
+    fn read(&self, commit: &CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
+        let files = self
+            .blobs
+            .borrow_mut()
+            .list(&commit.to_string(), &[], self.is_hidden);
+        visit(FileTree {
+            files: &files,
+            contents: &*self.blobs.borrow(),
+        });
     }
 }
 

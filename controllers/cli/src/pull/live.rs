@@ -47,8 +47,6 @@ pub(super) struct Live {
     uncompared: Vec<ResourceId>,
     /// Whether a change is left out because several builds could take it.
     pub(super) is_ambiguous: bool,
-    /// Whether an edit is left out because it repeats a secret.
-    pub(super) has_unwritten: bool,
     /// How many encrypted objects are left out for lack of a private key.
     pub(super) without_key: usize,
 }

@@ -45,9 +45,6 @@ impl Planning<'_> {
         let (mut outcome, withheld) = self.plan_all(live, guard)?;
         live.left_out
             .splice(listed..listed, withheld.iter().map(report));
-        live.has_unwritten = withheld
-            .iter()
-            .any(|one| one.reason == WithheldReason::RepeatsSecret);
         if self.keep_unapplied(&outcome, live, appliers) | self.leave_out_contested(&outcome, live)
         {
             (outcome, _) = self.plan_all(live, guard)?;
@@ -102,9 +99,11 @@ impl Planning<'_> {
             .releases
             .filter(|_| asks_cluster && !self.released.objects.is_empty());
         let mut helm = releases.map(|it| (it.program.borrow_mut(), it.settings.borrow()));
+        let first_parents = super::history::FirstParents::new(self.checkout, &is_hidden);
         let planner = Planner {
             helm: helm.as_mut().map(|(program, settings)| planning::Helm {
                 program: &mut **program,
+                commits: Some(&first_parents),
                 settings,
             }),
             cluster: lookups.as_mut().map(|it| it as _),
@@ -288,9 +287,6 @@ fn report(Withheld { object, reason }: &Withheld) -> LeftOutReport {
         ),
         WithheldReason::Substituted(owner) => {
             format!("{owner} applies it, and may have substituted secret values")
-        }
-        WithheldReason::RepeatsSecret => {
-            "it repeats a value that an applier substitutes from a Secret".to_owned()
         }
     };
     left_out(object.id(), &object.served().kind, reason)

@@ -11,11 +11,51 @@ use crate::inputs::variable_sources;
 use crate::locate::candidates;
 use crate::once::readable;
 
-/// Returns the values of the applier that a mark names; none if it is missing or may not be read.
+/// Returns the values of the applier that a mark names; none if it is missing or may not be read. A HelmRelease has
+/// those of its Kustomization.
 ///
 /// # Errors
 /// Returns why a request failed for another reason.
 pub async fn of_marked(api: &Api, owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
+    let ApplierOwner::HelmRelease { namespace, name } = owner else {
+        return of_kustomization(api, owner).await;
+    };
+    let reference = Reference {
+        resource: crate::client::HELM_RELEASE,
+        namespace: namespace.clone(),
+        name: name.clone(),
+    };
+    let object = readable(api.get(&reference).await)?.unwrap_or_default();
+    let release = deployed::spec::flux_helm::HelmRelease::read(&object);
+    let Some(parent @ ApplierOwner::Flux { .. }) = &release.applied_by else {
+        return Ok(SubstitutedSecrets::default());
+    };
+
+    // Anybody can mark a HelmRelease of their own.
+    let mut secrets = of_kustomization(api, parent).await?;
+    if let Some(namespaces) = secrets
+        .namespaces
+        .as_mut()
+        .filter(|all| all.contains(namespace))
+    {
+        namespaces.extend(inventory_namespaces(&object).into_iter().flatten());
+        namespaces.extend([release.spec.target_namespace, String::new()]);
+    }
+    Ok(secrets)
+}
+
+fn inventory_namespaces(applier: &Value) -> Option<std::collections::BTreeSet<String>> {
+    let namespace = |entry: &Value| Some(entry["id"].as_str()?.split_once('_')?.0.to_owned());
+    Some(
+        applier["status"]["inventory"]["entries"]
+            .as_array()?
+            .iter()
+            .filter_map(namespace)
+            .collect(),
+    )
+}
+
+async fn of_kustomization(api: &Api, owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
     let object = match readable(candidates(api, owner).await)?
         .unwrap_or_default()
         .first()
@@ -27,10 +67,8 @@ pub async fn of_marked(api: &Api, owner: &ApplierOwner) -> Result<SubstitutedSec
 }
 
 pub(crate) async fn of_applier(api: &Api, applier: &Value) -> Result<SubstitutedSecrets, String> {
-    let entries = applier["status"]["inventory"]["entries"].as_array();
-    let namespace = |entry: &Value| Some(entry["id"].as_str()?.split_once('_')?.0.to_owned());
     let mut secrets = SubstitutedSecrets {
-        namespaces: entries.map(|all| all.iter().filter_map(namespace).collect()),
+        namespaces: inventory_namespaces(applier),
         ..SubstitutedSecrets::default()
     };
     for (source, is_optional) in variable_sources(applier) {

@@ -4,11 +4,14 @@
 //! each edited field, and has Helm prove it.
 
 pub mod carrier;
+mod parameter;
 mod program;
 pub mod search;
 mod values;
 
+pub use parameter::Parameter;
 pub use program::{
-    Chart, ChartSource, Failure, Installed, Past, Program, ReleaseName, RenderRequest,
+    Chart, ChartSource, DeployedValues, Failure, Installed, Past, Program, ReleaseName,
+    RenderOptions, RenderRequest, Template,
 };
-pub use values::{Parameter, Values};
+pub use values::Values;

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::Values;
 use crate::carrier::{Deployed, Release};
+use crate::search::{Found, Request, search};
 
 /// Runs Helm. Every method may block.
 pub trait Program {
@@ -28,6 +29,23 @@ pub trait Program {
     /// Fails if Helm is missing, rejects the values or exceeds a limit.
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure>;
 
+    /// Finds the values for some edits. `is_in_the_way` says whether other edits wait for it.
+    ///
+    /// # Errors
+    /// Fails like [`search`], or for a passing reason if it goes on in the background.
+    fn search(
+        &mut self,
+        request: &Request,
+        _is_in_the_way: &dyn Fn() -> bool,
+    ) -> Result<Found, Failure> {
+        search(&mut |render| self.render(&request.chart, render), request)
+    }
+
+    /// Returns why a release should wait, if the plan has kept other edits waiting for too long.
+    fn step_aside(&self) -> Option<Failure> {
+        None
+    }
+
     /// Names the release that the next chart and its renders are for.
     fn select(&mut self, _release: &Release, _name: &ReleaseName) {}
 
@@ -46,7 +64,7 @@ pub trait Program {
     }
 
     /// Returns the manifests of the newest revision, also an unfinished one, and of those since an RFC 3339 time. A
-    /// release that is gone or being removed has one empty manifest.
+    /// release that is uninstalled has one empty manifest, and one without Secrets has none.
     ///
     /// # Errors
     /// Fails if they cannot be read.
@@ -74,15 +92,51 @@ pub trait Program {
 pub type Past<'a> = dyn FnMut(&CommitId, &mut dyn FnMut(FileTree<'_>)) + 'a;
 
 /// What the cluster knows about a release.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Installed {
+    /// Without it, the release is compared with its render.
     pub deployed: Option<Deployed>,
-    /// The values in its release Secret.
-    pub values: Option<Value>,
+    pub values: DeployedValues,
+    /// The parameters of a live Application, synced or not.
+    pub parameters: Vec<crate::Parameter>,
+}
+
+/// The values that a release was deployed with. Not `Debug`, because they may hold passwords.
+#[derive(Clone, Default)]
+pub enum DeployedValues {
+    /// Nothing records them, so they are those of its files, if each can be read.
+    #[default]
+    OfFiles,
+    Known {
+        current: Value,
+        /// Those of the other revisions.
+        others: Vec<Value>,
+    },
+    Unknown(Failure),
+}
+
+impl Installed {
+    /// Returns a release of which nothing can be read.
+    pub fn unreadable(failure: Failure) -> Self {
+        Self {
+            deployed: Some(Deployed::Unreadable(failure.message.clone())),
+            values: DeployedValues::Unknown(failure),
+            parameters: Vec::new(),
+        }
+    }
+}
+
+impl DeployedValues {
+    pub fn current(&self) -> Option<&Value> {
+        match self {
+            Self::Known { current, .. } => Some(current),
+            Self::OfFiles | Self::Unknown(_) => None,
+        }
+    }
 }
 
 /// A release as its templates see it.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReleaseName {
     pub namespace: String,
     pub name: String,
@@ -112,16 +166,35 @@ pub struct Chart {
     pub digest: String,
     pub name: String,
     pub version: String,
-    /// The text of each template, after the keys below which its subchart's values are.
-    pub templates: Vec<(Vec<String>, String)>,
+    pub templates: Vec<Template>,
+    /// The text of its `values.yaml` and `Chart.yaml`, and those of its subcharts.
+    pub defaults: String,
     /// What the user should know, such as that a schema is skipped.
     pub notes: Vec<String>,
+}
+
+/// A template of a chart or a subchart.
+#[derive(Debug)]
+pub struct Template {
+    /// The keys below which its subchart's values are.
+    pub keys: Vec<String>,
+    /// Its file in that subchart.
+    pub path: String,
+    pub text: String,
+}
+
+/// What a render leaves out.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct RenderOptions {
+    pub skips_crds: bool,
+    pub skips_schema: bool,
 }
 
 /// One run of Helm.
 pub struct RenderRequest<'a> {
     pub release: &'a ReleaseName,
     pub values: &'a Values,
+    pub options: RenderOptions,
     /// Adds a document whose only key is `effectiveValues`, with `.Values` as JSON. Such a render is never cached.
     pub prints_values: bool,
 }
@@ -137,4 +210,24 @@ pub struct Failure {
     pub output: Option<String>,
     /// Whether a later attempt may succeed, so that the edit should wait.
     pub is_passing: bool,
+}
+
+impl Failure {
+    /// Says why the values that were deployed cannot be read.
+    pub fn unknown_values(reason: impl Into<String>, remedy: &str) -> Self {
+        Self {
+            issue: IssueKind::HelmValuesUnknown,
+            message: reason.into(),
+            remedy: remedy.to_owned(),
+            output: None,
+            is_passing: false,
+        }
+    }
+
+    pub fn not_stored() -> Self {
+        Self::unknown_values(
+            "the release has no Secret",
+            "let Helm store the release in Secrets, or make the change in Git",
+        )
+    }
 }

@@ -8,6 +8,7 @@ use model::fields::diff_by_name;
 use model::{DesiredObject, FieldPath, FileTree, Operation, ReadError};
 use serde_json::Value;
 
+use crate::text_check::{TextCheck, passwords::names_secret};
 use crate::{FileEdit, TypeCatalog, preview, redacted_diff};
 
 const MAX_VALUE_BYTES: usize = 64;
@@ -63,6 +64,14 @@ impl FieldChanges {
         Self(paths.into_iter().flatten().map(edited).collect())
     }
 
+    /// Masks the secrets in their names.
+    pub fn mask(&mut self, secrets: &TextCheck) {
+        for field in &mut self.0 {
+            secrets.mask(&mut field.path);
+            secrets.mask(&mut field.name);
+        }
+    }
+
     /// Returns whether a diff is needed to show them.
     pub fn has_values(&self) -> bool {
         self.0.iter().any(|it| it.old.is_some() || it.new.is_some())
@@ -73,6 +82,7 @@ impl FieldChanges {
         for (index, field) in self.0.iter_mut().enumerate() {
             // Kustomizations and charts have an image's name and tag on separate lines.
             let is_image = field.name == "image";
+            // A title goes out by mail and chat, unlike the diff.
             let is_secret = names_secret(&field.name);
             for (value, side) in [(&mut field.old, &diff.old), (&mut field.new, &diff.new)] {
                 value.take_if(|value| {
@@ -165,14 +175,6 @@ fn short(value: &Value) -> Option<String> {
         || kustomize::has_credentials(&text)
         || (text.contains('=') && names_secret(&text));
     (is_readable && !is_secret).then_some(text)
-}
-
-/// A title goes out by mail and chat, unlike the diff.
-fn names_secret(text: &str) -> bool {
-    let text = text.to_lowercase().replace(['_', '-'], "");
-    ["passw", "pwd", "secret", "token", "apikey"]
-        .iter()
-        .any(|it| text.contains(it))
 }
 
 fn has_word(text: &str, word: &str) -> bool {

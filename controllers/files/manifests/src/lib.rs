@@ -17,6 +17,7 @@ pub mod placement;
 pub mod plan;
 pub mod preview;
 pub mod redacted_diff;
+pub mod text_check;
 
 pub use folder::{Folder, TypeCatalog};
 pub use kustomize::fidelity::has_token_at;

@@ -3,21 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::plan::RenderedFolder;
-use manifests::{Folder, Intent, Outcome, Policy};
-use model::{ApplierOwner, DesiredObject, FileTree, IssueKind, Namespace, ReadError, ResourceId};
-use serde_json::Value;
+use manifests::{Intent, Outcome};
+use model::{ApplierOwner, DesiredObject, IssueKind, ResourceId};
 
 use crate::compare::distrust_lists;
-
-/// Shorter values of a Secret occur in other objects by chance.
-pub(crate) const MIN_SECRET_LENGTH: usize = 8;
 
 /// The appliers of the live objects, and the values that they substitute. Not `Debug`, because those are secret.
 #[derive(Default)]
 pub struct SecretGuard {
     appliers: BTreeMap<ApplierOwner, ApplierFacts>,
-    secret_values: Vec<String>,
+    pub(crate) secrets: manifests::text_check::TextCheck,
 }
 
 /// The properties of an applier that decide which of its objects are safe to write.
@@ -48,21 +43,13 @@ pub enum WithheldReason {
     Decrypted(ApplierOwner),
     /// The applier may have substituted secrets, and its values cannot be told from a user's.
     Substituted(ApplierOwner),
-    /// It would add the value of a substituted Secret to its document.
-    RepeatsSecret,
 }
 
 impl SecretGuard {
     /// Adds an applier, with the values of the Secrets that it substitutes from.
-    pub fn add(
-        &mut self,
-        owner: ApplierOwner,
-        facts: ApplierFacts,
-        mut secret_values: Vec<String>,
-    ) {
+    pub fn add(&mut self, owner: ApplierOwner, facts: ApplierFacts, secret_values: Vec<String>) {
         self.appliers.insert(owner, facts);
-        secret_values.retain(|it| it.len() >= MIN_SECRET_LENGTH);
-        self.secret_values.append(&mut secret_values);
+        self.secrets.add_substituted(&secret_values);
     }
 
     /// Returns whether the folder is shared and another applier has the object.
@@ -91,26 +78,6 @@ impl SecretGuard {
         })
     }
 
-    /// Withholds the objects whose written fields repeat a known secret.
-    pub(crate) fn withhold_by_value(
-        &self,
-        intents: &mut Vec<Intent>,
-        folder: &mut Folder,
-        tree: FileTree<'_>,
-        policy: &Policy,
-    ) -> Result<Vec<Withheld>, ReadError> {
-        if self.secret_values.is_empty() {
-            return Ok(Vec::new());
-        }
-        let Some(mut folder) = RenderedFolder::read(folder, tree, policy)? else {
-            return Ok(Vec::new());
-        };
-        Ok(withhold(intents, |object| {
-            self.reveals_secret(object, &mut folder)
-                .then_some(WithheldReason::RepeatsSecret)
-        }))
-    }
-
     /// Has the changed lists refused into which an applier's patch may have put a secret.
     pub(crate) fn distrust_patched_lists(&self, intents: &mut [Intent]) {
         if self.may_inject() {
@@ -134,41 +101,6 @@ impl SecretGuard {
 
     fn may_inject(&self) -> bool {
         self.appliers.values().any(|it| it.is_own && it.may_inject)
-    }
-
-    /// Returns the values of substituted Secrets in the fields that would be written in plain text.
-    pub(crate) fn secrets_in(&self, object: &DesiredObject) -> Vec<&String> {
-        if object.is_sensitive() {
-            return Vec::new();
-        }
-        let value = Value::Object(object.value());
-        let written: Vec<_> = match object.changed_fields() {
-            Some(fields) => fields
-                .iter()
-                .filter_map(|field| field.get(&value))
-                .collect(),
-            None => vec![&value],
-        };
-        let secrets = self.secret_values.iter();
-        secrets
-            .filter(|secret| written.iter().any(|it| contains(it, secret)))
-            .collect()
-    }
-
-    /// Returns whether writing the object would add such a value to its document.
-    fn reveals_secret(&self, object: &DesiredObject, folder: &mut RenderedFolder<'_>) -> bool {
-        let secrets = self.secrets_in(object);
-        if secrets.is_empty() {
-            return false;
-        }
-        match folder.value(object.id()) {
-            Ok(Some(mut document)) => {
-                document["metadata"]["namespace"] =
-                    object.id().namespace.as_ref().map(Namespace::as_str).into();
-                !secrets.iter().all(|secret| contains(&document, secret))
-            }
-            Ok(None) | Err(_) => true,
-        }
     }
 }
 
@@ -213,14 +145,4 @@ pub fn leave_out(intents: &mut Vec<Intent>, ids: &BTreeSet<&ResourceId>) {
             true
         }
     });
-}
-
-pub(crate) fn contains(value: &Value, secret: &str) -> bool {
-    match value {
-        Value::String(text) => text.contains(secret),
-        Value::Array(items) => items.iter().any(|item| contains(item, secret)),
-        Value::Object(map) => map.values().any(|item| contains(item, secret)),
-        Value::Number(number) => number.to_string() == secret,
-        Value::Null | Value::Bool(_) => false,
-    }
 }

@@ -2,8 +2,8 @@
 //!
 //! `manifests` decides from files and objects alone, so some of its results depend on facts that it lacks. This crate
 //! has those [`questions`] answered and plans again. Before that, [`compare`] reduces live objects to what editors
-//! changed and to [`doubts`], which are reported. The [`guard`] of the commands and the operator's check of
-//! [`substituted`] values keep out secrets that an applier filled in. Edits of the output of [`charts`] become
+//! changed and to [`doubts`], which are reported. The [`guard`] of the commands and the check for
+//! [`secrets`] keep out what an applier filled in. Edits of the output of [`charts`] become
 //! Helm values.
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
@@ -16,11 +16,13 @@ mod guard;
 mod planner;
 mod questions;
 mod removals;
-mod substituted;
+mod secrets;
 #[cfg(test)]
 mod tests;
 
-pub use charts::{Commits, Helm, HelmReport, Live, Remover, is_waiting, release_key};
+pub use charts::{
+    Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, is_helms, is_waiting, release_key,
+};
 pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason, leave_out};
 pub use planner::{Error, Input, Plan, Planner};

@@ -14,7 +14,8 @@ use crate::compare::{History, keep_edits};
 use crate::doubts::{self, Doubt};
 use crate::guard::{SecretGuard, Withheld, leave_out};
 use crate::questions::{Cluster, Inputs, Question};
-use crate::{removals, substituted};
+use crate::removals;
+use crate::secrets::Secrets;
 
 /// The files and the options of one plan.
 pub struct Planner<'a> {
@@ -117,11 +118,13 @@ impl<'a> Planner<'a> {
                 outcome = self.pass(&inputs)?;
             }
         }
-        self.withhold_writes(&mut inputs, &mut outcome)?;
+        let mut secrets = Secrets::new(&mut self, &inputs);
+        let reports = self.withhold_writes(&mut secrets, &mut inputs, &mut outcome)?;
         autoscalers::report(&mut self, &mut inputs, &mut outcome)?;
         if let Some(trial) = trial.filter(|_| outcome.folder.is_accepted()) {
             doubts::report(&self.doubts, trial, &mut outcome);
         }
+        outcome.differences.omitted.extend(reports);
         // Changes without a cluster are replays, whose questions an earlier plan has asked.
         let is_offline = self.cluster.is_none() && self.input != Input::Changes;
         report_unknown_scaling(&inputs.intents, policy, &mut outcome, |namespace| {
@@ -136,7 +139,14 @@ impl<'a> Planner<'a> {
                 &mut |served, namespace, name| cluster.list(served, namespace, name),
             )?;
         }
-        let helm = charts::plan(&mut self, chart_output, policy, &mut outcome)?;
+        let helm = charts::plan(
+            &mut self,
+            chart_output,
+            policy,
+            &mut outcome,
+            &mut secrets.check,
+        )?;
+        secrets.mask(&mut self, policy, &mut outcome)?;
         if let Some(guard) = self.guard {
             guard.redact(&mut outcome);
         }
@@ -155,7 +165,7 @@ impl<'a> Planner<'a> {
         policy: &Policy,
     ) -> Result<Vec<Withheld>, ReadError> {
         // This needs the field managers, which the reduction drops.
-        let mut withheld = match self.guard {
+        let withheld = match self.guard {
             Some(guard) => guard.withhold_by_applier(intents.to_mut()),
             None => Vec::new(),
         };
@@ -164,12 +174,6 @@ impl<'a> Planner<'a> {
         }
         if let Some(guard) = self.guard {
             guard.distrust_patched_lists(intents.to_mut());
-            withheld.extend(guard.withhold_by_value(
-                intents.to_mut(),
-                self.folder,
-                self.tree,
-                policy,
-            )?);
         }
         Ok(withheld)
     }
@@ -191,29 +195,39 @@ impl<'a> Planner<'a> {
             .transpose()
     }
 
-    /// Plans again without the writes that reveal a secret or remove too much, and reports them.
+    /// Plans again without the writes that reveal a secret or remove too much, and returns their reports.
     fn withhold_writes(
         &mut self,
+        secrets: &mut Secrets,
         inputs: &mut Inputs<'_, '_>,
         outcome: &mut Outcome,
-    ) -> Result<(), ReadError> {
+    ) -> Result<BTreeMap<model::ResourceId, model::Refusal>, ReadError> {
         let mut reports = BTreeMap::new();
         loop {
-            let known = reports.len();
-            reports.extend(substituted::revealing_writes(self, inputs, outcome)?);
+            let revealing = secrets.revealing_writes(self, inputs, outcome)?;
+            let mut removals = BTreeMap::new();
             if self.history.is_none() {
-                reports.extend(removals::withheld(
+                removals.extend(removals::withheld(
                     self.folder,
                     outcome,
                     &inputs.policy,
                     self.prune_limit,
                 ));
             }
-            if reports.len() == known {
-                outcome.differences.omitted.extend(reports);
-                return Ok(());
+            let is_done =
+                revealing.is_empty() && removals.keys().all(|id| reports.contains_key(id));
+
+            if !is_done {
+                leave_out(inputs.intents.to_mut(), &removals.keys().collect());
             }
-            leave_out(inputs.intents.to_mut(), &reports.keys().collect());
+            reports.extend(removals);
+            for (id, withholding) in revealing {
+                withholding.take_out(&id, inputs.intents.to_mut(), reports.contains_key(&id));
+                reports.insert(id, withholding.refusal);
+            }
+            if is_done {
+                return Ok(reports);
+            }
             *outcome = self.pass(inputs)?;
         }
     }

@@ -161,13 +161,13 @@ fn a_guard_withholds_secrets_and_their_documents_are_not_swept() {
     let mut guard = SecretGuard::default();
     guard.add(flux.clone(), facts, vec![PASSWORD.to_owned()]);
     let [old, new] = ["none", PASSWORD].map(|it| deployment("web", &format!("note: {it}")));
-    for (applier, reason) in [
-        (None, WithheldReason::RepeatsSecret),
-        (Some(flux.clone()), WithheldReason::Substituted(flux)),
+    for (applier, reasons) in [
+        (None, vec![]),
+        (Some(flux.clone()), vec![WithheldReason::Substituted(flux)]),
     ] {
         let live = [object(&new).with_applier(applier)];
         let guarded = mirror(&old, &live, None, Some(&guard)).unwrap();
-        assert_eq!(guarded, (old.clone(), vec![reason]));
+        assert_eq!(guarded, (old.clone(), reasons));
         assert_eq!(mirror(&old, &live, None, None).unwrap().0, new);
     }
 }
@@ -292,4 +292,44 @@ fn a_key_that_git_removed_from_an_encrypted_document_is_a_leftover() {
         .finish();
     assert_eq!(findings.leftovers[0].field, ".spec.old");
     assert!(intent.objects_mut().is_empty());
+}
+
+#[test]
+fn a_password_is_withheld_and_the_rest_of_its_edit_is_written() {
+    let (path, old) = (
+        RepoPath::new("apps/web.yaml").unwrap(),
+        deployment("web", "replicas: 2"),
+    );
+    let mut files = FilesInMemory::default();
+    files.put(&path, old.as_bytes());
+    let fields = ["replicas", "password"].map(|key| model::FieldPath::of_keys(&["spec", key]));
+    let edit = object(&deployment(
+        "web",
+        &format!("replicas: 3\n  password: {PASSWORD}"),
+    ))
+    .only(fields.into());
+    let intents = [Intent::Upsert(edit.into())];
+
+    for withholds in [true, false] {
+        let mut policy = Policy::new(
+            path.parent(),
+            [served("v1")].iter().collect::<TypeCatalog>(),
+        );
+        std::sync::Arc::make_mut(&mut policy.capture).withholds_passwords = withholds;
+        policy.is_working_copy = true;
+        let outcome = Planner::new(&mut Folder::new(path.parent()), files.tree())
+            .plan(&intents, &policy)
+            .unwrap()
+            .outcome;
+
+        let (diff, found) = (outcome.diff(files.tree()).unwrap(), &outcome.differences);
+        assert!(
+            diff.contains("replicas: 3") && diff.contains(PASSWORD) != withholds,
+            "{diff}"
+        );
+        assert_eq!(
+            (found.omitted.is_empty(), found.passwords.is_empty()),
+            (!withholds, withholds)
+        );
+    }
 }

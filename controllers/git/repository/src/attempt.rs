@@ -90,6 +90,11 @@ impl Attempt {
             .next()
     }
 
+    /// Returns who committed a commit of the store.
+    pub fn committer_of(&self, commit: &CommitId) -> Option<model::Signature> {
+        store::header(&self.objects, commit).ok()?.committer
+    }
+
     /// Adds one commit with these edits, atomically. Returns `None` if they change nothing.
     ///
     /// # Errors

@@ -268,6 +268,9 @@ pub struct Details {
     /// The new objects of a snapshot that belong to another target.
     #[serde(default)]
     pub handed_over: Vec<(TargetKey, ResourceId)>,
+    /// The fields that a commit window has edited, without secrets, if their names may have any.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub edited: BTreeMap<ResourceId, Vec<String>>,
     /// The fields that differ.
     #[serde(with = "crate::record::as_pairs")]
     pub fields: BTreeMap<ResourceId, Vec<String>>,

@@ -156,6 +156,17 @@ pub struct TargetConfig {
     pub coordination: Option<crate::applier::Coordination>,
 }
 
+impl TargetConfig {
+    /// Returns whether an applier or a chart may put a secret into the name of a field.
+    pub fn may_name_secrets(&self) -> bool {
+        self.capture.helm.is_some()
+            || self
+                .coordination
+                .as_ref()
+                .is_some_and(|coordination| coordination.sharing.substitutes)
+    }
+}
+
 /// The timers that close a commit window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitWindow {

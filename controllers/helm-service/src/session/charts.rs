@@ -56,6 +56,8 @@ impl Session {
                 .deadline()?
                 .min(started + self.time_left(name)?.min(DOWNLOAD_TIME)),
             sources: &self.service.sources,
+            follows_sources: self.service.follows_sources,
+            source: None,
             login: self.login.as_ref(),
         };
         let archive = self.service.archive(

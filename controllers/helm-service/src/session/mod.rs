@@ -1,26 +1,28 @@
 //! Serves one plan, and keeps each release within its time.
 
 mod charts;
+pub(crate) mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use applier_api::describe::is_terminating;
-use helm::carrier::{Deployed, Release};
+use helm::carrier::Release;
 use helm::{Chart, ChartSource, Failure, Installed, Past, Program, ReleaseName, RenderRequest};
 use helm_runner::{Capabilities, Renderer, application};
 use model::{ApplierOwner, FileTree, IssueKind, TargetKey};
 use serde_json::Value;
 
 use crate::releases::Revisions;
-use crate::{ChartLogin, Cluster, Service, affordable, lasting, passing, unless_passing};
+use crate::{ChartLogin, Cluster, Service, affordable, lasting, passing};
 
 /// For the downloads and renders of one release. Waiting for a turn does not count.
 const RELEASE_TIME: Duration = Duration::from_secs(30);
 const DOWNLOAD_TIME: Duration = Duration::from_secs(15);
 /// After this, the remaining releases wait for another plan, and the branch continues.
 const PLAN_TIME: Duration = Duration::from_secs(60);
+const OUTPUT: &str = "the chart's output";
 const BY_HAND: &str = "make the change in Git";
 
 pub(crate) struct Session {
@@ -74,17 +76,7 @@ impl Session {
 
     fn time_left(&self, name: &ReleaseName) -> Result<Duration, Failure> {
         let spent = self.spent.get(name).copied().unwrap_or_default();
-        RELEASE_TIME.checked_sub(spent).ok_or_else(|| Failure {
-            issue: IssueKind::HelmRenderFailed,
-            ..lasting(
-                format!(
-                    "release {} took more than {} seconds",
-                    name.name,
-                    RELEASE_TIME.as_secs()
-                ),
-                BY_HAND,
-            )
-        })
+        time_left(name, spent)
     }
 
     fn in_turn<T>(
@@ -92,23 +84,28 @@ impl Session {
         name: &ReleaseName,
         work: impl FnOnce(&mut Renderer) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        self.time_left(name)?;
-        let deadline = self.deadline()?;
-        let turn = self
-            .service
-            .in_turn(&self.target.namespace, deadline, |it| {
-                (Instant::now(), work(it))
-            });
-        let (started, result) = turn.ok_or_else(busy)?;
-        *self.spent.entry(name.clone()).or_default() += started.elapsed();
-        result.map_err(|mut failure| {
-            // Helm's error may repeat a password. The search only needs to know that there was one.
-            failure.output.iter_mut().for_each(String::clear);
-            if failure.issue == IssueKind::HelmChartUnavailable {
-                failure.remedy = "check the chart with `helm package`".to_owned();
-            }
-            failure
+        let mut turns = self.turns(name)?;
+        let result = turns.take(work);
+        self.spent.insert(name.clone(), turns.spent);
+        result
+    }
+
+    fn turns(&mut self, name: &ReleaseName) -> Result<Turns, Failure> {
+        Ok(Turns {
+            deadline: self.deadline()?,
+            service: Arc::clone(&self.service),
+            tenant: self.target.namespace.clone(),
+            release: name.clone(),
+            spent: self.spent.get(name).copied().unwrap_or_default(),
         })
+    }
+
+    fn capabilities(&mut self) -> Result<Capabilities, Failure> {
+        let known = self
+            .capabilities
+            .take()
+            .map_or_else(|| self.cluster.capabilities(), Ok)?;
+        Ok(self.capabilities.insert(known).clone())
     }
 
     /// Returns a release's applier. The files may lack its namespace, which the mark of an edited object has.
@@ -157,6 +154,54 @@ impl Session {
     }
 }
 
+/// The turns of one release at the renderer.
+struct Turns {
+    service: Arc<Service>,
+    tenant: model::Namespace,
+    release: ReleaseName,
+    deadline: Instant,
+    spent: Duration,
+}
+
+impl Turns {
+    fn take<T>(
+        &mut self,
+        work: impl FnOnce(&mut Renderer) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        time_left(&self.release, self.spent)?;
+        let turn = self
+            .service
+            .in_turn(&self.tenant, self.deadline, |renderer| {
+                (Instant::now(), work(renderer))
+            });
+        let (started, result) = turn.ok_or_else(busy)?;
+        self.spent += started.elapsed();
+
+        result.map_err(|mut failure| {
+            // Helm's error may repeat a password. The search only needs to know that there was one.
+            failure.output.iter_mut().for_each(String::clear);
+            if failure.issue == IssueKind::HelmChartUnavailable {
+                failure.remedy = "check the chart with `helm package`".to_owned();
+            }
+            failure
+        })
+    }
+}
+
+fn time_left(name: &ReleaseName, spent: Duration) -> Result<Duration, Failure> {
+    RELEASE_TIME.checked_sub(spent).ok_or_else(|| Failure {
+        issue: IssueKind::HelmRenderFailed,
+        ..lasting(
+            format!(
+                "release {} took more than {} seconds",
+                name.name,
+                RELEASE_TIME.as_secs()
+            ),
+            BY_HAND,
+        )
+    })
+}
+
 /// Where the deployed revisions of a release are.
 enum History<'a> {
     Secrets(Revisions<'a>),
@@ -182,18 +227,10 @@ impl Program for Session {
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
-        let capabilities = self
-            .capabilities
-            .take()
-            .map_or_else(|| self.cluster.capabilities(), Ok)?;
-        let output = self.in_turn(request.release, |it| {
-            affordable(
-                "the chart's output",
-                it.render(chart, request, &capabilities)?,
-            )
-        });
-        self.capabilities = Some(capabilities);
-        output
+        let capabilities = self.capabilities()?;
+        self.in_turn(request.release, |renderer| {
+            affordable(OUTPUT, renderer.render(chart, request, &capabilities)?)
+        })
     }
 
     fn installed(
@@ -203,27 +240,34 @@ impl Program for Session {
         tree: FileTree<'_>,
         past: &mut Past<'_>,
     ) -> Result<Installed, Failure> {
-        let only = |deployed| Installed {
-            deployed: Some(deployed),
-            values: None,
-        };
         let read = match self.history(release, name) {
             Ok(History::Secrets(all)) => all.installed(),
-            Ok(History::Application(live)) => match application::applied(&live) {
-                revision if revision.is_empty() => Err(never_synced()),
-                revision => application::render(&live, &revision, release, self, tree, past).map(
-                    |current| {
-                        only(Deployed::Known {
-                            current,
-                            older: Vec::new(),
-                        })
-                    },
-                ),
-            },
+            Ok(History::Application(live)) => {
+                application::installed(&live, release, self, tree, past)
+            }
             Ok(History::None) => Ok(Installed::default()),
             Err(failure) => Err(failure),
         };
-        Ok(unless_passing(read)?.unwrap_or_else(|it| only(Deployed::Unreadable(it.message))))
+        match read {
+            Err(failure)
+                if !failure.is_passing || failure.issue == IssueKind::HelmValuesUnknown =>
+            {
+                Ok(Installed::unreadable(failure))
+            }
+            read => read,
+        }
+    }
+
+    fn search(
+        &mut self,
+        request: &helm::search::Request,
+        is_in_the_way: &dyn Fn() -> bool,
+    ) -> Result<helm::search::Found, Failure> {
+        self.search_in_background(request, is_in_the_way)
+    }
+
+    fn step_aside(&self) -> Option<Failure> {
+        search::overdue(self.deadline?.checked_sub(PLAN_TIME)?)
     }
 
     fn deployed_since(
@@ -243,7 +287,9 @@ impl Program for Session {
                 [] => Err(never_synced()),
                 all => all
                     .iter()
-                    .map(|it| application::render(&live, it, release, self, tree, past))
+                    .map(|revision| {
+                        Ok(application::render(&live, revision, release, self, tree, past)?.1)
+                    })
                     .collect(),
             },
             History::None => Ok(Vec::new()),

@@ -24,7 +24,7 @@ pub use helm::{HelmValues, NamedChart, NamedRelease};
 pub(crate) use kept::Kept;
 pub use last_values::last_values;
 
-/// The settings `capture`, `editors`, `exclude` and `helm` of a target.
+/// The settings `capture`, `editors`, `exclude`, `helm` and `passwords` of a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capture {
     /// Whether `spec.capture` is `Edits`.
@@ -37,6 +37,8 @@ pub struct Capture {
     /// Set if edits of chart output become values. The `helm` program is then an applier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub helm: Option<HelmValues>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub withholds_passwords: bool,
 }
 
 /// Matches a pattern in which `*` stands for any text.

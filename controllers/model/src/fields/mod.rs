@@ -31,6 +31,9 @@ pub(crate) use ownership::{APPLIERS, HELM};
 pub use replaced::{Replaced, as_edit, replaced_values};
 pub use writer::{classify_change, classify_removal, classify_write};
 
+/// Shorter secrets occur in other text by chance.
+pub const MIN_SECRET_LENGTH: usize = 8;
+
 /// The path of a field from the root of its object. The empty path is the whole object.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FieldPath(Vec<Step>);
@@ -104,7 +107,7 @@ fn get<'a>(value: &'a Value, steps: &[Step]) -> Option<&'a Value> {
 
 impl FieldPath {
     /// Returns its keys, without the list items between them.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+    pub fn keys(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|step| match step {
             Step::Key(key) => Some(key.as_str()),
             Step::Item(_) => None,
@@ -208,14 +211,20 @@ impl FieldPath {
         self.0.iter().zip(&other.0).all(|(a, b)| a == b)
     }
 
-    /// Like [`overlaps`](Self::overlaps), for a path in its display form.
+    /// Like [`overlaps`](Self::overlaps), for a path in its display form. Each `*` of a masked secret matches a byte.
     pub fn overlaps_text(&self, other: &str) -> bool {
         let own = self.to_string();
-        let contains = |outer: &str, inner: &str| {
-            let rest = inner.strip_prefix(outer);
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
-        };
-        contains(&own, other) || contains(other, &own)
+        let is_masked = other.contains("***");
+        let is_same = own
+            .bytes()
+            .zip(other.bytes())
+            .all(|(own, other)| own == other || (is_masked && other == b'*'));
+
+        let next = own
+            .as_bytes()
+            .get(other.len())
+            .or(other.as_bytes().get(own.len()));
+        is_same && matches!(next, None | Some(b'.' | b'['))
     }
 
     /// Cuts the path before a key that may be the substituted form of one in `document`, and so may be secret.
@@ -232,6 +241,21 @@ impl FieldPath {
         };
         if is_substituted {
             self.0.truncate(at);
+        }
+    }
+
+    /// Returns the key, or the names of the item, before which [`cut_substituted_key`](Self::cut_substituted_key) cuts.
+    pub fn substituted_names(&self, document: &Value) -> Vec<String> {
+        let mut cut = self.clone();
+        cut.cut_substituted_key(document);
+        match self.0.get(cut.0.len()) {
+            Some(Step::Key(key)) => vec![key.clone()],
+            Some(Step::Item(key)) => key
+                .0
+                .iter()
+                .filter_map(|(_, name)| serde_json::from_str(name.as_ref()?).ok())
+                .collect(),
+            None => Vec::new(),
         }
     }
 

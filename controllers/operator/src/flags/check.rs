@@ -65,6 +65,13 @@ fn identity(environment: &Environment) -> Option<JointProblem> {
 }
 
 fn chart_sources_need_helm(flags: &Flags) -> Option<JointProblem> {
+    if flags.helm.helm_program.is_none() && flags.helm.helm_follow_sources {
+        return problem(
+            &["--helm-follow-sources", "--helm-program"],
+            None,
+            "false, unless --helm-program is set",
+        );
+    }
     if flags.helm.helm_program.is_some() || flags.helm.helm_chart_sources.0.is_empty() {
         return None;
     }

@@ -91,10 +91,7 @@ impl LeakScanner {
         let location = format!("an object of {}", repository.display());
         assert!(output.status.success(), "{location}: {output:?}");
         let text = String::from_utf8_lossy(&output.stdout);
-        assert!(
-            text.contains("kind: ConfigMap"),
-            "{location}: nothing to find"
-        );
+        assert!(text.contains("\nkind: "), "{location}: nothing to find");
         self.check(&location, &output.stdout);
     }
 }

@@ -15,6 +15,7 @@ mod documents;
 mod fault_plan;
 mod leak_scanner;
 mod manual;
+mod planted;
 mod rng;
 
 mod admission;

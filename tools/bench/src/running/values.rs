@@ -20,6 +20,22 @@ const ROUNDS: usize = 9;
 /// Just over the push interval, so that an edit is pushed immediately.
 const COOLDOWN: Duration = Duration::from_millis(1_200);
 
+/// Lets a search end before the next round.
+const SEARCH: Duration = Duration::from_secs(15);
+/// Is slow to render, and has many fields.
+const LARGE: &str = "{{- range until 400000 }}{{ $_ := sha256sum (toString .) }}{{ end }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: large
+  labels: {fixed: not-a-value}
+  annotations:
+    {{- range until 5000 }}
+    key-{{ . }}: value
+    {{- end }}
+spec: {clusterIP: None}
+";
+
 pub(crate) fn run(sizes: &[usize], program: Option<&Path>) -> Result<()> {
     let program = program_or_build(program, "gitops-reverser")?;
     let sizes = if sizes.is_empty() { &[RELEASES] } else { sizes };
@@ -87,7 +103,66 @@ fn measure(program: &Path, count: usize) -> Result<()> {
         until_pushed(&env, TARGET, || scale(index, 50))?;
     }
     print_memory(&env, "after an edit of each")?;
+    beside_a_refusal(&env, &api, &helm, &clone, plain)?;
     env.stop_operator()
+}
+
+/// Measures plain edits beside an edit of a large chart for which every guess fails.
+fn beside_a_refusal(
+    env: &TestEnv,
+    api: &Api,
+    helm: &Helm,
+    clone: &GitClone,
+    usual: f64,
+) -> Result<()> {
+    clone.pull()?;
+    let guesses = String::from_iter((0..12).map(|index| format!("fixed{index}: not-a-value\n")));
+    clone.write(
+        &releases::values_file("web-0"),
+        &(guesses + "replicaCount: 50\n"),
+    )?;
+    clone.write(&format!("{CHART}/templates/large.yaml"), LARGE)?;
+    clone.commit("Enlarge the chart")?;
+    clone.pull_and_push()?;
+    helm.run(
+        Some(env.control_plane.admin()),
+        &releases::upgrade(clone, "web-0", CHART),
+    )?;
+
+    let refuse = |round: usize| {
+        wait_idle(env)?;
+        let path = format!("/api/v1/namespaces/{TEAM}/services/large?fieldManager=kubectl-patch");
+        api.merge(
+            &path,
+            &json!({"metadata": {"labels": {"fixed": format!("edited-{round}")}}}),
+        )
+    };
+    let during = median_of(|round| {
+        refuse(round)?;
+        let taken = until_pushed(env, FOLDER, || folder::edit(api, 0, 40 + round));
+        thread::sleep(SEARCH);
+        taken
+    })?;
+    let after = median_of(|round| {
+        clone.write("README.md", &round.to_string())?;
+        clone.commit("Change something else")?;
+        clone.pull_and_push()?;
+        // This push finds that commit, which has the refusal checked again.
+        until_pushed(env, FOLDER, || folder::edit(api, 0, 60 + round))?;
+        thread::sleep(COOLDOWN);
+        until_pushed(env, FOLDER, || folder::edit(api, 0, 80 + round))
+    })?;
+
+    for (taken, when) in [
+        (during, "at the start of a large chart's search"),
+        (after, "beside its refusal, after another commit"),
+    ] {
+        println!(
+            "  {taken:.0} ms: a plain edit {when}, {:.1} times its usual time",
+            taken / usual
+        );
+    }
+    Ok(())
 }
 
 fn install(env: &TestEnv, helm: &Helm, clone: &GitClone, count: usize) -> Result<()> {

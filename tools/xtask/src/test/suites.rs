@@ -45,7 +45,7 @@ pub(super) const FLUX_TOOLS: [Tool; 3] = [
 ];
 const FLUX: Step = Tools(&FLUX_TOOLS);
 const ARGO_CD: Step = Tools(&[Tool::ArgoCd, Tool::Kustomize, Tool::Helm3]);
-const APPLIER: Variables = &[("APPLIER_SECONDS", Sizes(60, 300))];
+const APPLIER: Variables = &[("APPLIER_SECONDS", Sizes(60, 300)), ("HELM_SEED", NewSeed)];
 const TEAM: Variables = &[("TEAM_SECONDS", Sizes(120, 300))];
 const GITEA: Step = Tools(&[Tool::Gitea]);
 const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NewSeed)]);
@@ -78,7 +78,8 @@ pub(super) static ALL: &[Suite] = &[
         UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", Fixed(3))]),
         Tests("e2e", "chart::cluster::", &[("HELM_MAJOR", Fixed(3))]),
         Tests("e2e", "chart::admission::", &[("HELM_MAJOR", Fixed(3))]),
-        Scenarios(&["helm::limits::", "helm::property::", "helm::operator::edits_become_values"], &[
+        Scenarios(&["helm::limits::", "helm::planted::", "helm::property::", "helm::operator::edits_become_values"], &[
+            ("PLANTED_ROUNDS", Sizes(2, 4)),
             ("HELM_MAJOR", Fixed(4)), ("HELM_RELEASES", Sizes(20, 100)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", NewSeed),
         ]),
     ] },

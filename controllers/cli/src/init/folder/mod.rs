@@ -109,6 +109,7 @@ pub(super) fn target(
     };
     let mut spec = analyze::suggestion(&analyze::classify(&folder))["spec"].take();
     spec["prune"]["limit"] = PRUNE_LIMIT.into();
+    spec["passwords"] = "Withhold".into();
     if has_documents {
         spec["capture"] = "Edits".into();
         script.note("Only edits are committed. `kubectl reverser pull --new` imports existing objects that have no document.");
@@ -116,6 +117,11 @@ pub(super) fn target(
     if !releases.is_empty() {
         spec["helm"] = json!({"values": "Edit"});
         script.note("Edits of the folder's Helm releases become values. That needs the operator's chart value helmValues.enabled; without it, pass --no-helm.");
+        let sources = Vec::from_iter(super::releases::chart_sources(&releases, tree)).join(",");
+        if !sources.is_empty() {
+            script.note("Their charts are downloaded. Add these to the operator's chart values, and keep the sources that it has:");
+            script.comment(&format!("  --set helmValues.followSources=true --set 'helmValues.chartSources={{{sources}}}'"));
+        }
     }
     if folder.omits_namespace() {
         script.note(&format!(

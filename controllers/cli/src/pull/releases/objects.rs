@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use helm::carrier::{Deployed, Release};
+use helm::carrier::Release;
 use helm::search::manifests;
 use helm::{ChartSource, Failure};
+use helm::{DeployedValues, Installed};
 use model::capture::Origin;
 use model::fields::Ownership;
 use model::{Author, Collection, DesiredObject, FieldPath, Namespace, ResourceId, Scope, Selector};
@@ -140,34 +141,29 @@ impl Released {
             format!("{}; {}", failure.message, failure.remedy)
         })?;
         let objects = self.list(run, release, expected, live)?;
-        if let Ok(Some(stored)) = &stored {
-            releases
-                .settings
-                .borrow_mut()
-                .stored_values
-                .insert(name.clone(), stored.current.values.clone());
-        }
-        let deployed = match (stored, application) {
-            (Err(problem), _) => Some(Deployed::Unreadable(problem)),
-            (Ok(Some(stored)), _) => Some(Deployed::Known {
-                older: stored.other_manifests(),
-                current: stored.current.manifest,
-            }),
-            (Ok(None), Some(application)) if objects.iter().any(|it| has_editor(run, it)) => {
-                deployed(run, releases, application, release)
+        let installed = match (stored, application) {
+            (Err(problem), _) => unreadable(problem),
+            (Ok(Some(stored)), _) => stored.installed(),
+            (Ok(None), Some(application))
+                if objects.iter().any(|object| has_editor(run, object)) =>
+            {
+                installed(run, releases, application, release)
             }
             (Ok(None), None) if release.owner.as_ref().and_then(application::name).is_some() => {
-                Some(Deployed::Unreadable(
-                    "its Application cannot be read".to_owned(),
-                ))
+                unreadable("its Application cannot be read".to_owned())
             }
-            (Ok(None), _) => None,
+            (Ok(None), _) if release.storage_namespace.is_some() => Installed {
+                deployed: None,
+                parameters: Vec::new(),
+                values: DeployedValues::Unknown(Failure::not_stored()),
+            },
+            (Ok(None), _) => Installed::default(),
         };
         releases
             .settings
             .borrow_mut()
-            .deployed
-            .extend(deployed.map(|it| (name.clone(), it)));
+            .installed
+            .insert(name.clone(), installed);
         self.objects.extend(
             objects
                 .into_iter()
@@ -307,43 +303,34 @@ impl Released {
 }
 
 /// Renders a release as Argo CD has applied it.
-fn deployed(
-    run: &Run<'_>,
-    releases: &Releases,
-    live: &Value,
-    release: &Release,
-) -> Option<Deployed> {
-    let revision = Some(application::applied(live)).filter(|it| !it.is_empty())?;
+fn installed(run: &Run<'_>, releases: &Releases, live: &Value, release: &Release) -> Installed {
     let program = &mut *releases.past_program.borrow_mut();
     let mut missing = None;
-    let rendered = application::render(
-        live,
-        &revision,
-        release,
-        program,
-        run.tree,
-        &mut |commit, read| {
-            let commit = commit.to_string();
-            missing = run
-                .checkout
-                .git(&["cat-file", "-e", &commit])
-                .is_err()
-                .then(|| commit.clone());
-            if missing.is_none() {
-                history::at_commit(&run.checkout, &commit, read);
-            }
-        },
-    );
-    Some(match (rendered, missing) {
-        (Ok(current), _) => Deployed::Known {
-            current,
-            older: Vec::new(),
-        },
-        (_, Some(commit)) => Deployed::Unreadable(format!(
+    let rendered = application::installed(live, release, program, run.tree, &mut |commit, read| {
+        let commit = commit.to_string();
+        missing = run
+            .checkout
+            .git(&["cat-file", "-e", &commit])
+            .is_err()
+            .then(|| commit.clone());
+        if missing.is_none() {
+            history::at_commit(&run.checkout, &commit, read);
+        }
+    });
+    match (rendered, missing) {
+        (Ok(installed), _) => installed,
+        (_, Some(commit)) => unreadable(format!(
             "the working copy lacks the applied commit {commit}; run git pull"
         )),
-        (_, None) => Deployed::Unreadable("the applied revision cannot be rendered".to_owned()),
-    })
+        (Err(failure), None) => Installed::unreadable(failure),
+    }
+}
+
+fn unreadable(reason: String) -> Installed {
+    Installed::unreadable(Failure::unknown_values(
+        reason,
+        "get access to the deployed release, or make the change in Git",
+    ))
 }
 
 fn without_hooks(text: &str) -> Result<Vec<Value>, Failure> {

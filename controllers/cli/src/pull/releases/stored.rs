@@ -55,11 +55,22 @@ impl Revisions {
         }))
     }
 
-    pub(super) fn other_manifests(&self) -> Vec<String> {
-        self.others
-            .iter()
-            .filter_map(|it| Some(decode(it)?.manifest))
-            .collect()
+    pub(super) fn installed(self) -> helm::Installed {
+        let revisions = self.others.iter().filter_map(|secret| decode(secret));
+        let (older, others) = revisions
+            .map(|revision| (revision.manifest, revision.values))
+            .unzip();
+        helm::Installed {
+            parameters: Vec::new(),
+            deployed: Some(helm::carrier::Deployed::Known {
+                current: self.current.manifest,
+                older,
+            }),
+            values: helm::DeployedValues::Known {
+                current: self.current.values,
+                others,
+            },
+        }
     }
 }
 

@@ -70,7 +70,8 @@ fields! {
         "valuesObject" => values_object: Value,
         "parameters" => parameters: Vec<Parameter>,
         "fileParameters" => file_parameters: Vec<FileParameter>,
-        no_effect: ["passCredentials", "skipSchemaValidation"],
+        "skipSchemaValidation" => skips_schema: bool,
+        no_effect: ["passCredentials"],
         unknown: ["apiVersions", "kubeVersion", "skipCrds", "skipTests", "version"],
     }
 

@@ -22,11 +22,13 @@ fields! {
         "values" => values: Value,
         "valuesFrom" => values_from: Vec<ValuesReference>,
         "postRenderers" => post_renderers: Vec<PostRenderer>,
+        "install" => install: Value,
+        "upgrade" => upgrade: Value,
         no_effect: [
             "dependsOn", "driftDetection", "healthCheckExprs", "interval", "kubeConfig", "maxHistory", "persistentClient",
             "rollback", "serviceAccountName", "suspend", "test", "timeout", "uninstall", "waitStrategy",
         ],
-        unknown: ["commonMetadata", "install", "postRenderStrategy", "upgrade"],
+        unknown: ["commonMetadata", "postRenderStrategy"],
     }
 
     HelmReleaseStatus {
@@ -89,6 +91,12 @@ fields! {
 }
 
 impl HelmReleaseSpec {
+    pub fn skips_schema(&self) -> bool {
+        [&self.install, &self.upgrade]
+            .iter()
+            .any(|action| action["disableSchemaValidation"] == true)
+    }
+
     /// Returns the object that its chart comes from.
     pub fn source_ref(&self) -> &ObjectRef {
         self.chart_ref

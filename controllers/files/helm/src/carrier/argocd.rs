@@ -57,6 +57,8 @@ pub(super) fn releases(
             None => Field::new(object, &["spec", "source"]),
         };
         add_inline(&mut release, &helm, &field.key("helm"));
+        release.hide_live_parameters();
+        release.options.skips_schema = helm.skips_schema;
 
         for name in [
             ".argocd-source.yaml".to_owned(),

@@ -23,19 +23,11 @@ impl Workspace<'_> {
         values: &Values,
         written: &mut Written,
     ) -> Result<(), Stop> {
-        let mut stored = self
-            .settings
-            .stored_values
-            .iter()
-            .filter(|it| release.is_named(it.0));
-        if matches!(
-            release.layers.get(target.writable).map(|it| &it.place),
-            Some(Place::Defaults { .. })
-        ) && (release.files().len() > 1
-            || !release.parameters.is_empty()
-            || release.may_differ_from(Some(&serde_json::json!({})))
-            || stored.any(|it| release.has_hidden_values(Some(it.1))))
-        {
+        let place = release
+            .layers
+            .get(target.writable)
+            .map(|layer| &layer.place);
+        if matches!(place, Some(Place::Defaults { .. })) && release.has_own_values(values) {
             return Err(stop(
                 "the release has values of its own, and the chart's are for every release",
                 "pass the folder of those values, or --helm-values",
@@ -179,7 +171,11 @@ fn title(release: &Release) -> String {
 
 /// Merges every layer, also the chart's own file, which is the first.
 fn merged(release: &Release) -> Value {
-    release.values(Some(0)).merged()
+    Values {
+        hidden: Value::Null,
+        ..release.values(Some(0))
+    }
+    .merged()
 }
 
 fn contains(outer: &str, inner: &str) -> bool {

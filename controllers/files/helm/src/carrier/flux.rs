@@ -44,6 +44,7 @@ pub(super) fn release(
     });
 
     let mut release = Release::new(&or_own(&spec.target_namespace), &name, chart);
+    release.options.skips_schema = spec.skips_schema();
     release.storage_namespace = Some(or_own(&spec.storage_namespace));
     release.set_carrier(
         object,

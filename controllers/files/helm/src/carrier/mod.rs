@@ -2,11 +2,12 @@
 //!
 //! `repository` reads the objects that [`releases`] are made of, by `flux`, `argocd` and `inflated` (kustomize's
 //! `helmCharts`). `layer` chooses where to write, `write` does it with `values_text`, and `check` verifies the result. `rewrite` knows what
-//! changes a chart's output after Helm.
+//! changes a chart's output after Helm, and `hidden` which deployed values Git does not give.
 
 mod argocd;
 mod check;
 mod flux;
+mod hidden;
 mod inflated;
 mod layer;
 mod release;
@@ -38,10 +39,8 @@ pub struct Settings {
     pub allows_side_effects: bool,
     /// Live Applications of this repository, and Flux's chart sources.
     pub cluster_objects: Vec<Value>,
-    /// A release without an entry is compared with its render.
-    pub deployed: BTreeMap<ReleaseName, Deployed>,
-    /// The values in each release Secret. They only show whether the files lack some, such as those of `--set`.
-    pub stored_values: BTreeMap<ReleaseName, Value>,
+    /// What a command has read from the cluster.
+    pub installed: BTreeMap<ReleaseName, crate::Installed>,
     pub index: Index,
     pub sources: std::sync::Arc<OwnSources>,
 }
@@ -172,7 +171,7 @@ pub fn is_other_environment(
     live.retain(|it| it.files() == release.files());
     let is_live = |one: &Release| {
         live.iter()
-            .any(|it| it.owner == one.owner && it.values(None) == one.values(None))
+            .any(|it| it.owner == one.owner && it.all_values() == one.all_values())
     };
     if live.is_empty() || is_live(release) {
         return Ok(live.is_empty());

@@ -25,6 +25,11 @@ pub struct Release {
     pub chart: ChartSource,
     /// The file of its document or `helmCharts` entry.
     pub file: Option<RepoPath>,
+    /// The deployed values that Git does not give, or null.
+    pub hidden: Value,
+    /// The parameters of a live Application, which are part of `hidden`.
+    pub live_parameters: Vec<Parameter>,
+    pub options: crate::RenderOptions,
     pub(super) object: Option<Arc<Object>>,
     pub(super) sources: Arc<deployed::OwnSources>,
     /// Lowest first.
@@ -53,6 +58,9 @@ impl Release {
             storage_namespace: None,
             chart,
             file: None,
+            hidden: Value::Null,
+            live_parameters: Vec::new(),
+            options: crate::RenderOptions::default(),
             object: None,
             sources: Arc::default(),
             layers: Vec::new(),
@@ -128,39 +136,15 @@ impl Release {
             || matches!(&self.chart, ChartSource::Git(chart) if chart.contains(path))
     }
 
-    /// Whether all values of its files are among those that were deployed.
-    pub fn is_within(&self, stored: &Value) -> bool {
-        !has_other_values(&self.values(None).merged(), stored)
-    }
-
     /// Whether both have the same chart source and values.
     pub fn has_inputs_of(&self, other: &Self) -> bool {
-        self.chart == other.chart && self.values(Some(0)) == other.values(Some(0))
+        self.chart == other.chart
+            && self.values(Some(0)).without_hidden() == other.values(Some(0)).without_hidden()
     }
 
     /// Whether it is an entry of `helmCharts`, whose objects have no mark.
     pub fn is_inflated(&self) -> bool {
         self.owner.is_none() && self.file.is_some()
-    }
-
-    /// Whether it names a source of values that is not read, such as a Secret or a URL.
-    pub fn has_unread_source(&self) -> bool {
-        let is_unread = |it: &Layer| matches!(it.place, Place::Hidden(_));
-        !self.hidden_paths.is_empty() || self.layers.iter().any(is_unread)
-    }
-
-    /// Whether some of its values cannot be read, and so may be secret. `stored` are those that were deployed.
-    pub fn has_hidden_values(&self, stored: Option<&Value>) -> bool {
-        let has_variable = |it: &Layer| it.value.to_string().contains("${");
-        self.has_unread_source()
-            || self.layers.iter().any(has_variable)
-            || (self.owner.is_none()
-                && stored.is_some_and(|it| has_other_values(it, &self.values(None).merged())))
-    }
-
-    /// Whether the files may give other values than those that were deployed.
-    pub fn may_differ_from(&self, stored: Option<&Value>) -> bool {
-        stored != Some(&self.values(None).merged())
     }
 
     /// Whether this is the other release, possibly with other values.
@@ -255,6 +239,7 @@ impl Release {
             });
         Values {
             layers: layers.collect(),
+            hidden: self.hidden.clone(),
             parameters: self.parameters.iter().map(|(it, _)| it.clone()).collect(),
         }
     }
@@ -312,19 +297,10 @@ impl Release {
             &RenderRequest {
                 release,
                 values: &self.values(None),
+                options: self.options,
                 prints_values: false,
             },
         )
-    }
-}
-
-/// A placeholder in a file may stand for a password from `--set`, so values count as well as keys.
-fn has_other_values(value: &Value, other: &Value) -> bool {
-    match value.as_object() {
-        Some(map) => map
-            .iter()
-            .any(|(key, it)| has_other_values(it, &other[key])),
-        None => !value.is_null() && !manifests::yaml::same(value, other),
     }
 }
 

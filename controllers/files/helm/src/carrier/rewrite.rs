@@ -1,7 +1,8 @@
-//! What a post-renderer or a kustomization may change after Helm. No render proves an edit of such an object.
+//! What a post-renderer or a kustomization may change after Helm. No render proves an edit of such a field.
 
 use manifests::folder::helm::resolve;
 use manifests::yaml;
+use model::FieldPath;
 use model::{DesiredObject, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
@@ -14,7 +15,74 @@ pub(super) struct Rewrite {
     description: String,
     kind: String,
     name: String,
-    image: String,
+    fields: Fields,
+}
+
+/// What a rewrite changes in an object.
+#[derive(Clone)]
+enum Fields {
+    /// Everything below these keys, in every item of the lists on the way.
+    Below(Vec<String>),
+    /// The fields of a strategic merge patch.
+    Merged(Value),
+    Image(String),
+}
+
+const ALL: Fields = Fields::Below(Vec::new());
+
+impl Fields {
+    fn below(pointer: &str) -> Self {
+        let keys = pointer
+            .split('/')
+            .skip(1)
+            .filter(|step| *step != "-" && step.parse::<usize>().is_err());
+        Self::Below(
+            keys.map(|key| key.replace("~1", "/").replace("~0", "~"))
+                .collect(),
+        )
+    }
+
+    fn of_patch(patch: &Value) -> Vec<Self> {
+        let is_literal = |patch: &Value| !patch.to_string().contains('$');
+        match patch {
+            Value::Array(operations) => {
+                let pointers = operations.iter().flat_map(|operation| {
+                    operation
+                        .get("from")
+                        .into_iter()
+                        .chain([&operation["path"]])
+                });
+                pointers
+                    .map(|pointer| {
+                        if is_literal(pointer) {
+                            Self::below(text(pointer))
+                        } else {
+                            ALL
+                        }
+                    })
+                    .collect()
+            }
+            _ if patch.get("kind").is_some() && is_literal(patch) => {
+                vec![Self::Merged(patch.clone())]
+            }
+            _ => vec![ALL],
+        }
+    }
+
+    fn overlaps(&self, field: &FieldPath, object: &DesiredObject) -> bool {
+        match self {
+            Self::Below(keys) => keys.iter().zip(field.keys()).all(|(one, other)| one == other),
+            Self::Merged(patch) => {
+                let mut around = std::iter::successors(field.parent(), FieldPath::parent);
+                field.get(patch).is_some() || around.any(|outer| outer.get(patch).is_some_and(Value::is_null))
+            }
+            Self::Image(name) => [object, &object.before_edit()].iter().any(|state| {
+                let content = serde_json::json!({field.key().unwrap_or_default(): field.get(&state.value().into())}).to_string();
+                let mut images = content.split("\"image\":\"").skip(1);
+                images.any(|image| name.is_empty() || image.strip_prefix(name).is_some_and(|rest| rest.starts_with([':', '@', '"'])))
+            }),
+        }
+    }
 }
 
 /// Reads a kustomization, or a post-renderer, which has no file.
@@ -26,7 +94,7 @@ pub(super) fn read(
     let mut found = Vec::new();
     let any = &Value::Null;
     for (key, value) in kustomization.as_object().into_iter().flatten() {
-        let mut add = |kind: &Value, name: &Value, image: &Value| {
+        let mut add = |kind: &Value, name: &Value, fields: Fields| {
             found.push(Rewrite {
                 description: format!(
                     "{key} of {}",
@@ -34,17 +102,21 @@ pub(super) fn read(
                 ),
                 kind: literal(kind),
                 name: literal(name),
-                image: literal(image),
+                fields,
             });
         };
         if matches!(key.as_str(), "namePrefix" | "nameSuffix") && !text(value).is_empty() {
-            add(any, any, any);
+            add(any, any, ALL);
         }
         for entry in items(value) {
             match key.as_str() {
                 "images" | "imageTags" => {
-                    add(any, any, &entry["name"]);
-                    add(any, any, entry.get("newName").unwrap_or(&entry["name"]));
+                    add(any, any, Fields::Image(literal(&entry["name"])));
+                    add(
+                        any,
+                        any,
+                        Fields::Image(literal(entry.get("newName").unwrap_or(&entry["name"]))),
+                    );
                 }
                 "replicas" => {
                     for kind in [
@@ -53,17 +125,25 @@ pub(super) fn read(
                         "ReplicaSet",
                         "ReplicationController",
                     ] {
-                        add(&kind.into(), &entry["name"], any);
+                        add(
+                            &kind.into(),
+                            &entry["name"],
+                            Fields::below("/spec/replicas"),
+                        );
                     }
                 }
-                "configMapGenerator" => add(&"ConfigMap".into(), &entry["name"], any),
-                "replacements" | "transformers" => add(any, any, any),
-                "patches" | "patchesJson6902" if entry["target"].is_object() => {
-                    add(&entry["target"]["kind"], &entry["target"]["name"], any);
-                }
-                "patches" | "patchesStrategicMerge" => {
+                "configMapGenerator" => add(&"ConfigMap".into(), &entry["name"], ALL),
+                "replacements" | "transformers" => add(any, any, ALL),
+                "patches" | "patchesJson6902" | "patchesStrategicMerge" => {
                     for patch in patches(entry, file, tree)? {
-                        add(&patch["kind"], &patch["metadata"]["name"], any);
+                        let (kind, name) =
+                            match entry.get("target").filter(|target| target.is_object()) {
+                                Some(target) => (&target["kind"], &target["name"]),
+                                None => (&patch["kind"], &patch["metadata"]["name"]),
+                            };
+                        Fields::of_patch(&patch)
+                            .into_iter()
+                            .for_each(|fields| add(kind, name, fields));
                     }
                 }
                 _ => {}
@@ -73,7 +153,7 @@ pub(super) fn read(
     Ok(found)
 }
 
-/// Returns the documents of a patch without a target.
+/// Returns the documents of a patch.
 fn patches(
     entry: &Value,
     file: Option<&RepoPath>,
@@ -107,17 +187,13 @@ fn literal(pattern: &Value) -> String {
 }
 
 impl Release {
-    /// Describes something that may change this object after Helm has rendered it.
-    pub fn rewriter_of(&self, object: &DesiredObject) -> Option<&str> {
-        let content = Value::Object(object.value()).to_string();
-        let found = self.rewrites.iter().find(|it| {
-            ["", &object.served().kind].contains(&it.kind.as_str())
-                && ["", object.id().name.as_str()].contains(&it.name.as_str())
-                && (it.image.is_empty()
-                    || [':', '@', '"']
-                        .iter()
-                        .any(|end| content.contains(&format!("\"image\":\"{}{end}", it.image))))
+    /// Describes something that may change a field after Helm has rendered it.
+    pub fn rewriter_of(&self, object: &DesiredObject, field: &FieldPath) -> Option<&str> {
+        let found = self.rewrites.iter().find(|rewrite| {
+            ["", &object.served().kind].contains(&rewrite.kind.as_str())
+                && ["", object.id().name.as_str()].contains(&rewrite.name.as_str())
+                && rewrite.fields.overlaps(field, object)
         });
-        found.map(|it| it.description.as_str())
+        found.map(|rewrite| rewrite.description.as_str())
     }
 }

@@ -66,6 +66,7 @@ pub(super) fn list(
                 -1,
             );
             list.same_name("env", old, new, 0);
+            list.maps_of_template(&goal.template, old, new);
         }
         if ![
             "labels",
@@ -294,6 +295,25 @@ impl<'a> Candidates<'a> {
         {
             if let Some(form) = forms(held, old, new).first() {
                 self.add(start + i32::from(*held == old), path, form);
+            }
+        }
+    }
+
+    /// Guesses the maps that a template takes whole, whatever they are called.
+    fn maps_of_template(&mut self, template: &str, old: &Value, new: &Value) {
+        let named = self.known.named_by(template);
+        let is_whole = |path: &&Path| {
+            named
+                .iter()
+                .all(|other| other == *path || !other.starts_with(path))
+        };
+        for path in named.iter().filter(is_whole) {
+            let held = get(self.known.effective, path).unwrap_or(&Value::Null);
+            if (held.is_object() || held.is_null())
+                && let Some(form) = forms(held, old, new).first()
+            {
+                let least = MIN_SCORE - score(self.known, &self.context, path);
+                self.add(least.max(-2), path, form);
             }
         }
     }

@@ -16,6 +16,8 @@ pub(super) struct Change {
     pub values: Values,
     /// A higher layer that had to be written in place of the writable one.
     pub shadowed_by: Option<usize>,
+    /// Whether a hidden value had to be changed.
+    pub is_hidden: bool,
     /// The lists that were copied from a lower layer or the chart.
     pub copied: Vec<Path>,
 }
@@ -30,7 +32,7 @@ pub(super) enum Removal {
 
 impl Change {
     pub(super) fn new(
-        request: &Request<'_>,
+        request: &Request,
         values: &Values,
         effective: &Value,
         guess: &Guess,
@@ -40,9 +42,24 @@ impl Change {
             guess: guess.clone(),
             values: values.clone(),
             shadowed_by: None,
+            is_hidden: false,
             copied: Vec::new(),
         };
         for (path, value) in guess {
+            let is_below_hidden =
+                |depth| get(&values.hidden, &path[..depth]).is_some_and(|outer| !outer.is_object());
+            if !values.hidden.is_null()
+                && (get(&values.hidden, path).is_some() || (1..path.len()).any(is_below_hidden))
+            {
+                set(
+                    &mut change.values.hidden,
+                    path,
+                    Some(value).filter(|value| !value.is_null() || removal == Removal::Null),
+                );
+                change.is_hidden = true;
+                continue;
+            }
+
             let name = dotted(path);
             if let Some(parameter) = change
                 .values
@@ -72,12 +89,12 @@ impl Change {
                 set(layer, keys, list);
                 change.copied.push(keys.to_vec());
             }
-            let holds_ours = !is_ours(path, request.marked)
+            let holds_ours = !is_ours(path, &request.marked)
                 && request.marked.iter().any(|it| it.starts_with(path));
             if value.is_null() && removal == Removal::Delete && holds_ours {
                 set(layer, path, Some(&json!({})));
             } else if value.is_null() && (removal == Removal::Delete || keys != path) {
-                delete(layer, path, request.marked);
+                delete(layer, path, &request.marked);
             } else {
                 set(layer, path, Some(value));
             }

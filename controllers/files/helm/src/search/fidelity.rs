@@ -3,7 +3,8 @@
 //! Otherwise a write could copy a Secret's value into Git, replace a list that a Secret fills, or undo a commit.
 
 use manifests::plan::wanted_whole;
-use model::fields::{copies_other_fields, copy_fields, diff_by_name, put};
+use manifests::text_check::{TextCheck, all_text, scalars};
+use model::fields::{copies_other_fields, copy_fields, diff_by_name};
 use model::{DesiredObject, FieldPath};
 use serde_json::Value;
 
@@ -11,9 +12,6 @@ use super::Request;
 use super::path::items;
 use super::reason::Reason;
 use super::render::{Key, agree, ancestors, at};
-
-/// Shorter texts are equal by chance.
-const SHORTEST_SECRET: usize = 8;
 
 /// Returns the list whose other items are checked. A field of a container does not depend on the other containers.
 pub(super) fn edited_list(field: &FieldPath) -> Option<FieldPath> {
@@ -31,12 +29,11 @@ pub(super) struct Fidelity<'a> {
     earlier: Vec<&'a Value>,
     /// The render with the old values that it does not explain.
     supplied: Value,
-    has_hidden_values: bool,
 }
 
 impl<'a> Fidelity<'a> {
     pub(super) fn new(
-        request: &Request<'a>,
+        request: &'a Request,
         object: &'a DesiredObject,
         rendered: &'a Value,
         live: &'a Value,
@@ -46,24 +43,32 @@ impl<'a> Fidelity<'a> {
             .applied
             .iter()
             .find(|it| Key::of(it).is(object, &request.release.namespace));
-        let before =
-            |notation| wanted_whole(notation, &object.before_edit(), &request.policy.defaults);
-        let trusted = applied
-            .filter(|_| !request.has_hidden_values)
-            .map(|it| (it, before(it)));
-        let old = before(rendered);
-        let mut supplied = applied
-            .filter(|_| request.has_hidden_values)
-            .unwrap_or(rendered)
-            .clone();
-        for replaced in object.replaced() {
-            let field = &replaced.field;
-            if replaced.value.is_none() {
-                put(&mut supplied, field, "(unknown)".into());
-            } else if !trusted.as_ref().is_some_and(|it| agree(it.0, &it.1, field)) {
+
+        // What was applied proves nothing by itself: a post-renderer or the chart's `lookup` may have put a secret there.
+        let mut supplied = rendered.clone();
+        if let Some(applied) = applied {
+            copy_fields(
+                &mut supplied,
+                applied,
+                object.changed_fields().unwrap_or(&[FieldPath::default()]),
+            );
+        }
+        let old = wanted_whole(rendered, &object.before_edit(), &request.defaults);
+        let in_applied = applied.map(|applied| {
+            (
+                applied,
+                wanted_whole(applied, &object.before_edit(), &request.defaults),
+            )
+        });
+        for field in object.replaced().iter().map(|replaced| &replaced.field) {
+            if !in_applied
+                .as_ref()
+                .is_some_and(|(applied, old)| agree(applied, old, field))
+            {
                 copy_fields(&mut supplied, &old, std::slice::from_ref(field));
             }
         }
+
         Self {
             object,
             rendered,
@@ -76,7 +81,6 @@ impl<'a> Fidelity<'a> {
                 .filter(|it| Key::of(it).is(object, &request.release.namespace))
                 .collect(),
             supplied,
-            has_hidden_values: request.has_hidden_values,
         }
     }
 
@@ -86,12 +90,24 @@ impl<'a> Fidelity<'a> {
             .is_some_and(|it| !agree(it, self.rendered, field))
     }
 
-    /// Returns whether hidden values would undo a field on which Git and the cluster agree.
-    pub(super) fn is_overridden(&self, field: &FieldPath) -> bool {
-        self.has_hidden_values
-            && field.get(self.rendered).is_none()
-            && field.get(&self.supplied).is_some()
-            && !self.was_in_git(&self.supplied, field)
+    /// Returns whether a render has the value that a field had before the edit.
+    pub(super) fn explains(&self, field: &FieldPath) -> bool {
+        agree(self.rendered, &self.supplied, field) || self.was_in_git(&self.supplied, field)
+    }
+
+    /// Returns a check for the texts that were applied and that no render has.
+    pub(super) fn unexplained_texts(&self) -> TextCheck {
+        let mut check = TextCheck::default();
+        self.applied
+            .into_iter()
+            .flat_map(scalars)
+            .for_each(|text| check.add_hidden(&text));
+        check.allow_hidden_in(&self.object.id().to_string());
+        self.earlier
+            .iter()
+            .chain([&self.rendered])
+            .for_each(|state| check.allow_hidden_in(&all_text(state)));
+        check
     }
 
     fn was_in_git(&self, state: &Value, field: &FieldPath) -> bool {
@@ -115,9 +131,8 @@ impl<'a> Fidelity<'a> {
             };
             is_random(it) || self.was_in_git(state, it)
         };
-        if !(agree(self.rendered, &self.supplied, field) || self.was_in_git(&self.supplied, field))
+        if !self.explains(field)
             || changed.iter().any(copies_more)
-            || self.repeats_hidden_text(field)
             || !self.foreign_items(field).iter().all(is_explained)
         {
             return Some(Reason::Supplied);
@@ -129,21 +144,6 @@ impl<'a> Fidelity<'a> {
             .then_some(Reason::GitAhead)
     }
 
-    /// Returns whether a field gets a text that hidden values had put elsewhere in the object, as when a key is renamed.
-    fn repeats_hidden_text(&self, field: &FieldPath) -> bool {
-        let has = |state: &Value, text: &str| texts(state).iter().any(|it| it.contains(text));
-        let is_public = |text: &str| {
-            self.earlier
-                .iter()
-                .chain([&self.rendered])
-                .any(|it| has(it, text))
-        };
-        self.has_hidden_values
-            && texts(&self.supplied).into_iter().any(|it| {
-                it.len() >= SHORTEST_SECRET && has(at(self.target, field), it) && !is_public(it)
-            })
-    }
-
     /// Returns what the applier has in the edited list, and the render lacks.
     fn foreign_items(&self, field: &FieldPath) -> Vec<FieldPath> {
         let Some(list) = edited_list(field) else {
@@ -152,11 +152,7 @@ impl<'a> Fidelity<'a> {
         let mut fields = diff_by_name(self.target, self.live);
         fields.retain(|it| it.starts_with(&list) && it.get(self.live).is_some());
         if let Some(applied) = self.applied {
-            let is_hidden =
-                |it: &FieldPath| self.has_hidden_values || it.get(self.rendered).is_none();
-            fields.retain(|it| {
-                it.get(applied).is_some() && !agree(applied, self.rendered, it) && is_hidden(it)
-            });
+            fields.retain(|item| item.get(applied).is_some() && item.get(self.rendered).is_none());
         }
         // An item that the same edit renames or removes is no longer live.
         let replaced = diff_by_name(self.rendered, &self.supplied).into_iter();
@@ -180,13 +176,5 @@ impl<'a> Fidelity<'a> {
                 applied.contains(it) == target.contains(it)
                     && rendered.contains(it) != target.contains(it)
             })
-    }
-}
-
-fn texts(value: &Value) -> Vec<&str> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Object(map) => map.values().flat_map(texts).collect(),
-        other => items(other).iter().flat_map(texts).collect(),
     }
 }

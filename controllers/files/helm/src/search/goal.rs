@@ -1,6 +1,7 @@
 //! Turns an edit into the differences that the values must make.
 
 use manifests::plan::{Defaults, wanted_whole};
+use manifests::text_check::{Finding, TextCheck};
 use model::fields::{copy_fields, diff_by_name, may_replace, put};
 use model::{DesiredObject, FieldPath};
 use serde_json::Value;
@@ -24,6 +25,8 @@ pub(super) struct Goal<'a> {
     pub target: Value,
     /// Whether meeting it replaces a value that is in Git and not applied.
     pub is_git_ahead: bool,
+    /// Whether the render lacks the field.
+    pub is_addition: bool,
     defaults: &'a Defaults,
 }
 
@@ -61,13 +64,14 @@ impl Goal<'_> {
     }
 }
 
-/// Returns the goals of an edit. Fields that need no search are added to `outcomes`.
+/// Returns the goals of an edit. Fields that need no search are added to `found`.
 pub(super) fn goals<'a>(
-    request: &Request<'a>,
+    request: &'a Request,
     object: &'a DesiredObject,
     (render, random): (&Render, &Random),
-    outcomes: &mut Vec<FieldOutcome>,
+    found: &mut super::Found,
 ) -> Vec<Goal<'a>> {
+    let outcomes = &mut found.fields;
     let whole = [FieldPath::default()];
     let changed = object.changed_fields().unwrap_or(&whole);
     let (key, manifest) = match editable(render, object, &request.release.namespace) {
@@ -77,7 +81,7 @@ pub(super) fn goals<'a>(
             return Vec::new();
         }
     };
-    let (rendered, defaults) = (&manifest.value, &request.policy.defaults);
+    let (rendered, defaults) = (&manifest.value, &request.defaults);
     let live = wanted_whole(rendered, object, defaults);
     let mut target = rendered.clone();
     object.copy_changes(&mut target, &live);
@@ -87,8 +91,16 @@ pub(super) fn goals<'a>(
         .collect();
     copy_fields(&mut target, rendered, &unedited);
     let fidelity = Fidelity::new(request, object, rendered, &live, &target);
+    let units = units(rendered, &target);
+    // Otherwise `plan` cannot tell a value from elsewhere from a removal that it has already written.
+    let checks_removals = request.may_lack_values
+        || !request.applied.is_empty()
+        || units.iter().any(|field| field.get(rendered).is_none());
     for field in changed.iter().filter(|it| agree(rendered, &target, it)) {
-        outcomes.push(match fidelity.is_overridden(field) {
+        let is_unexplained =
+            checks_removals && field.get(rendered).is_none() && !fidelity.explains(field);
+        found.has_unexplained |= is_unexplained;
+        outcomes.push(match is_unexplained {
             true => Reason::Supplied.refuse(object, field),
             false => FieldOutcome {
                 id: object.id().clone(),
@@ -97,8 +109,14 @@ pub(super) fn goals<'a>(
             },
         });
     }
+
+    let mut check = fidelity.unexplained_texts();
+    check.extend(&request.check);
+    check.withholds_passwords = request.check.withholds_passwords;
+    check.add_withheld(rendered, &live);
+
     let mut goals = Vec::new();
-    for field in units(rendered, &target) {
+    for field in units {
         let known = actions(at(rendered, &field));
         let reason = if random.overlaps(key, &field) {
             Some(Reason::Unsupported(
@@ -113,11 +131,19 @@ pub(super) fn goals<'a>(
                 "it has a new `{{`, which the chart could run as a template",
             ))
         } else {
-            fidelity.check(&field, |it| random.overlaps(key, it))
+            let text = || finding(&check, rendered, &target, &field).map(Reason::Text);
+            fidelity
+                .check(&field, |other| random.overlaps(key, other))
+                .or_else(text)
         };
+        found.has_unexplained |= matches!(
+            reason,
+            Some(Reason::Supplied | Reason::Text(Finding::HiddenValue))
+        );
         match reason {
             Some(reason) => outcomes.push(reason.refuse(object, &field)),
             None => goals.push(Goal {
+                is_addition: field.get(rendered).is_none(),
                 is_git_ahead: fidelity.is_git_ahead(&field),
                 object,
                 key: key.clone(),
@@ -129,6 +155,20 @@ pub(super) fn goals<'a>(
         }
     }
     goals
+}
+
+/// Checks the text of a field as a whole, since its values may each get only a part of a secret.
+fn finding(
+    check: &TextCheck,
+    rendered: &Value,
+    target: &Value,
+    field: &FieldPath,
+) -> Option<Finding> {
+    let mut edited = rendered.clone();
+    copy_fields(&mut edited, target, std::slice::from_ref(field));
+    check
+        .added_secret(at(rendered, field), at(target, field))
+        .or_else(|| check.finding(rendered, &edited))
 }
 
 fn added_by_applier() -> [FieldPath; 4] {

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::path::{Path, children, dotted, get, join};
+use crate::Template;
 use crate::{Chart, Values};
 
 /// The paths that a chart is known to have.
 pub(super) struct Known<'a> {
+    chart: &'a Chart,
     pub effective: &'a Value,
     values: &'a Values,
     /// The effective values, and null for what only a template mentions.
@@ -17,21 +19,14 @@ pub(super) struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    pub(super) fn new(chart: &Chart, effective: &'a Value, values: &'a Values) -> Self {
-        let mut paths = BTreeMap::new();
-        for (prefix, text) in &chart.templates {
-            for rest in text.split(".Values.").skip(1) {
-                let name = rest
-                    .split(|it: char| !it.is_alphanumeric() && !"._)".contains(it))
-                    .next()
-                    .unwrap_or_default();
-                let mut path = prefix.clone();
-                for key in name.split(['.', ')']).filter(|it| !it.is_empty()) {
-                    path.push(key.to_owned());
-                    paths.insert(path.clone(), &Value::Null);
-                }
-            }
-        }
+    pub(super) fn new(chart: &'a Chart, effective: &'a Value, values: &'a Values) -> Self {
+        let mut paths = BTreeMap::from_iter(
+            chart
+                .templates
+                .iter()
+                .flat_map(named_in)
+                .map(|path| (path, &Value::Null)),
+        );
         let mentioned = paths.keys().cloned().collect();
         let mut pending = vec![(Path::new(), effective)];
         while let Some((path, value)) = pending.pop() {
@@ -49,6 +44,7 @@ impl<'a> Known<'a> {
                 .is_none_or(|at| at == 0 || get(effective, &path[at..]).is_none())
         });
         Self {
+            chart,
             effective,
             values,
             paths,
@@ -56,13 +52,48 @@ impl<'a> Known<'a> {
         }
     }
 
+    /// Returns the paths that the source of a manifest names.
+    pub(super) fn named_by(&self, source: &str) -> BTreeSet<Path> {
+        let is_source = |template: &&Template| {
+            source.ends_with(&template.path)
+                && source.matches("/charts/").count() == template.keys.len()
+        };
+        self.chart
+            .templates
+            .iter()
+            .filter(is_source)
+            .flat_map(named_in)
+            .collect()
+    }
+
     /// Returns whether the release sets the path, as opposed to the chart.
     pub(super) fn is_owned(&self, path: &[String]) -> bool {
-        self.values.layers.iter().any(|it| get(it, path).is_some())
+        self.values
+            .layers
+            .iter()
+            .chain([&self.values.hidden])
+            .any(|it| get(it, path).is_some())
             || self
                 .values
                 .parameters
                 .iter()
                 .any(|it| it.name.starts_with(&dotted(path)))
     }
+}
+
+/// Returns the paths that a template names, and those above them.
+fn named_in(template: &Template) -> Vec<Path> {
+    let mut paths = Vec::new();
+    for rest in template.text.split(".Values.").skip(1) {
+        let name = rest
+            .split(|letter: char| !letter.is_alphanumeric() && !"._)".contains(letter))
+            .next()
+            .unwrap_or_default();
+        let mut path = template.keys.clone();
+        for key in name.split(['.', ')']).filter(|key| !key.is_empty()) {
+            path.push(key.to_owned());
+            paths.push(path.clone());
+        }
+    }
+    paths
 }

@@ -21,7 +21,11 @@ mod tests;
 mod text;
 mod trial;
 
-use manifests::Policy;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use manifests::plan::Defaults;
+use manifests::text_check::TextCheck;
 use model::{DesiredObject, FieldPath, Refusal, ResourceId};
 use serde_json::Value;
 
@@ -32,29 +36,70 @@ pub use render::{Manifest, manifests};
 pub use trial::search;
 
 /// A release and the edits of its objects.
-pub struct Request<'a> {
-    pub release: &'a ReleaseName,
-    pub chart: &'a Chart,
-    pub values: &'a Values,
+#[derive(Clone)]
+pub struct Request {
+    pub release: ReleaseName,
+    pub chart: Arc<Chart>,
+    pub options: crate::RenderOptions,
+    pub values: Values,
     /// The index of the layer to write. Existing parameters are changed too.
     pub writable: usize,
     /// The keys of that layer that carry our marker.
-    pub marked: &'a [Vec<String>],
+    pub marked: Vec<Vec<String>>,
     /// Without changed fields, every difference from the render counts as edited.
-    pub edits: &'a [DesiredObject],
+    pub edits: Vec<DesiredObject>,
     /// The manifests that the applier last applied, if they are known.
-    pub applied: &'a [Value],
+    pub applied: Vec<Value>,
     /// The manifests that earlier commits render. What one of them has came from Git.
-    pub earlier: &'a [Value],
-    /// Whether the applier has values beyond `values`, such as a Secret's. Otherwise Git is taken to be ahead
-    /// wherever the render differs from `applied`.
-    pub has_hidden_values: bool,
-    pub policy: &'a Policy,
+    pub earlier: Vec<Value>,
+    /// Whether the applier had values that are not known, as without a cluster.
+    pub may_lack_values: bool,
+    pub check: TextCheck,
+    pub defaults: Defaults,
     pub allows_side_effects: bool,
 }
 
+impl Hash for Request {
+    /// Leaves out what changes without an edit, such as a resourceVersion.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self {
+            release,
+            chart,
+            options,
+            values,
+            writable,
+            marked,
+            edits,
+            applied,
+            earlier,
+            may_lack_values,
+            check,
+            defaults: _,
+            allows_side_effects,
+        } = self;
+        (
+            release,
+            &chart.digest,
+            options,
+            values,
+            writable,
+            marked,
+            applied,
+            earlier,
+            may_lack_values,
+            check,
+            allows_side_effects,
+        )
+            .hash(state);
+        for edit in edits {
+            edit.digest().as_bytes().hash(state);
+            serde_json::json!([edit.value(), edit.changed_fields(), edit.replaced()]).hash(state);
+        }
+    }
+}
+
 /// The values that Helm has proven, and what became of each field.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Found {
     pub values: Values,
     /// The keys that were set or dropped. A list counts as one value.
@@ -65,6 +110,8 @@ pub struct Found {
     /// Helm's errors behind refusals, which may repeat a password. Only the commands print them.
     pub errors: Vec<String>,
     pub renders: usize,
+    /// Whether a field is refused because no render has its old value. An earlier commit may.
+    pub has_unexplained: bool,
 }
 
 /// A change of the release that nobody made in the cluster.
@@ -77,7 +124,7 @@ pub struct SideEffect {
 }
 
 /// What became of an edited field.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct FieldOutcome {
     pub id: ResourceId,
     pub field: FieldPath,
@@ -85,7 +132,7 @@ pub struct FieldOutcome {
 }
 
 /// Whether the values give a field.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum Verdict {
     Written,
     InGit,

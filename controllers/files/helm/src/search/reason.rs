@@ -1,5 +1,6 @@
 //! Explains why a field is not written. Messages name paths, never values.
 
+use manifests::text_check::{Finding, passwords};
 use model::{Actor, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode, RefusalScope};
 
 use super::effects::Effects;
@@ -10,6 +11,10 @@ pub(super) enum Reason {
     Unsupported(&'static str),
     Supplied,
     GitAhead,
+    Hidden {
+        value: String,
+    },
+    Text(Finding),
     NoValue {
         template: String,
         tried: Vec<String>,
@@ -44,7 +49,12 @@ impl Reason {
             name => format!("{name} of {id}"),
         };
         let refusal = Refusal {
-            code: issue.map_or(RefusalCode::SuppliedByApplier, |_| RefusalCode::HelmValues),
+            code: match (self, issue) {
+                (Self::Text(Finding::Substituted), _) => RefusalCode::SubstitutedSecret,
+                (Self::Text(Finding::Password), _) => RefusalCode::PasswordWithheld,
+                (_, None) => RefusalCode::SuppliedByApplier,
+                (_, Some(_)) => RefusalCode::HelmValues,
+            },
             issue,
             scope: RefusalScope::Object,
             object: Some(id.clone()),
@@ -69,6 +79,14 @@ impl Reason {
                 "the chart and the values in Git do not render what was applied there".to_owned(),
                 "apply what Git has, change what else supplies it, such as a Secret with values or `--set`",
             ),
+            Self::Hidden { value } => (
+                None,
+                format!("the deployed value of {value} is not from Git, or Git has removed it"),
+                "change it at its source, such as a Secret, `--set`, a substitution or the applier",
+            ),
+            Self::Text(Finding::Substituted) => (None, "it repeats a value that an applier takes from a Secret".to_owned(), by_hand),
+            Self::Text(Finding::HiddenValue) => (None, "it repeats a value that was deployed and is not from Git".to_owned(), by_hand),
+            Self::Text(Finding::Password) => (None, "it looks like a credential".to_owned(), passwords::REMEDY),
             Self::GitAhead => (None, "it would undo a change of the same text or list that Git has and that is not applied".to_owned(), by_hand),
             Self::NoValue { template, tried } => {
                 let tried = if tried.is_empty() { String::new() } else { format!(" (tried {})", tried.join(", ")) };

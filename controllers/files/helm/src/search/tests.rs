@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use manifests::TypeCatalog;
 use model::fields::diff_by_name;
-use model::{FileTree, FolderPath, LiveObject, ServedType, TypeId};
+use model::{FileTree, LiveObject, ServedType, TypeId};
 use serde_json::json;
 
 use super::*;
@@ -16,7 +15,8 @@ struct Release {
     /// The chart's defaults, the writable layer, and any higher ones.
     layers: Value,
     applied: Option<Value>,
-    has_hidden_values: bool,
+    is_applied_from_git: bool,
+    may_lack_values: bool,
     allows_side_effects: bool,
     renders: usize,
 }
@@ -26,7 +26,8 @@ fn release(defaults: Value, template: fn(&Value, usize) -> Value) -> Release {
         template,
         layers: json!([defaults, {}]),
         applied: None,
-        has_hidden_values: false,
+        is_applied_from_git: false,
+        may_lack_values: false,
         allows_side_effects: false,
         renders: 0,
     }
@@ -99,22 +100,24 @@ impl Release {
         })
         .unwrap();
         let request = Request {
-            earlier: &[],
-            release: &ReleaseName {
+            earlier: Vec::from_iter(self.is_applied_from_git.then(|| before.clone())),
+            release: ReleaseName {
                 namespace: "shop".into(),
                 name: "web".into(),
             },
-            chart: &Chart::default(),
-            values: &values,
+            chart: Arc::default(),
+            options: Default::default(),
+            values,
             writable: 1,
-            marked: &[],
-            edits: &[object.restricted_to(Some(diff_by_name(&before, &live)))],
-            applied: &[before],
-            has_hidden_values: self.has_hidden_values,
-            policy: &Policy::new(FolderPath::root(), TypeCatalog::default()),
+            marked: Vec::new(),
+            edits: vec![object.restricted_to(Some(diff_by_name(&before, &live)))],
+            applied: vec![before],
+            may_lack_values: self.may_lack_values,
+            check: TextCheck::default(),
+            defaults: Defaults::builtin(),
             allows_side_effects: self.allows_side_effects,
         };
-        let found = search(&mut self, &request).ok().unwrap();
+        let found = self.search(&request, &|| false).ok().unwrap();
         let refusals = found.fields.iter().filter_map(|it| match &it.verdict {
             Verdict::Refused(refusal) => Some(refusal.to_string()),
             _ => None,
@@ -230,7 +233,7 @@ fn a_list_that_a_secret_may_set_is_not_copied_for_one_field() {
         values["apps"][0].clone()
     });
     Release {
-        has_hidden_values: true,
+        may_lack_values: true,
         ..chart
     }
     .refuses(json!({"image": "web:2"}), "list of a Secret");
@@ -249,11 +252,12 @@ fn a_higher_layer_is_named() {
 fn git_may_be_ahead_unless_values_are_hidden() {
     let ahead = || Release {
         applied: Some(json!({"image": "web:1"})),
+        is_applied_from_git: true,
         ..verbatim(json!({"image": "web:2"}))
     };
     ahead().writes(json!({"image": "web:3"}), json!({"image": "web:3"}));
     Release {
-        has_hidden_values: true,
+        is_applied_from_git: false,
         ..ahead()
     }
     .refuses(json!({"image": "web:3"}), "SuppliedByApplier");
@@ -269,6 +273,7 @@ fn a_list_loses_no_item_of_the_applier_or_of_git() {
     .refuses(json!({"env": [password, mode]}), "SuppliedByApplier");
     Release {
         applied: Some(json!({"args": ["a"]})),
+        is_applied_from_git: true,
         ..verbatim(json!({"args": ["a", "b"]}))
     }
     .refuses(json!({"args": ["a", "c"]}), "would undo");
@@ -295,4 +300,25 @@ fn only_a_new_template_action_is_refused() {
         json!({"args": ["b {{ .x }}"]}),
     );
     chart().refuses(json!({"args": ["a {{ .y }}"]}), "new `{{`");
+}
+
+#[test]
+fn a_refused_removal_refuses_what_the_same_edit_adds() {
+    let chart = release(
+        json!({"env": [], "pin": "1234"}),
+        |values, _| json!({"env": ([&[json!({"name": "PIN", "value": values["pin"]})], path::items(&values["env"])].concat())}),
+    );
+    chart.refuses(
+        json!({"env": [{"name": "CODE", "value": "1234"}]}),
+        "its new form",
+    );
+}
+
+#[test]
+fn an_applied_text_that_no_render_has_is_not_copied() {
+    Release {
+        applied: Some(json!({"workingDir": "of-a-post-renderer"})),
+        ..verbatim(json!({"args": []}))
+    }
+    .refuses(json!({"args": ["of-a-post-renderer"]}), "SuppliedByApplier");
 }

@@ -1,5 +1,7 @@
 //! Renders guesses until each goal is met or refused.
 
+use manifests::text_check::all_text;
+use model::{DesiredObject, ResourceId};
 use serde_json::Value;
 
 use super::candidates;
@@ -11,17 +13,39 @@ use super::known::Known;
 use super::path::{Path, children, dotted, get, is_empty, set};
 use super::reason::Reason;
 use super::render::{Random, Render, at};
+use super::text::text_of;
 use super::{FieldOutcome, Found, Request, Verdict};
-use crate::{Failure, Program, RenderRequest, Values};
+use crate::{Failure, RenderRequest, Values};
 
 /// The most guesses that are rendered for one goal.
 const MAX_TRIALS: usize = 12;
+
+/// Runs Helm on the chart of a request.
+type Renders<'a> = dyn FnMut(&RenderRequest<'_>) -> Result<String, Failure> + 'a;
 
 /// Returns the values that give as many of the edited fields as possible.
 ///
 /// # Errors
 /// Fails if the unchanged values do not render, or if Helm is missing or exceeds a limit.
-pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found, Failure> {
+pub fn search(program: &mut Renders<'_>, request: &Request) -> Result<Found, Failure> {
+    search_except(program, request, &[])
+}
+
+/// Returns whether a removal from an object is refused.
+fn keeps_removed_field(found: &Found, object: &DesiredObject) -> bool {
+    let live = object.value_with_withheld();
+    let mut refused = found.fields.iter().filter(|outcome| {
+        outcome.id == *object.id() && matches!(outcome.verdict, Verdict::Refused(_))
+    });
+    refused.any(|outcome| outcome.field.get(&live).is_none())
+}
+
+/// Adds nothing to the `halved` objects, of which a removal is refused. A new field may be the removed one renamed.
+fn search_except(
+    program: &mut Renders<'_>,
+    request: &Request,
+    halved: &[&ResourceId],
+) -> Result<Found, Failure> {
     let mut search = Search {
         program,
         request,
@@ -34,14 +58,14 @@ pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found,
             ..Found::default()
         },
     };
-    search.current = search.render(request.values, false)?;
+    search.current = search.render(&request.values, false)?;
     search.render_again()?;
     let renders = (&search.current, &search.random);
-    let goals: Vec<_> = request
+    let (renamed, goals): (Vec<_>, Vec<_>) = request
         .edits
         .iter()
-        .flat_map(|it| goals(request, it, renders, &mut search.found.fields))
-        .collect();
+        .flat_map(|it| goals(request, it, renders, &mut search.found))
+        .partition(|goal| goal.is_addition && halved.contains(&goal.object.id()));
     search.goals = &goals;
     let mut reasons = goals
         .iter()
@@ -78,6 +102,26 @@ pub fn search(program: &mut dyn Program, request: &Request<'_>) -> Result<Found,
                 .refuse(goal.object, &goal.field)
         });
     }
+
+    let added = goals
+        .iter()
+        .filter(|goal| goal.is_addition && goal.is_met(&search.current));
+    let more = Vec::from_iter(
+        added
+            .filter(|goal| keeps_removed_field(&found, goal.object))
+            .map(|goal| goal.object.id()),
+    );
+    if !more.is_empty() {
+        return search_except(program, request, &[halved, &more].concat());
+    }
+    let reason =
+        Reason::Unsupported("a removal of the same edit is refused, and this may be its new form");
+    found.fields.extend(
+        renamed
+            .iter()
+            .map(|goal| reason.refuse(goal.object, &goal.field)),
+    );
+
     found.changed.sort();
     found.changed.dedup();
     found.side_effects.sort();
@@ -108,8 +152,8 @@ fn passwords(values: &Value) -> Vec<&str> {
 }
 
 struct Search<'a> {
-    program: &'a mut dyn Program,
-    request: &'a Request<'a>,
+    program: &'a mut Renders<'a>,
+    request: &'a Request,
     goals: &'a [Goal<'a>],
     /// The render of the values found so far.
     current: Render,
@@ -122,11 +166,12 @@ impl Search<'_> {
     fn render(&mut self, values: &Values, prints_values: bool) -> Result<Render, Failure> {
         self.found.renders += 1;
         let request = RenderRequest {
-            release: self.request.release,
+            release: &self.request.release,
+            options: self.request.options,
             values,
             prints_values,
         };
-        Render::parse(&self.program.render(self.request.chart, &request)?)
+        Render::parse(&(self.program)(&request)?)
     }
 
     /// Like `render`, but Helm's rejection of the values is the inner error.
@@ -155,7 +200,7 @@ impl Search<'_> {
     /// Returns the distinct changes to try, best first.
     fn changes(&self, goal: &Goal<'_>) -> Vec<Change> {
         let values = &self.found.values;
-        let known = Known::new(self.request.chart, &self.effective, values);
+        let known = Known::new(&self.request.chart, &self.effective, values);
         let mut changes: Vec<Change> = Vec::new();
         for guess in candidates::list(&known, goal, self.current.value(&goal.key), &self.random) {
             for removal in [Removal::Delete, Removal::Null] {
@@ -178,7 +223,18 @@ impl Search<'_> {
         }
         let defects = |it: &Render| it.objects.values().map(|it| it.defects).sum::<usize>();
         let (mut tried, mut with_effects, mut rejected) = (Vec::new(), Vec::new(), None);
+        let (written, mut secret) = (self.found.values.without_hidden(), None);
         for change in self.changes(goal) {
+            // Before the render, because a parameter would put it on Helm's command line.
+            if let Some(finding) = self
+                .request
+                .check
+                .added_secret(&written, &change.values.without_hidden())
+            {
+                secret = Some(finding);
+                continue;
+            }
+
             let name = change.name();
             match self.attempt(&change.values)? {
                 Ok(render)
@@ -190,13 +246,7 @@ impl Search<'_> {
                     with_effects.push((change, render));
                 }
                 // A schema also rejects keys that we made up, which says nothing about the edit.
-                Err(output)
-                    if tried.is_empty()
-                        && change
-                            .guess
-                            .iter()
-                            .all(|it| get(&self.effective, &it.0).is_some()) =>
-                {
+                Err(output) if tried.is_empty() && self.held_old_value(goal, &change) => {
                     rejected = Some((name.clone(), output));
                 }
                 _ => {}
@@ -220,13 +270,33 @@ impl Search<'_> {
                 self.found.errors.push(output);
                 Some(Reason::Rejected { template, value })
             }
-            (None, None) => Some(Reason::NoValue { template, tried }),
+            (None, None) => Some(secret.map_or(Reason::NoValue { template, tried }, Reason::Text)),
+        })
+    }
+
+    /// Returns whether the values of a change had what the field had, or a part of that.
+    fn held_old_value(&self, goal: &Goal<'_>, change: &Change) -> bool {
+        let old = at(self.current.value(&goal.key), &goal.field);
+        let is_part =
+            |held: &Value| text_of(held).is_some_and(|text| all_text(old).contains(&text));
+        change.guess.iter().all(|(path, _)| {
+            get(&self.effective, path)
+                .is_some_and(|held| !is_empty(held) && (held == old || is_part(held)))
         })
     }
 
     /// Takes a change that meets its goal, or returns what forbids it.
     fn accept(&mut self, goal: &Goal<'_>, change: Change, render: Render) -> Option<Reason> {
         let (value, effects) = (change.name(), self.effects(&render));
+        if change.is_hidden {
+            return Some(Reason::Hidden { value });
+        }
+        if let Some(finding) = self.request.check.finding(
+            &self.found.values.without_hidden(),
+            &change.values.without_hidden(),
+        ) {
+            return Some(Reason::Text(finding));
+        }
         if let Some(layer) = change.shadowed_by {
             return Some(Reason::Shadowed { value, layer });
         }
@@ -241,7 +311,7 @@ impl Search<'_> {
         }
         let is_list_checked = edited_list(&goal.field).is_some()
             || at(self.current.value(&goal.key), &goal.field).is_array();
-        if self.request.has_hidden_values && !change.copied.is_empty() && !is_list_checked {
+        if self.request.may_lack_values && !change.copied.is_empty() && !is_list_checked {
             return Some(Reason::Unsupported(
                 "its value is in a list, and a copy could replace that list of a Secret",
             ));
@@ -318,9 +388,7 @@ impl Search<'_> {
 
     /// Drops each key of ours, at or above a changed one, without which the release means the same.
     fn drop_overrides(&mut self) -> Result<(), Failure> {
-        let Request {
-            writable, marked, ..
-        } = *self.request;
+        let (writable, marked) = (self.request.writable, &self.request.marked);
         let changed = self.found.changed.clone();
         let paths = changed
             .iter()

@@ -1,10 +1,10 @@
 //! Renders a release as earlier commits have it, since the cluster may be behind Git.
 
-use helm::carrier::{Release, Workspace, releases};
+use helm::carrier::{Release, Workspace};
 use helm::search::{Manifest, manifests};
 use helm::{ChartSource, Failure, Program};
 use manifests::plan::wanted_whole;
-use manifests::{Folder, Mode, yaml};
+use manifests::yaml;
 use model::{CommitId, DesiredObject, FieldPath, FileTree, Refusal, RefusalCode};
 use serde_json::Value;
 
@@ -12,34 +12,45 @@ use super::select::Group;
 use super::{Live, Work};
 use crate::doubts::refusal;
 
-/// How many commits are searched for versions of a release.
-const MAX_COMMITS: usize = 99;
 /// How many versions are rendered, apart from the deployed one.
 const MAX_VERSIONS: usize = 5;
 
 /// The history of one release.
 pub(super) struct Earlier<'a> {
-    pub(super) live: &'a Live<'a>,
+    pub(super) live: Option<&'a Live<'a>>,
+    pub(super) versions: super::versions::Versions<'a>,
     pub(super) workspace: &'a Workspace<'a>,
     pub(super) group: &'a Group,
 }
 
 impl Earlier<'_> {
-    fn release_in(&self, folder: &mut Folder, tree: FileTree<'_>) -> Option<Release> {
+    pub(super) fn is_in_the_way(&self) -> bool {
+        self.live.is_some_and(|live| (live.is_in_the_way)())
+    }
+
+    /// Returns what the deployed values render, where Git has others.
+    pub(super) fn deployed(
+        &self,
+        program: &mut dyn Program,
+        applied: &[Value],
+    ) -> Result<Vec<Value>, Failure> {
         let own = &self.group.release;
-        manifests::plan(
-            folder,
-            tree,
-            &[],
-            self.workspace.policy,
-            Mode::Inspect,
-            None,
-        )
-        .ok()?;
-        releases(folder, tree, self.workspace.settings)
-            .ok()?
-            .into_iter()
-            .find(|it| it.name == own.name && it.owner == own.owner)
+        let rendered = match self.group.installed.values.current() {
+            // The manifest of an Application is such a render.
+            Some(_) if own.storage_namespace.is_none() => return Ok(applied.to_vec()),
+            Some(values) if *values != own.all_values() => {
+                self.render(program, own.as_deployed(values), self.workspace.tree)
+            }
+            _ => return Ok(Vec::new()),
+        };
+        match rendered {
+            Err(failure) if failure.is_passing => Err(failure),
+            rendered => Ok(rendered
+                .into_iter()
+                .flatten()
+                .map(|manifest| manifest.value)
+                .collect()),
+        }
     }
 
     fn render(
@@ -48,59 +59,41 @@ impl Earlier<'_> {
         mut release: Release,
         tree: FileTree<'_>,
     ) -> Result<Vec<Manifest>, Failure> {
+        if let Some(failure) = program.step_aside().filter(|_| self.is_in_the_way()) {
+            return Err(failure);
+        }
+
         // Flux serves only the current version of a chart.
         if !matches!(release.chart, ChartSource::Git(_)) {
             release.chart = self.group.release.chart.clone();
         }
+        release.options = self.group.release.options;
         manifests(&release.render_as(program, tree, &self.group.name)?)
     }
 
-    /// Returns the manifests of the last versions, and of the deployed one.
-    pub(super) fn versions(
-        &self,
-        program: &mut dyn Program,
-        ends_with_deployed: bool,
-    ) -> Result<Vec<Manifest>, Failure> {
-        let (commits, mut folder) = (self.live.commits, self.workspace.folder.clone());
-        let (mut newer, mut files) = (
-            self.group.release.clone(),
-            self.workspace.tree.files.clone(),
-        );
-        let mut stored = self.workspace.settings.stored_values.get(&self.group.name);
-        let (mut found, mut count) = (Vec::new(), 0);
-        for commit in
-            std::iter::successors(commits.tip(), |it| commits.parent(it)).take(MAX_COMMITS)
-        {
-            if ends_with_deployed && stored.is_none_or(|it| newer.is_within(it)) {
-                break;
-            }
-            commits.read(&commit, &mut |tree| {
-                let changed = tree
-                    .files
-                    .changes_since(&std::mem::replace(&mut files, tree.files.clone()));
-                let is_in_chart =
-                    |path| matches!(&newer.chart, ChartSource::Git(chart) if chart.contains(path));
-                if changed.iter().any(|it| newer.reads(&it.path))
-                    && let Some(release) = self.release_in(&mut folder, tree)
-                    && release
-                        .files()
-                        .iter()
-                        .all(|it| tree.files.get(it).is_some())
-                    && (!release.has_inputs_of(&newer)
-                        || changed.iter().any(|it| is_in_chart(&it.path)))
-                {
-                    count += 1;
-                    if stored.take_if(|it| release.is_within(it)).is_some() || count <= MAX_VERSIONS
-                    {
-                        found.push(self.render(program, release.clone(), tree));
-                    }
-                    newer = release;
-                }
-            });
-            if count >= MAX_VERSIONS && stored.is_none() {
-                break;
-            }
+    fn with_hidden(&self, mut release: Release) -> Release {
+        release.hidden = self.group.release.hidden.clone();
+        if self.live.is_none() {
+            release.keep_defaults();
         }
+        release
+    }
+
+    /// Returns the manifests of the last versions.
+    pub(super) fn manifests(&self, program: &mut dyn Program) -> Result<Vec<Manifest>, Failure> {
+        let mut found = Vec::new();
+        for (version, commits) in self
+            .versions
+            .of(self.group)
+            .iter()
+            .take(MAX_VERSIONS)
+            .zip(self.versions.commits.iter().cycle())
+        {
+            commits.read(&version.commit, &mut |tree| {
+                found.push(self.render(program, self.with_hidden(version.release.clone()), tree));
+            });
+        }
+
         // Nobody has deployed a version that cannot be rendered.
         found.retain(|it| it.as_ref().err().is_none_or(|it| it.is_passing));
         Ok(found.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
@@ -109,6 +102,7 @@ impl Earlier<'_> {
     /// Takes out the edits that may be older than what Git has: those of a snapshot or the watch history. Returns their reports.
     pub(super) fn yield_to_git(
         &self,
+        live: &Live<'_>,
         program: &mut dyn Program,
         work: &mut Work<'_>,
     ) -> Result<Vec<Refusal>, Failure> {
@@ -119,12 +113,8 @@ impl Earlier<'_> {
                 .objects
                 .iter()
                 .any(|it| it.id() == edit.id() && it.changed_fields().is_none());
-            let steps = self
-                .live
-                .recovered
-                .get(edit.id())
-                .map_or(&[][..], Vec::as_slice);
-            if !is_listed && steps.is_empty() && self.live.unfetched.is_empty() {
+            let steps = live.recovered.get(edit.id()).map_or(&[][..], Vec::as_slice);
+            if !is_listed && steps.is_empty() && live.unfetched.is_empty() {
                 continue;
             }
             let now = self.manifest_of(
@@ -147,13 +137,12 @@ impl Earlier<'_> {
                     it["kind"] == now["kind"] && it["metadata"]["name"] == now["metadata"]["name"]
                 });
                 let all = versions
-                    .get_or_insert_with(|| self.versions(program, false))
+                    .get_or_insert_with(|| self.manifests(program))
                     .as_ref()
                     .map_err(Failure::clone)?
                     .iter();
                 // After a force push, no commit has the deployed version.
-                let stored = self.workspace.settings.stored_values.get(&self.group.name);
-                let from_git = deployed.filter(|_| !self.group.release.has_hidden_values(stored));
+                let from_git = deployed.filter(|_| self.group.unknown_values().is_none());
                 for old in all
                     .filter(|it| it.is(edit, &self.group.name.namespace))
                     .map(|it| &it.value)
@@ -169,7 +158,7 @@ impl Earlier<'_> {
             for [before, after] in self.changes(program, steps, edit)? {
                 held.extend(fields.extract_if(.., |it| !agree(&before, &after, it)));
             }
-            for [before, after] in self.changes(program, &self.live.unfetched, edit)? {
+            for [before, after] in self.changes(program, &live.unfetched, edit)? {
                 held.extend(fields.extract_if(.., |it| {
                     may_be_newer([&before, &after, &now], it, |version| {
                         was_made_on(edit, version, it)
@@ -231,12 +220,13 @@ impl Earlier<'_> {
         object: &DesiredObject,
     ) -> Result<Option<Value>, Failure> {
         let mut rendered = None;
-        if let Some(commit) = commit {
-            self.live.commits.read(commit, &mut |tree| {
+        if let Some((commit, commits)) = commit.zip(self.versions.commits) {
+            commits.read(commit, &mut |tree| {
                 rendered = self
-                    .release_in(&mut self.workspace.folder.clone(), tree)
+                    .versions
+                    .release_in(&self.group.release, &mut self.versions.new_folder(), tree)
                     .filter(Release::is_readable)
-                    .map(|it| self.render(program, it, tree));
+                    .map(|release| self.render(program, self.with_hidden(release), tree));
             });
         }
         Ok(rendered.transpose()?.map(|it| self.manifest_of(object, it)))

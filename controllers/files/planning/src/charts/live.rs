@@ -11,16 +11,16 @@ use model::{
     ResourceId,
 };
 
+use super::Commits;
 use super::reduce::may_be_edited;
-use super::{Work, failed, refused};
-use crate::Cluster;
-use crate::guard::{MIN_SECRET_LENGTH, contains};
+use super::select::Group;
+use super::{failed, refused};
 
 /// Ends the remedy of an edit that has failed for a passing reason.
 pub(super) const WAITS: &str = "the edit waits and is tried again";
 
 /// The flags in remedies, with the fields that replace them.
-const FIELDS: [(&str, &str); 4] = [
+const FIELDS: [(&str, &str); 3] = [
     ("--helm-side-effects", "spec.helm.sideEffects: Allow"),
     (
         "pass --helm-chart and --helm-values",
@@ -30,23 +30,7 @@ const FIELDS: [(&str, &str); 4] = [
         "pass the folder of those values, or --helm-values",
         "use the folder of those values, or list their files in spec.helm.releases",
     ),
-    (
-        "pass --before, or use kubectl get --show-managed-fields",
-        super::BY_HAND,
-    ),
 ];
-
-/// The earlier commits of a branch.
-pub trait Commits {
-    /// Returns the last commit before the pending writes.
-    fn tip(&self) -> Option<CommitId>;
-
-    /// Returns the first parent of a commit.
-    fn parent(&self, commit: &CommitId) -> Option<CommitId>;
-
-    /// Calls back with the files of a commit, if it can be read.
-    fn read(&self, commit: &CommitId, visit: &mut dyn FnMut(FileTree<'_>));
-}
 
 /// What the operator knows beyond the intents.
 pub struct Live<'a> {
@@ -63,6 +47,10 @@ pub struct Live<'a> {
     pub unfetched: Vec<(CommitId, Option<CommitId>)>,
     /// Why earlier edits wait, by [`release_key`]. Later ones must not overtake them.
     pub waiting: BTreeMap<String, Refusal>,
+    /// Whether other edits wait for this plan, and its own could wait instead.
+    pub is_in_the_way: Box<dyn Fn() -> bool>,
+    /// Whether the objects are not the cluster's, so that a refusal of their text would confirm a guessed secret.
+    pub is_submitted: bool,
 }
 
 impl<'a> Live<'a> {
@@ -76,6 +64,8 @@ impl<'a> Live<'a> {
             recovered: BTreeMap::new(),
             unfetched: Vec::new(),
             waiting: BTreeMap::new(),
+            is_in_the_way: Box::new(|| false),
+            is_submitted: false,
         }
     }
 
@@ -84,26 +74,18 @@ impl<'a> Live<'a> {
     }
 }
 
-impl Work<'_> {
-    /// Puts what was deployed for the release into the settings. Returns whether there is anything to plan.
+impl Group {
+    /// Reads what was deployed for the release of an edited object. Returns why its edits cannot be planned.
     pub(super) fn read_cluster(
         &mut self,
+        first: &DesiredObject,
         live: &Live<'_>,
         program: &mut dyn Program,
         tree: FileTree<'_>,
         policy: &Policy,
-        settings: &mut Settings,
-    ) -> Result<bool, ReadError> {
-        let (release, name) = (&self.group.release, &self.group.name);
-        let edited = Vec::from_iter(
-            self.group
-                .objects
-                .iter()
-                .filter(|it| live.may_differ(it, policy)),
-        );
-        let Some(first) = edited.first() else {
-            return Ok(false);
-        };
+        settings: &Settings,
+    ) -> Result<Option<Refusal>, ReadError> {
+        let (release, name) = (&self.release, &self.name);
         let application = settings.cluster_objects.iter().find(|it| {
             it["kind"] == "Application" && matches!(&release.owner, Some(ApplierOwner::ArgoCd { instance }) if it["metadata"]["name"] == **instance)
         });
@@ -124,20 +106,13 @@ impl Work<'_> {
                 live.commits.read(commit, visit);
             }) {
                 Ok(installed) => {
-                    settings.deployed =
-                        BTreeMap::from_iter(installed.deployed.map(|it| (name.clone(), it)));
-                    settings.stored_values =
-                        BTreeMap::from_iter(installed.values.map(|it| (name.clone(), it)));
-                    return Ok(true);
+                    self.installed = installed;
+                    return Ok(None);
                 }
                 Err(failure) => failed(first.id(), &failure),
             }
         };
-        self.refusals.extend(edited.iter().map(|it| Refusal {
-            object: Some(it.id().clone()),
-            ..refusal.clone()
-        }));
-        Ok(false)
+        Ok(Some(refusal))
     }
 }
 
@@ -168,33 +143,4 @@ pub(super) fn name_fields(refusal: &mut Refusal) {
     for (flag, field) in FIELDS {
         refusal.remedy = refusal.remedy.replace(flag, field);
     }
-}
-
-/// Returns whether an edited field has a value that an applier of the folder substitutes from a Secret.
-pub(super) fn repeats_secret(
-    cluster: &mut dyn Cluster,
-    edit: &DesiredObject,
-    policy: &Policy,
-) -> bool {
-    let live = edit.value().into();
-    let edited = edit
-        .changed_fields()
-        .unwrap_or_default()
-        .iter()
-        .filter_map(|it| it.get(&live))
-        .cloned()
-        .collect();
-    let builds = policy
-        .sharing
-        .iter()
-        .filter(|it| it.substitutes)
-        .flat_map(|it| &it.builds);
-    builds
-        .flat_map(|it| cluster.substituted_secrets(&it.owner))
-        .any(|secrets| {
-            secrets
-                .values
-                .iter()
-                .any(|it| it.expose().len() >= MIN_SECRET_LENGTH && contains(&edited, it.expose()))
-        })
 }

@@ -1,38 +1,45 @@
 //! Turns edits of chart output into values.
 //!
 //! `select` takes that output out of the intents, and `reduce` finds what editors changed in it. The values are written
-//! last, release by release, on top of the plan's other edits. `live`, `earlier` and `removal` are for the operator.
+//! last, release by release, on top of the plan's other edits. `hidden` keeps out the values that Git does not give.
+//! `versions` and `earlier` read and render the last commits. `live` and `removal` are for the operator.
 
 mod earlier;
+mod edit;
+mod hidden;
 mod live;
 mod reduce;
 mod removal;
 mod select;
 #[cfg(test)]
 mod tests;
+mod versions;
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use helm::carrier::{Settings, Stop, Workspace, Written, releases};
-use helm::search::{FieldOutcome, Request, SideEffect, Verdict, dotted, search};
+use helm::search::{FieldOutcome, Request, SideEffect, Verdict, dotted};
 use helm::{Failure, Program, ReleaseName};
 use manifests::kustomize::overlay::Overlay;
 use manifests::plan::ObjectDecision;
+use manifests::text_check::{TextCheck, passwords};
 use manifests::{Decision, FileContent, FileEdit, Mode, Outcome, Policy};
 use model::{
     DesiredObject, IssueKind, Location, ReadError, Refusal, RefusalCode, RepoPath, ResourceId,
 };
 use serde_json::Value;
 
+use self::versions::Versions;
 use crate::Planner;
 use crate::doubts::refusal;
 use earlier::Earlier;
-pub use live::{Commits, Live, is_waiting, release_key};
+pub use live::{Live, is_waiting, release_key};
 use reduce::Reducer;
 pub use removal::Remover;
+pub use select::is_helms;
 use select::{ChartOutput, Group};
 pub(crate) use select::{is_installed, take_out};
+pub use versions::{Commits, MAX_COMMITS};
 
 const BY_HAND: &str = "make the change in Git";
 
@@ -40,6 +47,8 @@ const BY_HAND: &str = "make the change in Git";
 pub struct Helm<'a> {
     pub program: &'a mut dyn Program,
     pub settings: &'a Settings,
+    /// The commits of a working copy. The operator's are in [`Live`].
+    pub commits: Option<&'a dyn Commits>,
 }
 
 /// What became of one edited release.
@@ -63,6 +72,7 @@ pub struct HelmReport {
 /// The work on one release.
 struct Work<'a> {
     group: &'a Group,
+    check: TextCheck,
     report: HelmReport,
     edits: Vec<DesiredObject>,
     /// The deployed manifests, if they are known.
@@ -72,72 +82,45 @@ struct Work<'a> {
     landed: Vec<ResourceId>,
 }
 
-/// Adds the decisions and edits for chart output to an outcome.
+/// Adds the decisions and edits for chart output to an outcome, and the hidden values of their releases to `secrets`.
 pub(crate) fn plan(
     planner: &mut Planner<'_>,
     output: ChartOutput,
     policy: &Policy,
     outcome: &mut Outcome,
+    secrets: &mut TextCheck,
 ) -> Result<Vec<HelmReport>, ReadError> {
     let mut reports = Vec::new();
-    let Some(helm) = planner.helm.take() else {
+    let Some(mut helm) = planner.helm.take() else {
         return Ok(reports);
     };
     outcome.decisions.extend(output.decisions);
-    let mut settings = output
-        .settings
-        .map_or(Cow::Borrowed(helm.settings), Cow::Owned);
-    for group in &output.groups {
-        let mut work = Work::new(group);
-        let is_open = match planner.live {
-            Some(live) => {
-                work.read_cluster(live, helm.program, planner.tree, policy, settings.to_mut())?
-            }
-            None => true,
-        };
-        if is_open {
+    let settings = output.settings.as_ref().unwrap_or(helm.settings);
+    let substituted = secrets.clone();
+
+    for mut group in output.groups {
+        let mut work = start(
+            planner,
+            &mut helm,
+            &mut group,
+            (policy, settings),
+            substituted.clone(),
+        )?;
+        if work.refusals.is_empty() {
             Reducer::new(
                 planner,
                 &mut *helm.program,
                 policy,
                 &mut outcome.differences,
             )
-            .reduce(&mut work, &settings);
+            .reduce(&mut work);
         }
         if !work.edits.is_empty() {
-            let overlay = Overlay::new(planner.tree, &contents(&outcome.edits));
-            let (mut folder, tree) = (planner.folder.clone(), overlay.tree());
-            manifests::plan(&mut folder, tree, &[], policy, Mode::Inspect, None)?;
-            let releases = releases(&folder, tree, &settings)?;
-            let workspace = Workspace {
-                folder: &folder,
-                tree,
-                policy,
-                settings: &settings,
-                releases: &releases,
-            };
-            let earlier = planner.live.map(|live| Earlier {
-                live,
-                workspace: &workspace,
-                group,
-            });
-            match work.write(helm.program, &workspace, earlier.as_ref(), outcome) {
-                Ok(written) => add_edits(outcome, written, &workspace),
-                Err(Stop::Read(error)) => return Err(error),
-                Err(Stop::Refused(failure)) => {
-                    work.refusals
-                        .extend(work.edits.iter().map(|it| failed(it.id(), &failure)));
-                    work.report.output = failure.output;
-                }
-            }
+            write_values(planner, &mut helm, &mut work, (policy, settings), outcome)?;
         }
-        if group.relies_on_refusals(&settings) {
-            let refusals = work.refusals.iter();
-            let supplied = refusals.filter(|it| it.code == RefusalCode::SuppliedByApplier);
-            let objects =
-                supplied.filter_map(|it| Some((it.object.clone()?, model::FieldPath::default())));
-            outcome.differences.remembered.extend(objects);
-        }
+
+        work.mask();
+        secrets.extend(&work.check);
         work.decide(outcome);
         if planner.live.is_some() {
             let landed = work.edits.iter().filter(|it| work.landed.contains(it.id()));
@@ -165,8 +148,111 @@ pub(crate) fn plan(
     Ok(reports)
 }
 
+fn versions<'a>(
+    planner: &'a Planner<'_>,
+    commits: Option<&'a dyn Commits>,
+    (policy, settings): (&'a Policy, &'a Settings),
+) -> Versions<'a> {
+    Versions {
+        commits: planner.live.map(|live| live.commits).or(commits),
+        folder: planner.live.map(|_| &*planner.folder),
+        policy,
+        settings,
+    }
+}
+
+/// Finds out what was deployed for a release, if it may be edited.
+fn start<'g>(
+    planner: &Planner<'_>,
+    helm: &mut Helm<'_>,
+    group: &'g mut Group,
+    (policy, settings): (&Policy, &Settings),
+    mut check: TextCheck,
+) -> Result<Work<'g>, ReadError> {
+    let mut edited = group.objects.clone();
+    edited.retain(|object| {
+        planner.live.map_or_else(
+            || reduce::may_be_edited(object, policy),
+            |live| live.may_differ(object, policy),
+        )
+    });
+    group.release.options.skips_crds = edited
+        .iter()
+        .all(|object| object.served().kind != "CustomResourceDefinition");
+    group.installed = settings
+        .installed
+        .get(&group.name)
+        .cloned()
+        .unwrap_or_default();
+    let Some(first) = edited.first() else {
+        return Ok(Work::new(group, check));
+    };
+
+    if let Some(live) = planner.live
+        && let Some(refusal) =
+            group.read_cluster(first, live, helm.program, planner.tree, policy, settings)?
+    {
+        let refusals = edited.iter().map(|object| Refusal {
+            object: Some(object.id().clone()),
+            ..refusal.clone()
+        });
+        return Ok(Work {
+            refusals: refusals.collect(),
+            ..Work::new(group, check)
+        });
+    }
+
+    let versions = versions(planner, helm.commits, (policy, settings));
+    group.hide_values(versions);
+    if !planner.live.is_some_and(|live| live.is_submitted) {
+        group.add_hidden_texts(&mut check, versions);
+    }
+    Ok(Work::new(group, check))
+}
+
+/// Writes the values of one release on top of the outcome's edits.
+fn write_values(
+    planner: &Planner<'_>,
+    helm: &mut Helm<'_>,
+    work: &mut Work<'_>,
+    (policy, settings): (&Policy, &Settings),
+    outcome: &mut Outcome,
+) -> Result<(), ReadError> {
+    let overlay = Overlay::new(planner.tree, &contents(&outcome.edits));
+    let (mut folder, tree) = (planner.folder.clone(), overlay.tree());
+    manifests::plan(&mut folder, tree, &[], policy, Mode::Inspect, None)?;
+    let releases = releases(&folder, tree, settings)?;
+    let workspace = Workspace {
+        folder: &folder,
+        tree,
+        policy,
+        settings,
+        releases: &releases,
+    };
+    let earlier = Earlier {
+        live: planner.live,
+        versions: versions(planner, helm.commits, (policy, settings)),
+        workspace: &workspace,
+        group: work.group,
+    };
+
+    match work.write(helm.program, &earlier, outcome) {
+        Ok(written) => add_edits(outcome, written, &workspace),
+        Err(Stop::Read(error)) => return Err(error),
+        Err(Stop::Refused(failure)) => {
+            // Only the first refusal of an object can make it wait.
+            work.refusals.splice(
+                ..0,
+                work.edits.iter().map(|edit| failed(edit.id(), &failure)),
+            );
+            work.report.output = failure.output;
+        }
+    }
+    Ok(())
+}
+
 impl<'a> Work<'a> {
-    fn new(group: &'a Group) -> Self {
+    fn new(group: &'a Group, check: TextCheck) -> Self {
         let report = HelmReport {
             release: group.name.clone(),
             chart: String::new(),
@@ -180,6 +266,7 @@ impl<'a> Work<'a> {
         };
         Self {
             group,
+            check,
             report,
             edits: Vec::new(),
             applied: Vec::new(),
@@ -192,12 +279,11 @@ impl<'a> Work<'a> {
     fn write(
         &mut self,
         program: &mut dyn Program,
-        workspace: &Workspace<'_>,
-        earlier: Option<&Earlier<'_>>,
+        earlier: &Earlier<'_>,
         outcome: &mut Outcome,
     ) -> Result<Written, Stop> {
-        if let Some(earlier) = earlier {
-            let reports = earlier.yield_to_git(program, self)?.into_iter();
+        if let Some(live) = earlier.live {
+            let reports = earlier.yield_to_git(live, program, self)?.into_iter();
             outcome
                 .differences
                 .omitted
@@ -205,7 +291,7 @@ impl<'a> Work<'a> {
         }
         match self.edits.is_empty() {
             true => Ok(Written::default()),
-            false => self.search(program, workspace, earlier),
+            false => self.search(program, earlier),
         }
     }
 
@@ -213,9 +299,9 @@ impl<'a> Work<'a> {
     fn search(
         &mut self,
         program: &mut dyn Program,
-        workspace: &Workspace<'_>,
-        earlier: Option<&Earlier<'_>>,
+        earlier: &Earlier<'_>,
     ) -> Result<Written, Stop> {
+        let workspace = earlier.workspace;
         let release = workspace
             .releases
             .iter()
@@ -228,7 +314,8 @@ impl<'a> Work<'a> {
                 remedy: "write that change first".to_owned(),
                 output: None,
             })?;
-        let target = release.target(workspace.tree, &workspace.policy.folder)?;
+        let mut target = release.target(workspace.tree, &workspace.policy.folder)?;
+        target.values.hidden = self.group.release.hidden.clone();
         let chart = release.load(
             program,
             workspace.tree,
@@ -237,32 +324,44 @@ impl<'a> Work<'a> {
         )?;
         self.report.chart = format!("{}-{}", chart.name, chart.version);
         self.report.notes.extend(chart.notes.iter().cloned());
-        let request = Request {
-            release: &self.group.name,
-            chart: &chart,
-            values: &target.values,
+        for public in chart
+            .templates
+            .iter()
+            .map(|template| &template.text)
+            .chain([&chart.defaults])
+        {
+            self.check.allow_hidden_in(public);
+        }
+
+        let mut request = Request {
+            release: self.group.name.clone(),
+            chart,
+            options: self.group.release.options,
+            values: target.values.clone(),
             writable: target.writable,
-            marked: &target.marked,
-            edits: &self.edits,
-            applied: &self.applied,
-            earlier: &[],
-            has_hidden_values: release
-                .has_hidden_values(workspace.settings.stored_values.get(&self.group.name)),
-            policy: workspace.policy,
+            marked: target.marked.clone(),
+            edits: self.edits.clone(),
+            applied: self.applied.clone(),
+            earlier: earlier.deployed(program, &self.applied)?,
+            may_lack_values: release.may_lack_values(self.group.installed.values.current()),
+            check: self.check.clone(),
+            defaults: workspace.policy.defaults.clone(),
             allows_side_effects: workspace.settings.allows_side_effects,
         };
-        let mut found = search(program, &request)?;
-        let is_supplied = |it: &FieldOutcome| matches!(&it.verdict, Verdict::Refused(it) if it.code == RefusalCode::SuppliedByApplier);
-        if let Some(earlier) = earlier.filter(|_| found.fields.iter().any(is_supplied)) {
-            // A value that Git had before the deployed version may have moved into a Secret.
-            let earlier = &Vec::from_iter(
+        let is_in_the_way = || earlier.is_in_the_way();
+        let mut found = program.search(&request, &is_in_the_way)?;
+        if found.has_unexplained {
+            request.earlier.extend(
                 earlier
-                    .versions(program, request.has_hidden_values)?
+                    .manifests(program)?
                     .into_iter()
-                    .map(|it| it.value),
+                    .map(|manifest| manifest.value),
             );
-            found = search(program, &Request { earlier, ..request })?;
+            if !request.earlier.is_empty() {
+                found = program.search(&request, &is_in_the_way)?;
+            }
         }
+
         self.report.renders = found.renders;
         self.report.output = (!found.errors.is_empty()).then(|| found.errors.join("\n"));
         let paths = Vec::from_iter(found.changed.iter().map(|it| dotted(it)));
@@ -306,10 +405,40 @@ impl<'a> Work<'a> {
                     .or(written.layer_file.as_ref())?;
                 Some((path, file.clone()))
             }));
+        if passwords::is_added(
+            &target.values.without_hidden(),
+            &found.values.without_hidden(),
+        ) {
+            self.report
+                .notes
+                .push(format!("its values get {}", passwords::WARNING));
+        }
         self.report.side_effects = found.side_effects;
         self.report.notes.extend(found.notes);
         self.report.notes.append(&mut written.notes);
         Ok(written)
+    }
+
+    /// Takes secrets out of the names that are reported.
+    fn mask(&mut self) {
+        let HelmReport {
+            values,
+            side_effects,
+            notes,
+            ..
+        } = &mut self.report;
+        let paths = values.iter_mut().map(|(path, _)| path);
+        let effects = side_effects
+            .iter_mut()
+            .flat_map(|effect| [&mut effect.name, &mut effect.field]);
+
+        paths
+            .chain(effects)
+            .chain(notes)
+            .for_each(|text| self.check.mask(text));
+        self.refusals
+            .iter_mut()
+            .for_each(|refusal| self.check.mask_refusal(refusal));
     }
 
     fn located(&self, mut refusal: Refusal, field: Option<&model::FieldPath>) -> Refusal {

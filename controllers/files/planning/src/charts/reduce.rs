@@ -1,32 +1,27 @@
 //! Reduces the objects of a release to the fields that editors changed.
 
 use std::cell::LazyCell;
-use std::sync::Arc;
 
 use helm::Program;
-use helm::carrier::{Deployed, Settings};
+use helm::carrier::Deployed;
 use helm::search::{Manifest, manifests};
 use manifests::Policy;
 use manifests::plan::{Differences, as_stored, wanted_whole};
 use model::capture::{Origin, unknown_editor};
 use model::fields::{Ownership, diff, may_replace};
-use model::{Author, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode};
+use model::{Author, DesiredObject, FieldPath, Refusal, RefusalCode};
 use serde_json::{Value, json};
 
-use super::{BY_HAND, Work, failed, refused};
+use super::{BY_HAND, Work, failed};
 use crate::Planner;
 use crate::autoscalers::{self, Listed, has_count, replicas};
-use crate::compare::distrust_lists;
 use crate::doubts::refusal;
 
 pub(super) struct Reducer<'a, 'p> {
-    planner: &'a mut Planner<'p>,
+    pub(super) planner: &'a mut Planner<'p>,
     program: &'a mut dyn Program,
     policy: &'a Policy,
     differences: &'a mut Differences,
-    has_hidden_values: bool,
-    /// Whether Helm has stored the release. Argo CD's is rendered again, without its hidden values.
-    is_stored: bool,
 }
 
 /// Whether an object may have an edit, as far as it shows without a manifest.
@@ -87,15 +82,13 @@ impl<'a, 'p> Reducer<'a, 'p> {
             program,
             policy,
             differences,
-            has_hidden_values: false,
-            is_stored: false,
         }
     }
 
     /// Fills in the edits of a release, and refuses those that no render can prove.
-    pub(super) fn reduce(&mut self, work: &mut Work<'_>, settings: &Settings) {
+    pub(super) fn reduce(&mut self, work: &mut Work<'_>) {
         let group = work.group;
-        let (deployed, older) = match settings.deployed.get(&group.name) {
+        let (deployed, older) = match &group.installed.deployed {
             Some(Deployed::Known { current, older }) => (
                 Some(manifests(current).map_err(|it| it.message)),
                 &older[..],
@@ -112,18 +105,12 @@ impl<'a, 'p> Reducer<'a, 'p> {
         );
         let older =
             LazyCell::new(|| Vec::from_iter(older.iter().flat_map(|it| manifests(it)).flatten()));
-        self.has_hidden_values = group
-            .release
-            .has_hidden_values(settings.stored_values.get(&group.name));
-        self.is_stored = settings.stored_values.contains_key(&group.name);
         let mut rendered = None;
         let tree = self.planner.tree;
         let render = |program: &mut dyn Program| {
             manifests(&group.release.render_as(program, tree, &group.name)?)
         };
-        let may_differ = group
-            .release
-            .may_differ_from(settings.stored_values.get(&group.name));
+        let may_differ = group.installed.values.current() != Some(&group.release.all_values());
         for object in &group.objects {
             let (id, owners) = (object.id(), object.ownership().with_helm());
             if self
@@ -140,7 +127,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                         self.origin(object, &Ownership::default(), it) != Origin::Controller
                     };
                     let mut fields = Vec::from_iter(fields.iter().filter(is_edit).cloned());
-                    self.leave_out_rollback(object, &mut fields, settings, work);
+                    self.leave_out_rollback(object, &mut fields, work);
                     Some(fields)
                 }
                 _ if owners.managers(&FieldPath::default()).is_empty() => None,
@@ -186,19 +173,12 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 (None, Some(Err(reason))) => {
                     let message =
                         format!("{id} cannot be compared with what was deployed: {reason}");
-                    work.refusals.push(refusal(
-                        RefusalCode::GitMayBeAhead,
-                        id,
-                        &message,
-                        "get access to the deployed release, or make the change in Git",
-                    ));
-                    if self.planner.live.is_some()
-                        && group.relies_on_refusals(settings)
-                        && !object.is_sensitive()
-                    {
-                        let all = rendered.get_or_insert_with(|| render(self.program));
-                        self.remember_unchecked(object, all.iter().flatten().find(is_its));
-                    }
+                    let unknown = group.unknown_values();
+                    let remedy = unknown.as_ref().map_or(BY_HAND, |failure| &failure.remedy);
+                    work.refusals.push(match &unknown {
+                        Some(failure) if failure.is_passing => failed(id, failure),
+                        _ => refusal(RefusalCode::GitMayBeAhead, id, &message, remedy),
+                    });
                     continue;
                 }
                 (None, None) => match rendered.get_or_insert_with(|| render(self.program)) {
@@ -216,33 +196,16 @@ impl<'a, 'p> Reducer<'a, 'p> {
         }
     }
 
-    /// Remembers the editors' fields that differ from Git, so that their next edit is refused. They may repeat a hidden value.
-    fn remember_unchecked(&mut self, object: &DesiredObject, in_git: Option<&Manifest>) {
-        let owners = object.ownership().with_helm();
-        let mut fields = vec![FieldPath::default()];
-        if let Some(manifest) = in_git {
-            let old = as_stored(&manifest.value, object.served());
-            let live = wanted_whole(&old, object, &self.policy.defaults);
-            fields = diff(&old, &live, &[&owners]).all();
-            fields.retain(|it| {
-                owners.other_owner(it).is_some()
-                    && self.origin(object, &owners, it) == Origin::Editor
-            });
-        }
-        let entries = fields.into_iter().map(|it| (object.id().clone(), it));
-        self.differences.remembered.extend(entries);
-    }
-
-    /// Takes out the removals that the newest revision explains. Client-side, Helm also removes what only an editor owns.
+    /// Takes out the removals that the newest revision explains or, if they have waited, any.
+    /// Client-side, Helm also removes what only an editor owns.
     fn leave_out_rollback(
         &mut self,
         object: &DesiredObject,
         fields: &mut Vec<FieldPath>,
-        settings: &Settings,
         work: &Work<'_>,
     ) {
         let (group, value) = (work.group, object.value_with_withheld());
-        let Some(Deployed::Known { current, older }) = settings.deployed.get(&group.name) else {
+        let Some(Deployed::Known { current, older }) = &group.installed.deployed else {
             return;
         };
         if self.planner.live.is_none()
@@ -262,23 +225,36 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 &mut |_, _| {},
             )
             .unwrap_or_default();
-        let revisions = match newest.first().filter(|it| *it != current) {
-            Some(pending) => [Some(current), Some(pending)],
-            None => [older.first(), Some(current)],
-        };
-        let [before, after] = revisions.map(|text| {
-            let mut all = text.into_iter().flat_map(|it| manifests(it)).flatten();
-            all.find(|it| it.is(object, &group.name.namespace))
-                .map(|it| it.value)
-                .unwrap_or_default()
-        });
-        let is_explained = |it: &mut FieldPath| {
-            it.get(&before).is_some() && it.get(&after).or(it.get(&value)).is_none()
+        let revisions = newest
+            .first()
+            .filter(|pending| *pending != current)
+            .into_iter()
+            .chain([current])
+            .chain(older);
+        let is_late = self
+            .planner
+            .live
+            .is_some_and(|live| live.recovered.contains_key(object.id()));
+        let states = Vec::from_iter(revisions.take(if is_late { usize::MAX } else { 2 }).map(
+            |text| {
+                let own = manifests(text)
+                    .into_iter()
+                    .flatten()
+                    .find(|manifest| manifest.is(object, &group.name.namespace));
+                own.map(|manifest| manifest.value).unwrap_or_default()
+            },
+        ));
+
+        let is_explained = |field: &mut FieldPath| {
+            field.get(&value).is_none()
+                && states
+                    .windows(2)
+                    .any(|pair| field.get(&pair[0]).is_none() && field.get(&pair[1]).is_some())
         };
         for field in Vec::from_iter(fields.extract_if(.., is_explained)) {
             if !self.is_in_git(object, &field, work) {
                 let message = format!(
-                    "the newest revision of its release removes {}, and Git has it",
+                    "a revision of its release removes {}, and Git has it",
                     shown(object, &field)
                 );
                 self.omit(
@@ -393,7 +369,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 // A kustomization may add labels and annotations, or rewrite the object.
                 if field.get(&old).is_some()
                     && !object.is_sensitive()
-                    && release.rewriter_of(object).is_none()
+                    && release.rewriter_of(object, &field).is_none()
                 {
                     let message = format!("kubectl applied another {field} than the values render");
                     self.omit(
@@ -420,16 +396,43 @@ impl<'a, 'p> Reducer<'a, 'p> {
         let replaced = Vec::from_iter(missing.extract_if(.., |gone| {
             edits.iter().any(|it| may_replace(&old, &live, it, gone))
         }));
-        // The files also lack what hidden values supply.
-        let may_be_written = self
-            .planner
-            .live
-            .is_some_and(|it| !(self.has_hidden_values && it.reported.contains(object.id())));
-        missing.retain(|it| !may_be_written || !self.is_in_git(object, it, work));
-        if let Some(field) = missing
-            .first()
-            .filter(|_| release.rewriter_of(object).is_none())
+        // The files also lack what unknown values supply.
+        let may_be_written = self.planner.live.is_some() && work.group.unknown_values().is_none();
+        missing.retain(|field| !may_be_written || !self.is_in_git(object, field, work));
+        // Only a stored manifest has passed the post-renderer.
+        missing.retain(|field| {
+            !work.applied.is_empty() || release.rewriter_of(object, field).is_none()
+        });
+
+        let lost = Vec::from_iter(missing.iter().filter_map(|field| field.get(&old)));
+        let may_be_renamed = |field: &FieldPath| {
+            field.get(&old).is_none()
+                && field
+                    .get(&live)
+                    .is_some_and(|added| work.group.may_be_renamed(added, &lost))
+        };
+        if let Some(field) = Vec::from_iter(edits.extract_if(.., |field| {
+            may_be_renamed(field) && !self.is_in_git(object, field, work)
+        }))
+        .first()
         {
+            let message = format!(
+                "{} is new, and may have a deployed value that is not from Git",
+                shown(object, field)
+            );
+            self.omit(
+                object,
+                refusal(
+                    RefusalCode::SuppliedByApplier,
+                    object.id(),
+                    &message,
+                    BY_HAND,
+                ),
+            );
+            return edits;
+        }
+
+        if let Some(field) = missing.first() {
             let named = (!object.is_sensitive()).then(|| field.clone());
             self.differences
                 .remembered
@@ -452,7 +455,12 @@ impl<'a, 'p> Reducer<'a, 'p> {
     }
 
     /// Returns whether the files render a field as it is live, or lack it too.
-    fn is_in_git(&mut self, object: &DesiredObject, field: &FieldPath, work: &Work<'_>) -> bool {
+    pub(super) fn is_in_git(
+        &mut self,
+        object: &DesiredObject,
+        field: &FieldPath,
+        work: &Work<'_>,
+    ) -> bool {
         self.in_git(object, work).iter().any(|stored| {
             field.get(stored) == field.get(&wanted_whole(stored, object, &self.policy.defaults))
         })
@@ -479,99 +487,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .insert(object.id().clone(), refusal);
     }
 
-    /// Adds an edit of some fields, or of an object of which it is not known who wrote what.
-    fn add_edit(
-        &mut self,
-        object: &DesiredObject,
-        mut fields: Option<Vec<FieldPath>>,
-        work: &mut Work<'_>,
-    ) {
-        let (id, release) = (object.id(), &work.group.release);
-        let mut edit = object.clone();
-        if self.is_stored && self.planner.live.is_some() {
-            // The stored release shows what supplied a field, so an earlier refusal does not count.
-            let known = object.replaced().iter().filter(|it| it.value.is_some());
-            edit = edit.with_replaced(known.cloned().collect());
-        }
-        if let Some(fields) = fields
-            .as_mut()
-            .filter(|fields| fields.contains(&replicas()))
-        {
-            match self.may_write_count(object, work) {
-                true => edit = edit.scaled_by_hand(),
-                false => fields.retain(|it| *it != replicas()),
-            }
-        }
-        let has_no_old_values =
-            object.changed_fields().is_none() && release.has_hidden_values(None);
-        // A watched edit carries only an applier's old values.
-        let may_replace_unread = object.applier().is_none() && release.has_unread_source();
-        // An editor's value may repeat a hidden one, and nobody reviews what the operator writes.
-        let live = self.planner.live.filter(|_| !self.is_stored);
-        let is_unchecked = live.is_some() && (has_no_old_values || may_replace_unread);
-        let is_reported = has_no_old_values && live.is_some_and(|it| it.reported.contains(id));
-        if is_unchecked
-            && !is_reported
-            && let Some(fields) = &mut fields
-        {
-            fields.retain(|it| !self.is_in_git(&edit, it, work));
-        }
-        let mut edit = Arc::new(match fields {
-            Some(fields) if fields.is_empty() => return,
-            Some(fields) => edit.only(fields),
-            None => edit,
-        });
-        let may_copy_secret = has_no_old_values && work.applied.is_empty();
-        if may_copy_secret {
-            distrust_lists(&mut edit);
-        }
-        work.refusals.push(if object.is_sensitive() {
-            refused(
-                id,
-                IssueKind::HelmUnsupportedEdit,
-                "it is sensitive, and values are plain text",
-                BY_HAND,
-            )
-        } else if let Some(rewriter) = release.rewriter_of(object) {
-            refusal(
-                RefusalCode::SuppliedByApplier,
-                id,
-                &format!("{rewriter} may change it after Helm has rendered it"),
-                BY_HAND,
-            )
-        } else if is_unchecked || (may_copy_secret && edit.changed_fields().is_none()) {
-            let message =
-                "some values of its release are not read, and nothing tells them from an edit";
-            refusal(
-                RefusalCode::SuppliedByApplier,
-                id,
-                message,
-                "pass --before, or use kubectl get --show-managed-fields",
-            )
-        } else if self
-            .planner
-            .guard
-            .is_some_and(|it| !it.secrets_in(&edit).is_empty())
-            || self
-                .planner
-                .cluster
-                .as_mut()
-                .is_some_and(|it| super::live::repeats_secret(*it, &edit, self.policy))
-        {
-            refusal(
-                RefusalCode::SubstitutedSecret,
-                id,
-                "the edit repeats a value that an applier takes from a Secret",
-                BY_HAND,
-            )
-        } else {
-            return work.edits.push(Arc::unwrap_or_clone(edit));
-        });
-    }
-
     /// A count that has no field manager, or that the chart does not render yet, is written only if no autoscaler targets
     /// the workload.
-    fn may_write_count(&mut self, object: &DesiredObject, work: &Work<'_>) -> bool {
+    pub(super) fn may_write_count(&mut self, object: &DesiredObject, work: &Work<'_>) -> bool {
         let is_persons = !object.has_unowned_replicas();
         // The search ignores the count of a recorded autoscaler.
         let is_recorded = object.is_scaled_or_held(&replicas());

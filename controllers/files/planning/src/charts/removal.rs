@@ -91,6 +91,16 @@ impl Planner<'_> {
             }) {
                 Ok(revisions) if revisions.iter().any(has_effect) => {}
                 Ok(revisions) if !revisions.is_empty() => return Ok(Some(Remover::User)),
+                // An uninstall deletes the Secrets of the release too.
+                Ok(_) if object.is_none() && release.storage_namespace.is_some() => {}
+                // It waits as an edit, and is compared with the revisions once they can be read.
+                Err(failure)
+                    if object.is_some()
+                        && failure.is_passing
+                        && failure.issue == model::IssueKind::HelmValuesUnknown =>
+                {
+                    return Ok(Some(Remover::User));
+                }
                 _ => remover = Some(Remover::Unknown),
             }
         }

@@ -33,16 +33,9 @@ pub(super) struct Group {
     pub(super) release: Release,
     pub(super) name: ReleaseName,
     pub(super) objects: Vec<Arc<DesiredObject>>,
-}
-
-impl Group {
-    /// Whether only a remembered refusal shows that an editor has taken over a hidden value. A stored release would.
-    pub(super) fn relies_on_refusals(&self, settings: &Settings) -> bool {
-        // Plain Helm may have had `--set`.
-        let is_plain = self.release.owner.is_none() && !self.release.is_inflated();
-        !settings.stored_values.contains_key(&self.name)
-            && (is_plain || self.release.has_hidden_values(None))
-    }
+    pub(super) installed: helm::Installed,
+    /// Its earlier versions in Git, once they are needed.
+    pub(super) versions: std::cell::OnceCell<Vec<super::versions::Version>>,
 }
 
 enum Selection {
@@ -171,6 +164,8 @@ pub(crate) fn take_out(
                 release: release.clone(),
                 name: name.clone(),
                 objects: objects.clone(),
+                installed: helm::Installed::default(),
+                versions: std::cell::OnceCell::new(),
             });
         }
     }
@@ -235,7 +230,8 @@ pub(crate) fn is_installed(object: &DesiredObject) -> bool {
     }
 }
 
-pub(super) fn is_helms(owner: &ApplierOwner) -> bool {
+/// Returns whether an applier is Helm, as a program or within Flux.
+pub fn is_helms(owner: &ApplierOwner) -> bool {
     match owner {
         ApplierOwner::Manager { name } => name.starts_with("helm"),
         other => other.kind().is_none(),

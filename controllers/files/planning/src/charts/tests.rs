@@ -25,7 +25,7 @@ fn secret() -> Value {
 #[derive(Default)]
 struct Echo {
     is_loaded: bool,
-    deployed: Option<Deployed>,
+    installed: helm::Installed,
 }
 
 impl Program for Echo {
@@ -36,10 +36,7 @@ impl Program for Echo {
         _: FileTree<'_>,
         _: &mut helm::Past<'_>,
     ) -> Result<helm::Installed, Failure> {
-        Ok(helm::Installed {
-            deployed: self.deployed.clone(),
-            values: None,
-        })
+        Ok(self.installed.clone())
     }
 
     fn load(
@@ -126,6 +123,23 @@ fn planned(
     deployed: Option<Deployed>,
     live: Option<&Live<'_>>,
 ) -> (Outcome, bool) {
+    planned_for(
+        file,
+        intent,
+        helm::Installed {
+            deployed,
+            ..Default::default()
+        },
+        live,
+    )
+}
+
+fn planned_for(
+    file: &str,
+    intent: Intent,
+    installed: helm::Installed,
+    live: Option<&Live<'_>>,
+) -> (Outcome, bool) {
     let files =
         FilesInMemory::from_iter([(RepoPath::new("web.yaml").unwrap(), file.as_bytes().to_vec())]);
     let mut policy = Policy::new(
@@ -142,14 +156,15 @@ fn planned(
         namespace: "shop".to_owned(),
         name: "web".to_owned(),
     };
-    program.deployed.clone_from(&deployed);
-    settings.deployed.extend(deployed.map(|it| (name, it)));
+    program.installed = installed.clone();
+    settings.installed.insert(name, installed);
     let mut cluster = Answers::default();
     let planner = Planner {
         cluster: Some(&mut cluster),
         helm: Some(Helm {
             program: &mut program,
             settings: &settings,
+            commits: None,
         }),
         live,
         ..Planner::new(&mut folder, files.tree())
@@ -205,6 +220,18 @@ fn what_a_post_renderer_may_reach_is_refused() {
         ("{name: w.*}", true),
         ("{kind: Service}", false),
         ("{name: db}", false),
+        (
+            "{}\n        patch: '[{op: remove, path: /spec/paused}]'",
+            false,
+        ),
+        (
+            "{}\n        patch: '{kind: Deployment, spec: {paused: true}}'",
+            false,
+        ),
+        (
+            "{}\n        patch: '{kind: Deployment, spec: {replicas: 2}}'",
+            true,
+        ),
     ] {
         let file = format!(
             "{RELEASE}  postRenderers:\n  - kustomize:\n      patches:\n      - target: {target}\n"
@@ -300,15 +327,13 @@ fn a_snapshot_writes_nothing_beside_hidden_values_without_a_stored_release() {
         current: deployment(&json!({"replicas": 2})).to_string(),
         older: Vec::new(),
     });
-    let whole = [(listed.id().clone(), model::FieldPath::default())];
     let (intent, written) = (Intent::Upsert(listed), file.replace(": 2", ": 5"));
     let in_git = outcome_with(&written, intent.clone(), rendered.clone(), Some(&live));
     assert_eq!(in_git, (0, None, true));
     let (outcome, _) = planned(&file, intent, rendered, Some(&live));
     let codes = Vec::from_iter(outcome.refusals().map(|it| it.code));
-    assert_eq!(codes, [RefusalCode::SuppliedByApplier]);
+    assert_eq!(codes, [RefusalCode::HelmValues]);
     assert!(outcome.edits.is_empty());
-    assert_eq!(outcome.differences.remembered, whole.into());
 }
 
 #[test]
@@ -319,7 +344,7 @@ fn an_unowned_count_beside_hidden_values_is_refused() {
     let live = Live::new(&Before("2"));
     assert_eq!(
         outcome_with(&file, Intent::Upsert(listed), None, Some(&live)),
-        (0, Some(RefusalCode::SuppliedByApplier), true)
+        (0, Some(RefusalCode::HelmValues), true)
     );
 }
 
@@ -335,7 +360,7 @@ fn without_an_applier_a_watched_edit_beside_an_unread_source_is_refused() {
     };
     assert_eq!(
         beside("  valuesFrom: [{kind: Secret, name: web}]\n"),
-        (0, Some(RefusalCode::SuppliedByApplier))
+        (0, Some(RefusalCode::HelmValues))
     );
     assert_eq!(beside("    script: echo ${HOME}\n"), (1, None));
     let deployed = RELEASE.replace(": 2", ": 5") + "  valuesFrom: [{kind: Secret, name: web}]\n";
@@ -353,18 +378,56 @@ fn a_removed_key_that_git_has_as_string_data_is_refused() {
 }
 
 #[test]
-fn a_snapshot_of_an_unreadable_release_remembers_what_may_repeat_a_hidden_value() {
-    let remembered = |file: &str| {
-        let (listed, live) = (scaled_by("kubectl"), Live::new(&Before("2")));
-        let unreadable = Some(Deployed::Unreadable(String::new()));
-        let (outcome, _) = planned(file, Intent::Upsert(listed), unreadable, Some(&live));
-        let entries = outcome.differences.remembered.iter();
-        Vec::from_iter(entries.map(|it| it.1.to_string()))
-    };
-    let hidden = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: web}}]\n");
-    assert_eq!(remembered(&hidden), [".spec.replicas"]);
-    assert_eq!(remembered(&hidden.replace(": 2", ": 5")), [""; 0]);
-    assert_eq!(remembered(RELEASE), [""; 0]);
+fn a_deployed_value_is_hidden_unless_a_commit_has_it() {
+    let edit =
+        Arc::new(scaled_by("kubectl").only(vec![model::FieldPath::of_keys(&["spec", "replicas"])]));
+    for (deployed, is_written) in [(2, true), (3, true), (4, false)] {
+        let values = helm::DeployedValues::Known {
+            current: json!({"replicas": deployed}),
+            others: Vec::new(),
+        };
+        let (outcome, _) = planned_for(
+            RELEASE,
+            Intent::Upsert(Arc::clone(&edit)),
+            helm::Installed {
+                deployed: None,
+                parameters: Vec::new(),
+                values,
+            },
+            Some(&Live::new(&Before("3"))),
+        );
+        assert_eq!(
+            (!outcome.edits.is_empty(), outcome.refusals().count() == 0),
+            (is_written, is_written),
+            "{deployed}"
+        );
+    }
+}
+
+#[test]
+fn the_text_of_an_earlier_revision_is_written_only_if_a_commit_has_it() {
+    let edit = installed(deployment(&json!({"replicas": "earlier-text"})));
+    let edit = Arc::new(edit.only(vec![model::FieldPath::of_keys(&["spec", "replicas"])]));
+    for (committed, files) in [("earlier-text", 1), ("3", 0)] {
+        let values = helm::DeployedValues::Known {
+            current: json!({"replicas": 2}),
+            others: vec![json!({"gone": ["earlier-text"]})],
+        };
+        let (outcome, _) = planned_for(
+            RELEASE,
+            Intent::Upsert(Arc::clone(&edit)),
+            helm::Installed {
+                deployed: None,
+                parameters: Vec::new(),
+                values,
+            },
+            Some(&Live::new(&Before(committed))),
+        );
+        assert_eq!(
+            (outcome.edits.len(), outcome.refusals().count()),
+            (files, 1 - files)
+        );
+    }
 }
 
 #[test]

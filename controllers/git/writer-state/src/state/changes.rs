@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use manifests::text_check::mask_unchecked;
 use model::{Author, CommitId, Delivery, Millis, Refusal, ResourceId, Writer};
 use status_store::{Cause, ChangeReport, ChangeState, ChangeSubject};
 
@@ -56,6 +57,8 @@ pub(super) struct Changes {
     open: BTreeMap<DeliveryNumber, Open>,
     snapshots: BTreeMap<WriteId, Open>,
     reports: Vec<ChangeReport>,
+    /// The reports whose field names have passed the text check of a plan.
+    checked: BTreeSet<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -208,6 +211,7 @@ impl Changes {
             return;
         }
         let (written, details) = (objects_of(verdict.write.as_ref()), &verdict.details);
+        let mut checked = Vec::new();
         self.update(&draft.numbers, |id, Open { report, plan, .. }| {
             let opaque = additions.opaque_edits.get(id);
             let refusal = verdict
@@ -224,6 +228,14 @@ impl Changes {
                 is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
             };
             report.values_file = details.values_files.get(id).cloned();
+            checked.push(report.id);
+            if let Some(edited) = details.edited.get(id) {
+                report
+                    .fields
+                    .iter_mut()
+                    .filter(|name| !edited.contains(name))
+                    .for_each(mask_unchecked);
+            }
             if report.fields.is_empty() {
                 let fields = opaque
                     .map(|it| &it.fields)
@@ -232,6 +244,7 @@ impl Changes {
                 report.fields = fields.flatten().cloned().collect();
             }
         });
+        self.checked.extend(checked);
     }
 
     /// Takes the plan of a write on a newer tip. Under `keeps_documents`, that has left out its deletions.
@@ -353,7 +366,19 @@ impl Changes {
             .extend(self.snapshots.remove(&write).map(|it| it.finish(outcome)));
     }
 
-    pub(super) fn take_reports(&mut self) -> Vec<ChangeReport> {
+    pub(super) fn take_reports(
+        &mut self,
+        may_name_secrets: impl Fn(&model::TargetKey) -> bool,
+    ) -> Vec<ChangeReport> {
+        for report in &mut self.reports {
+            let is_checked = match report.state {
+                ChangeState::Pending => self.checked.contains(&report.id),
+                _ => self.checked.remove(&report.id),
+            };
+            if !is_checked && may_name_secrets(&report.target) {
+                report.fields.iter_mut().for_each(mask_unchecked);
+            }
+        }
         std::mem::take(&mut self.reports)
     }
 }

@@ -58,7 +58,7 @@ pub use retry::RetryClock;
 pub use shutdown::FINAL_PUSH_TIMEOUT;
 use shutdown::{Drain, Stopping};
 pub use targets::{TargetState, Targets};
-pub use unwritten::entries::kept_document;
+pub use unwritten::entries::{field_names, kept_document};
 pub use window::OpenWindow;
 use writes::WriteQueue;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
@@ -307,7 +307,11 @@ impl BranchState {
 
     /// Returns the reports about changes since the last call, in order.
     pub fn take_change_reports(&mut self) -> Vec<status_store::ChangeReport> {
-        self.changes.take_reports()
+        self.changes.take_reports(|target| {
+            self.targets
+                .get(target)
+                .is_none_or(|state| state.config.may_name_secrets())
+        })
     }
 
     /// Returns the status of every save.

@@ -46,6 +46,41 @@ impl WaitingEdits {
 }
 
 impl BranchState {
+    /// Returns an unpushed edit that needs no chart, as far as its marks show.
+    pub fn unpushed_plain_edit(&self) -> Option<super::WriteId> {
+        let is_plain = |draft: &&Arc<Draft>| match &draft.kind {
+            DraftKind::Window { .. } if draft.target.capture.helm.is_none() => true,
+            // Argo CD's marks do not tell. Edits that have waited must not make each other wait again.
+            DraftKind::Window { entries, .. } => entries.iter().any(|entry| {
+                entry.recovered.is_none() && !entry.applier().is_some_and(planning::is_helms)
+            }),
+            DraftKind::Resync(_) => false,
+        };
+        let has_plain = |write: &&Arc<super::PendingWrite>| {
+            write.target.capture.helm.is_none()
+                || !write
+                    .actions
+                    .upserts
+                    .iter()
+                    .all(|object| object.applier().is_some_and(planning::is_helms))
+        };
+
+        let planned = self
+            .writes
+            .pending
+            .iter()
+            .rfind(has_plain)
+            .map(|write| write.id);
+        let queued = || {
+            self.writes
+                .drafts
+                .iter()
+                .rfind(is_plain)
+                .map(|draft| draft.id)
+        };
+        planned.or_else(queued).filter(|_| !self.is_winding_down())
+    }
+
     /// Takes the edits that wait out of a planned draft, and returns the rest.
     pub(super) fn hold_waiting<'a>(
         &mut self,

@@ -48,6 +48,7 @@ impl Charts {
         Helm {
             program: &mut *self.program,
             settings: &self.settings,
+            commits: None,
         }
     }
 }
@@ -55,6 +56,7 @@ impl Charts {
 /// The commits of the local store.
 pub struct Past<'a> {
     base: &'a Base,
+    committer: Option<model::Signature>,
     missing: RefCell<BTreeSet<CommitId>>,
 }
 
@@ -63,12 +65,17 @@ impl<'a> Past<'a> {
     pub fn new(base: &'a Base) -> Self {
         Self {
             base,
+            committer: None,
             missing: RefCell::default(),
         }
     }
 }
 
 impl Commits for Past<'_> {
+    fn is_ours(&self, commit: &CommitId) -> bool {
+        self.committer.is_some() && lock(&self.base.reader).committer_of(commit) == self.committer
+    }
+
     fn tip(&self) -> Option<CommitId> {
         self.base.commit.clone()
     }
@@ -103,7 +110,11 @@ impl Cycle<'_> {
                 commit: root.clone(),
                 reader: reader.into(),
             };
-            let past = Past::new(&base);
+            let ours = &cycle.request.committer;
+            let past = Past {
+                committer: Some(model::Signature::cleaned(&ours.name, &ours.email)),
+                ..Past::new(&base)
+            };
             Ok::<_, CycleError>((work(cycle, &past)?, past.missing.take()))
         };
         let (result, missing) = run(self)?;
@@ -126,6 +137,14 @@ impl Cycle<'_> {
         let mut live = Live::new(past);
         if let Some(folder) = self.request.shared.get(target) {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
+        }
+        // A save would fail, and nothing plans a replay later.
+        if let Some(draft) =
+            draft.filter(|draft| self.request.saves.iter().all(|save| save.write != draft.id))
+        {
+            let (queued, own) = (std::sync::Arc::clone(&self.git.inspection), draft.id);
+            live.is_in_the_way =
+                Box::new(move || queued.plain_edit().is_some_and(|other| other != own));
         }
         match draft.map(|it| &it.kind) {
             Some(DraftKind::Resync(snapshot)) => {

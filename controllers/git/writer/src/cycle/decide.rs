@@ -151,19 +151,24 @@ impl Cycle<'_> {
             &proposals,
         )?;
         super::overwrite::merge(&mut overwritten, proposals);
+        let secrets = std::mem::take(&mut outcome.differences.secrets);
         let made = self.make_write(draft, target, outcome, overwritten, worded);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
         match made {
-            Ok(write) => Ok(DraftResult::Classified(Box::new(Verdict {
-                write,
-                refused,
-                retained,
-                tally,
-                details,
-                findings,
-            }))),
+            Ok(write) => {
+                let mut verdict = Verdict {
+                    write,
+                    refused,
+                    retained,
+                    tally,
+                    details,
+                    findings,
+                };
+                super::details::mask(&secrets, draft, &mut verdict);
+                Ok(DraftResult::Classified(Box::new(verdict)))
+            }
             Err((CommitError::Store(error), folder)) => refuse_folder(&error, &folder),
             Err((CommitError::CycleError(cycle_error), _)) => Err(cycle_error),
         }

@@ -24,6 +24,7 @@ pub(super) fn details(
     // The commit message and the refused fields are derived from these later.
     outcome.differences.changes = differences.changes;
     outcome.differences.remembered = differences.remembered;
+    outcome.differences.secrets = differences.secrets;
     let mut details = Details {
         fields: differences.fields,
         omitted: differences.omitted,
@@ -64,4 +65,37 @@ pub(super) fn details(
         }
     }
     details
+}
+
+/// Has the field names that the planner did not report itself pass its text check.
+pub(super) fn mask(
+    secrets: &manifests::text_check::TextCheck,
+    draft: &Draft,
+    verdict: &mut super::Verdict,
+) {
+    let (details, findings) = (&mut verdict.details, &mut verdict.findings);
+    if let writer_state::state::DraftKind::Window { entries, .. } = &draft.kind
+        && (secrets.has_secrets() || draft.target.may_name_secrets())
+    {
+        details.edited.extend(entries.iter().map(|entry| {
+            (
+                entry.object_id().clone(),
+                writer_state::state::field_names(&entry.change),
+            )
+        }));
+    }
+
+    let recorded = findings
+        .leftovers
+        .iter_mut()
+        .chain(&mut findings.refused_fields)
+        .map(|entry| &mut entry.field);
+    recorded
+        .chain(details.edited.values_mut().flatten())
+        .for_each(|name| secrets.mask(name));
+    verdict
+        .refused
+        .values_mut()
+        .chain(details.omitted.values_mut())
+        .for_each(|refusal| secrets.mask_refusal(refusal));
 }

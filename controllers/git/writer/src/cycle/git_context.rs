@@ -146,7 +146,7 @@ pub struct GitContext {
     pub(crate) proposal: Option<Arc<Proposal>>,
     pub(super) branch_cache: BranchCache,
     /// State published for the views.
-    pub(super) inspection: Arc<Inspection>,
+    pub(crate) inspection: Arc<Inspection>,
 }
 
 /// The folders of a branch's targets, as they were last read.

@@ -35,6 +35,8 @@ pub struct Inspection {
     pub baselines: super::Baselines,
     /// The appliers and releases among the documents of the branch.
     pub documents: deployed::Index,
+    /// An unpushed edit that needs no chart, for which a search for values steps aside.
+    plain_edit: Mutex<Option<writer_state::state::WriteId>>,
     sources: Mutex<Arc<OwnSources>>,
     /// The folders that a scan has found.
     found_folders: Mutex<BTreeMap<TargetKey, FolderPath>>,
@@ -83,6 +85,14 @@ impl Contents for Base {
 }
 
 impl Inspection {
+    pub(super) fn plain_edit(&self) -> Option<writer_state::state::WriteId> {
+        *lock(&self.plain_edit)
+    }
+
+    pub(crate) fn set_plain_edit(&self, write: Option<writer_state::state::WriteId>) {
+        *lock(&self.plain_edit) = write;
+    }
+
     /// Returns the commit to plan on, once one has been fetched.
     pub fn base(&self) -> Option<Arc<Base>> {
         lock(&self.base).clone()

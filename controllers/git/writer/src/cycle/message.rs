@@ -164,5 +164,7 @@ fn fields_of(entry: &Delivery, outcome: &Outcome) -> Option<FieldChanges> {
     let is_public = matches!(edit.content, FileContent::Plain(_)) && !edit.held_secret;
     let is_whole =
         outcome.refusal_of(decided).is_none() && !outcome.differences.omitted.contains_key(id);
-    (is_public && is_whole).then(|| FieldChanges::of_edit(object))
+    let mut changes = (is_public && is_whole).then(|| FieldChanges::of_edit(object))?;
+    changes.mask(&outcome.differences.secrets);
+    Some(changes)
 }

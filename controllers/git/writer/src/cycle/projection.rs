@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use manifests::{Intent, Outcome, PruneMode};
-use model::RefusalCode::{Autoscaled, AutoscalersUnknown, SubstitutedSecret};
+use model::RefusalCode::{Autoscaled, AutoscalersUnknown, PasswordWithheld, SubstitutedSecret};
 use model::{Author, CommitId, Now, Refusal, RefusalScope};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
@@ -126,7 +126,7 @@ impl Cycle<'_> {
             let guarded = outcome.differences.omitted.values().filter(|omission| {
                 matches!(
                     omission.code,
-                    SubstitutedSecret | Autoscaled | AutoscalersUnknown
+                    SubstitutedSecret | PasswordWithheld | Autoscaled | AutoscalersUnknown
                 )
             });
             outcome

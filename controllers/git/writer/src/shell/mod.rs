@@ -94,6 +94,7 @@ pub struct BranchActor {
     /// A cycle was requested but cannot be started.
     cannot_start: bool,
     proposal: Option<Arc<Proposal>>,
+    inspection: Arc<crate::cycle::Inspection>,
     changes: Option<ChangeRecorder>,
     spare: Box<dyn Fn() -> Option<GitContext> + Send>,
 }
@@ -168,6 +169,7 @@ impl BranchActor {
         let actor = Self {
             state,
             proposal: git_context.proposal.clone(),
+            inspection: Arc::clone(&git_context.inspection),
             git_context: Some(git_context),
             next_remote: None,
             inbox,
@@ -402,6 +404,8 @@ impl BranchActor {
         let recorded = self.recorder.as_ref().map(|_| without_content(&event));
         let had_window = self.state.open_window().is_some();
         let effects = self.state.step(now, event);
+        self.inspection
+            .set_plain_edit(self.state.unpushed_plain_edit());
         self.report_changes();
         if let Some(proposal) = &self.proposal
             && !had_window

@@ -15,6 +15,7 @@ mod folder;
 mod lifecycle;
 mod measured;
 mod overwrites;
+mod planted;
 mod pull;
 mod releases;
 mod removals;
@@ -210,14 +211,15 @@ macro_rules! common_tests {
         }
 
         mod values {
-            use super::super::releases;
+            use super::super::{planted, releases};
             use super::SUITE;
 
             super::super::tests! { $ignored;
                 releases::an_edit_is_committed_and_upgrades_rollbacks_and_uninstalls_are_not,
                 releases::a_target_that_ignores_values_writes_none,
                 // The rest run alone.
-                releases::a_refused_removal_outlasts_restarts_and_a_new_value_needs_a_stored_release,
+                releases::a_refused_removal_outlasts_restarts_and_a_new_value_is_written,
+                planted::planted_secrets_leak_nowhere_and_other_edits_land,
                 releases::three_variables_survive_a_lost_push_and_a_restart,
                 releases::an_edit_during_downtime_lands_and_a_variable_removed_in_git_does_not_return,
                 releases::a_reverted_edit_waits_for_its_chart_and_keeps_its_author,

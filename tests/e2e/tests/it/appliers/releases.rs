@@ -96,7 +96,7 @@ pub(super) fn a_target_that_ignores_values_writes_none(suite: &'static Suite) {
     folder.assert_no_commits();
 }
 
-pub(super) fn a_refused_removal_outlasts_restarts_and_a_new_value_needs_a_stored_release(
+pub(super) fn a_refused_removal_outlasts_restarts_and_a_new_value_is_written(
     suite: &'static Suite,
 ) {
     let folder = Folder::committed(suite, Options::alone().editing_values());
@@ -138,13 +138,8 @@ pub(super) fn a_refused_removal_outlasts_restarts_and_a_new_value_needs_a_stored
     wait_refusal("data.mode");
 
     folder.edit("settings", "mode", "safe");
-    if suite.applier.kinds().tool == "Flux" {
-        folder.wait_value("mode", &json!("safe"));
-        folder.assert_only_commits(&[USER]);
-    } else {
-        wait_refusal("SuppliedByApplier");
-        folder.assert_no_commits();
-    }
+    folder.wait_value("mode", &json!("safe"));
+    folder.assert_only_commits(&[USER]);
 }
 
 pub(super) fn three_variables_survive_a_lost_push_and_a_restart(suite: &'static Suite) {

@@ -214,6 +214,11 @@ const VALUE_TO_FLAG: &[(&str, &str, &str)] = &[
         r#"["oci://example.com/charts"]"#,
         "--helm-chart-sources=oci://example.com/charts",
     ),
+    (
+        "helmValues.followSources",
+        "true",
+        "--helm-follow-sources=true",
+    ),
     ("logging.level", r#""debug""#, "--zap-log-level=debug"),
     ("logging.development", "true", "--zap-devel=true"),
     ("logging.encoder", r#""console""#, "--zap-encoder=console"),

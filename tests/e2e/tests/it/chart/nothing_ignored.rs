@@ -50,7 +50,7 @@ fn another(path: &str, present: &Value, schema: &Value) -> Value {
     let name = path.rsplit('.').next().unwrap();
     match (name, present) {
         ("inClusterKubeProviders", _) => json!(["team/own"]),
-        ("additionalSensitiveResources" | "drop", _) => json!(["other"]),
+        ("additionalSensitiveResources" | "drop" | "releaseNamespaces", _) => json!(["other"]),
         ("authorMapping", _) => json!([{"username": "a", "name": "b"}]),
         ("chartSources", _) => json!(["https://other"]),
         ("accessModes", _) => json!(["ReadWriteMany"]),

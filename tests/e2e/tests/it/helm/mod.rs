@@ -4,6 +4,7 @@
 mod case;
 pub(crate) mod limits;
 mod operator;
+mod planted;
 mod property;
 mod removals;
 

@@ -213,7 +213,7 @@ fn without_the_stored_release_no_later_edit_commits_a_hidden_value() -> Result<(
         Ok(())
     };
     is_refused(&env, "3")?;
-    wait_refusal(&env.admin, "web-1", &["SuppliedByApplier"])?;
+    wait_refusal(&env.admin, "web-1", &["helm-values-unknown"])?;
     is_refused(&env, "4")?;
     env.stop_operator()?;
     env.start_operator()?;
@@ -222,10 +222,103 @@ fn without_the_stored_release_no_later_edit_commits_a_hidden_value() -> Result<(
     is_refused(&env, "5")
 }
 
+#[test]
+fn with_selected_types_text_waits_until_the_chart_grants_the_release_secrets() -> Result<()> {
+    let selected = json!([{"apiGroups": ["", "apps"], "resources": ["configmaps", "deployments"]}]);
+    let mut values = json!({"helmValues": {"enabled": true}, "rbac": {"watchTypes": {"mode": "selected", "selected": selected}}});
+    let mut env = prepare_with(values.clone())?;
+    let (helm, clone) = (Helm::new()?, env.git.clone(REPOSITORY)?);
+    releases::write_charts(&clone)?;
+    clone.write(&releases::values_file("web-0"), VALUES)?;
+    clone.commit("Add the release")?;
+    clone.push()?;
+    helm.run(
+        Some(env.control_plane.admin()),
+        &releases::upgrade(&clone, "web-0", SERVER),
+    )?;
+    env.admin.apply_all(&releases::target(
+        &[releases::entry("web-0", SERVER)],
+        &["deployments"],
+    ))?;
+    env.start_operator()?;
+    env.wait_synced(TARGET)?;
+
+    kubectl(&env.admin, "scale deployment web-0 --replicas=3")?;
+    wait_count(&env, "3")?;
+    kubectl(&env.admin, "set image deployment/web-0 main=server:v2")?;
+    wait_refusal(
+        &env.admin,
+        "web-0",
+        &["helmValues.releaseNamespaces", "waits"],
+    )?;
+
+    values["helmValues"]["releaseNamespaces"] = json!([TEAM]);
+    let mut grants = e2e::chart::objects(&helm.template(
+        &e2e::chart::folder(),
+        &Default::default(),
+        &values,
+    )?)?;
+    grants.retain(|object| object["metadata"]["namespace"] == TEAM);
+    env.admin.apply_all(&grants)?;
+    wait::until_ok("the waiting edit", wait::GENEROUS, || {
+        ensure!(
+            env.repository
+                .file("main", &releases::values_file("web-0"))?
+                .contains("tag: v2")
+        );
+        Ok(())
+    })
+}
+
+#[test]
+fn a_plain_edit_is_pushed_while_a_search_runs() -> Result<()> {
+    let (mut env, workbench) = (prepare()?, Workbench::new("wrapper")?);
+    let (calls, clone) = (
+        record_calls(&mut env, &workbench)?,
+        env.git.clone(REPOSITORY)?,
+    );
+    releases::write_charts(&clone)?;
+    clone.write(&releases::values_file("web-0"), VALUES)?;
+    clone.commit("Add the release")?;
+    clone.push()?;
+    Helm::new()?.run(
+        Some(env.control_plane.admin()),
+        &releases::upgrade(&clone, "web-0", SERVER),
+    )?;
+    env.admin.apply_all(&releases::target(
+        &[releases::entry("web-0", SERVER)],
+        &["deployments"],
+    ))?;
+    env.start_operator()?;
+    env.wait_synced(TARGET)?;
+
+    let brake = workbench.write("helm.slow", "")?;
+    kubectl(&env.admin, "scale deployment web-0 --replicas=3")?;
+    wait::until("the search", wait::GENEROUS, || {
+        fs::read_to_string(&calls)
+            .ok()
+            .filter(|calls| !calls.is_empty())
+    })?;
+    kubectl(&env.admin, "create configmap plain")?;
+    env.wait_file("team-a/configmaps/plain.yaml", |_| true)?;
+    fs::remove_file(brake)?;
+
+    wait_count(&env, "3")?;
+    let last = env
+        .repository
+        .git(&["show", "--format=", "--name-only", "main"])?;
+    ensure!(last == releases::values_file("web-0"), "{last}");
+    Ok(())
+}
+
 /// Returns the usual mirror in an installation that may run Helm. The operator does not run yet.
 pub(super) fn prepare() -> Result<TestEnv> {
+    prepare_with(json!({"helmValues": {"enabled": true}}))
+}
+
+fn prepare_with(values: serde_json::Value) -> Result<TestEnv> {
     let options = EnvOptions {
-        values: json!({"helmValues": {"enabled": true}}),
+        values,
         ..EnvOptions::default()
     };
     let env = TestEnv::prepare(&options, options.control_plane.clone().start()?)?;
@@ -255,14 +348,14 @@ pub(super) fn wait_refusal(user: &Kubectl, object: &str, words: &[&str]) -> Resu
     )
 }
 
-/// Returns a file that gets a line whenever the operator runs Helm.
+/// Returns a file that gets a line whenever the operator runs Helm. The file `helm.slow` delays each run.
 fn record_calls(env: &mut TestEnv, workbench: &Workbench) -> Result<PathBuf> {
     let (calls, helm) = (
         workbench.write("calls", "")?,
         testkit::tools::helm::program()?,
     );
     let script = format!(
-        "#!/bin/sh\necho \"$1\" >>'{}'\nexec '{}' \"$@\"\n",
+        "#!/bin/sh\necho \"$1\" >>'{}'\n[ ! -e \"$0.slow\" ] || /bin/sleep 5\nexec '{}' \"$@\"\n",
         calls.display(),
         helm.display()
     );

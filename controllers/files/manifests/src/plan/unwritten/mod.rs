@@ -29,8 +29,12 @@ pub struct Differences {
     pub autoscaler_conflicts: BTreeMap<ResourceId, String>,
     /// The objects whose doubted fields equal their documents after all.
     pub agreeing: BTreeSet<ResourceId>,
-    /// For chart output, refused fields that no field manager will point to: the first that an object lacks, and those
-    /// in which an editor may have taken over a hidden value. The root stands for all fields.
+    /// The fields in which a working copy gets something that looks like a credential.
+    pub passwords: BTreeSet<(ResourceId, String)>,
+    /// What the plan has learned to be secret. A field's name passes it before it is shown.
+    pub secrets: crate::text_check::TextCheck,
+    /// For chart output, the first field that an object lacks, since no field manager will point to it. The root stands
+    /// for all fields.
     pub remembered: BTreeSet<(ResourceId, model::FieldPath)>,
 }
 

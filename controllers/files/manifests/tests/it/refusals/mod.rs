@@ -111,6 +111,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::MissingField
         | RefusalCode::GitMayBeAhead
         | RefusalCode::SubstitutedSecret
+        | RefusalCode::PasswordWithheld
         | RefusalCode::Malformed
         | RefusalCode::RemovalWithheld
         | RefusalCode::HistoryUnavailable
@@ -159,6 +160,8 @@ fn issue_tested_in(issue: IssueKind) -> Option<&'static str> {
         | IssueKind::HelmSideEffects
         | IssueKind::HelmValuesNotWritable
         | IssueKind::HelmChartUnavailable
+        | IssueKind::HelmValuesUnknown
+        | IssueKind::HelmSearchRunning
         | IssueKind::HelmRenderFailed
         | IssueKind::HelmUnsupportedEdit => Some("Helm values"),
         IssueKind::UnresolvedKrm | IssueKind::OutOfScope => Some("the offline commands"),

@@ -41,7 +41,7 @@ pub(crate) fn observed(
 }
 
 /// Returns the first fields that a change is restricted to.
-pub(crate) fn field_names(change: &Change) -> Vec<String> {
+pub fn field_names(change: &Change) -> Vec<String> {
     let Change::Upsert { object, .. } = change else {
         return Vec::new();
     };
@@ -49,7 +49,15 @@ pub(crate) fn field_names(change: &Change) -> Vec<String> {
     if object.is_sensitive() && !fields.is_empty() {
         model::fields::cut_secrets(&mut fields, object.served(), &object.value().into());
     }
-    first_fields(fields.iter().map(ToString::to_string))
+
+    let mut names = first_fields(fields.iter().map(ToString::to_string));
+    // The target knows only whether its own appliers substitute.
+    if object.other_applier().is_some() {
+        names
+            .iter_mut()
+            .for_each(manifests::text_check::mask_unchecked);
+    }
+    names
 }
 
 pub(super) fn first_fields(names: impl Iterator<Item = String>) -> Vec<String> {

@@ -320,7 +320,7 @@ impl TargetState {
                 self.reconsider(kind);
             }
         }
-        if self.record.summarize() {
+        if self.record.summarize(self.config.may_name_secrets()) {
             self.summarize_gaps();
         }
     }

@@ -62,7 +62,8 @@ impl Planned<'_> {
             Some(change) => entries::observed(self.now, kind, refusal, change),
             None => entries::found(self.now, kind, refusal),
         };
-        if let Some(fields) = self.verdict.details.fields.get(self.id) {
+        let details = &self.verdict.details;
+        if let Some(fields) = details.fields.get(self.id).or(details.edited.get(self.id)) {
             entry.fields.clone_from(fields);
         }
         entry
@@ -170,7 +171,8 @@ impl TargetState {
                 true => self.record.insert_partial(entry),
                 false => self.record.insert(entry),
             };
-            if is_news {
+            // A running search is no cause for a Warning.
+            if is_news && refusal.issue != Some(model::IssueKind::HelmSearchRunning) {
                 // An apply that restored the field while the snapshot was planned found no entry to check again.
                 if refusal.code == RefusalCode::MissingField {
                     self.request_snapshot_of(id);

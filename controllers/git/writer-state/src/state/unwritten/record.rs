@@ -22,6 +22,15 @@ pub(crate) struct Record {
     is_view_stale: bool,
 }
 
+/// Returns whether an entry may take its field names from a change, without the text check of a plan.
+fn is_unplanned(entry: &Unwritten) -> bool {
+    use RefusalCode::{NotApplied, PushRefused, RemovalWithheld, UnknownEditor};
+    matches!(
+        entry.refusal.code,
+        NotApplied | PushRefused | RemovalWithheld | UnknownEditor
+    )
+}
+
 impl Record {
     /// Adds an entry, and returns whether it is news. One that is found again keeps its time and its author.
     pub(crate) fn insert(&mut self, mut entry: Unwritten) -> bool {
@@ -134,7 +143,7 @@ impl Record {
     }
 
     /// Updates the view, and returns whether that was necessary. Large groups share what the small ones leave.
-    pub(super) fn summarize(&mut self) -> bool {
+    pub(super) fn summarize(&mut self, may_name_secrets: bool) -> bool {
         if !std::mem::take(&mut self.is_view_stale) {
             return false;
         }
@@ -146,6 +155,15 @@ impl Record {
             entries.extend(group.values().take(share).cloned());
         }
         entries.sort_by(|a, b| (a.kind, &a.refusal.object).cmp(&(b.kind, &b.refusal.object)));
+        for entry in entries
+            .iter_mut()
+            .filter(|entry| may_name_secrets && is_unplanned(entry))
+        {
+            Arc::make_mut(entry)
+                .fields
+                .iter_mut()
+                .for_each(manifests::text_check::mask_unchecked);
+        }
         let counts = self.groups.iter().map(|(key, group)| (*key, group.len()));
         self.view = Arc::new(UnwrittenView {
             entries,
