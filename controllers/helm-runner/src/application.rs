@@ -121,6 +121,14 @@ pub fn installed(
 
     let (mut others, mut unknown) = (Vec::new(), applied.unread_source());
     for other in revisions_since(application, Some("")) {
+        // The files of another branch are no secret either.
+        let pinned = Vec::from_iter(other.iter().map(|(source, revision)| {
+            let mut source = source.as_object().cloned().unwrap_or_default();
+            source.insert("targetRevision".to_owned(), (*revision).into());
+            (Value::from(source), *revision)
+        }));
+        let other = Vec::from_iter(pinned.iter().map(|(source, revision)| (source, *revision)));
+
         // What its files gave was in Git, so its commit is read only for a file that the tip lacks.
         let mut then = release_of(application, &other, release, tree);
         if then.as_ref().and_then(Release::unread_source).is_some() {

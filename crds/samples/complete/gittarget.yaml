@@ -48,6 +48,7 @@ spec:
     mode: Always
     limit: 10
   capture: Edits
+  passwords: Withhold
   editors: ["system:serviceaccount:portal:*"]
   exclude:
     - apiGroups: [apps]

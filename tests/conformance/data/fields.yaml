@@ -232,6 +232,7 @@ GitTarget:
   - {path: "spec.helm.releases[].valuesFiles", type: "[]string", list: field table}
   - {path: "spec.appliedBy", type: "string", enum: ["Auto", "Flux", "ArgoCD", "None"], default: "Auto", list: field table}
   - {path: "spec.capture", type: "string", enum: ["Everything", "Edits"], default: "Everything", list: field table}
+  - {path: "spec.passwords", type: "string", enum: ["Write", "Withhold"], default: "Write", list: field table}
   - {path: "spec.editors", type: "[]string", list: field table}
   - {path: "spec.exclude", type: "[]Object", list: field table}
   - {path: "spec.exclude[].apiGroups", type: "[]string", list: field table}

@@ -1421,6 +1421,12 @@ cases:
     says:
       - "PLACE: Invalid value: appliedBy contradicts applierClaimRef: a claim implies its kind, so use Auto"
   - at:
+      - GitTarget spec.passwords
+    accepted: Withhold
+    refused: Hide
+    says:
+      - "PLACE: Unsupported value: \"Hide\": supported values: \"Write\", \"Withhold\""
+  - at:
       - GitTarget spec.capture
     accepted: Edits
     refused: All

@@ -154,3 +154,14 @@ fn a_release_turns_helm_values_on_and_adds_its_namespace() {
     assert!(notes.contains("helmValues.enabled"));
     assert!(derive(&[CONFIG], None).unwrap().0.spec["helm"].is_null());
 }
+
+#[test]
+fn the_repository_of_a_downloaded_chart_is_named() {
+    let build = "helmCharts: [{name: web, repo: 'oci://example.com/charts', version: 1.0.0}]\n";
+    let (target, notes) = derive(&[("apps/kustomization.yaml", build)], None).unwrap();
+    assert_eq!(target.spec["passwords"], "Withhold");
+    assert!(
+        notes.contains("chartSources={oci://example.com/charts}"),
+        "{notes}"
+    );
+}

@@ -229,3 +229,19 @@ fn values_that_cannot_be_read_are_not_written() {
         "has valuesMerge",
     );
 }
+
+#[test]
+fn a_live_parameter_is_hidden_even_if_git_has_its_value_and_is_no_argument() {
+    let files = repository(&[CHART, ("prod/values.yaml", "tag: v1\nmode: fast\n")]);
+    let live = format!("{APPLICATION}{WITH_FILE}      parameters: [{{name: tag, value: v1}}]\n");
+    let like = Release::new("", "web", ChartSource::Unknown(String::new()));
+
+    let found = of_application(
+        &manifests::yaml::values(&live).unwrap()[0],
+        &like,
+        files.tree(),
+    )
+    .unwrap();
+    assert_eq!(found[0].hidden, json!({"tag": "v1"}));
+    assert_eq!(found[0].values(None).arguments().count(), 0);
+}

@@ -97,8 +97,9 @@ pub(super) fn goals<'a>(
         || !request.applied.is_empty()
         || units.iter().any(|field| field.get(rendered).is_none());
     for field in changed.iter().filter(|it| agree(rendered, &target, it)) {
-        let is_unexplained =
-            checks_removals && field.get(rendered).is_none() && !fidelity.explains(field);
+        let is_unexplained = (request.checks_unchanged
+            || (checks_removals && field.get(rendered).is_none()))
+            && !fidelity.explains(field);
         found.has_unexplained |= is_unexplained;
         outcomes.push(match is_unexplained {
             true => Reason::Supplied.refuse(object, field),

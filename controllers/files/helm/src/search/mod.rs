@@ -54,6 +54,8 @@ pub struct Request {
     pub earlier: Vec<Value>,
     /// Whether the applier had values that are not known, as without a cluster.
     pub may_lack_values: bool,
+    /// Whether to compare the old value of a field that Git already renders as it is live.
+    pub checks_unchanged: bool,
     pub check: TextCheck,
     pub defaults: Defaults,
     pub allows_side_effects: bool,
@@ -73,6 +75,7 @@ impl Hash for Request {
             applied,
             earlier,
             may_lack_values,
+            checks_unchanged,
             check,
             defaults: _,
             allows_side_effects,
@@ -87,6 +90,7 @@ impl Hash for Request {
             applied,
             earlier,
             may_lack_values,
+            checks_unchanged,
             check,
             allows_side_effects,
         )

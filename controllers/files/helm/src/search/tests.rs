@@ -113,6 +113,7 @@ impl Release {
             edits: vec![object.restricted_to(Some(diff_by_name(&before, &live)))],
             applied: vec![before],
             may_lack_values: self.may_lack_values,
+            checks_unchanged: false,
             check: TextCheck::default(),
             defaults: Defaults::builtin(),
             allows_side_effects: self.allows_side_effects,

@@ -11,6 +11,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::fmt;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use model::fields::MIN_SECRET_LENGTH;
 use serde_json::Value;
 
@@ -57,6 +58,26 @@ impl TextCheck {
             .chain([text.trim()])
         {
             self.add(part, Finding::HiddenValue);
+        }
+    }
+
+    /// Adds the hidden values as templates encode them with `b64enc` and `urlquery`.
+    pub fn add_encodings(&mut self) {
+        let escaped = |byte: u8| match byte {
+            b' ' => "+".to_owned(),
+            _ if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) => {
+                char::from(byte).to_string()
+            }
+            _ => format!("%{byte:02X}"),
+        };
+        for (text, finding) in self
+            .secrets
+            .clone()
+            .into_iter()
+            .filter(|(_, finding)| *finding == Finding::HiddenValue)
+        {
+            self.add(&BASE64_STANDARD.encode(&text), finding);
+            self.add(&String::from_iter(text.bytes().map(escaped)), finding);
         }
     }
 

@@ -136,3 +136,13 @@ fn a_withheld_password_is_found_in_other_fields() {
         );
     }
 }
+
+#[test]
+fn a_hidden_text_is_found_as_a_template_encodes_it() {
+    let mut check = hiding("kettle!orchard");
+    check.add_encodings();
+    assert!(
+        check.is_secret_in("pg://u:kettle%21orchard@db")
+            && check.is_secret_in("a2V0dGxlIW9yY2hhcmQ=")
+    );
+}

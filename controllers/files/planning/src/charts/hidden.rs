@@ -79,6 +79,16 @@ impl Group {
     /// Returns whether a new field that only a snapshot found may be a hidden one renamed, also a short one.
     pub(super) fn may_be_renamed(&self, added: &Value, missing: &[&Value]) -> bool {
         let text = added.get("value").unwrap_or(added);
+        // The chart may have encoded a hidden value.
+        let mut lost = TextCheck::default();
+        missing
+            .iter()
+            .flat_map(|old| scalars(old.get("value").unwrap_or(old)))
+            .for_each(|old| lost.add_hidden(&old));
+        if !self.release.hidden.is_null() && lost.is_secret_in(&all_text(text)) {
+            return true;
+        }
+
         let mut hidden = scalars(&self.release.hidden)
             .into_iter()
             .filter(|hidden| hidden.len() >= SHORTEST_RENAMED && hidden.parse::<bool>().is_err());

@@ -333,6 +333,9 @@ impl<'a> Work<'a> {
             self.check.allow_hidden_in(public);
         }
 
+        self.check.add_encodings();
+
+        let is_unknown = self.group.unknown_values().is_some();
         let mut request = Request {
             release: self.group.name.clone(),
             chart,
@@ -343,7 +346,9 @@ impl<'a> Work<'a> {
             edits: self.edits.clone(),
             applied: self.applied.clone(),
             earlier: earlier.deployed(program, &self.applied)?,
-            may_lack_values: release.may_lack_values(self.group.installed.values.current()),
+            checks_unchanged: is_unknown && earlier.live.is_some(),
+            may_lack_values: is_unknown
+                || release.may_lack_values(self.group.installed.values.current()),
             check: self.check.clone(),
             defaults: workspace.policy.defaults.clone(),
             allows_side_effects: workspace.settings.allows_side_effects,

@@ -139,9 +139,7 @@ impl Cycle<'_> {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
         }
         // A save would fail, and nothing plans a replay later.
-        if let Some(draft) =
-            draft.filter(|draft| self.request.saves.iter().all(|save| save.write != draft.id))
-        {
+        if let Some(draft) = draft.filter(|draft| !self.saves.wait_for(std::iter::once(draft.id))) {
             let (queued, own) = (std::sync::Arc::clone(&self.git.inspection), draft.id);
             live.is_in_the_way =
                 Box::new(move || queued.plain_edit().is_some_and(|other| other != own));

@@ -64,6 +64,16 @@ pub(super) fn a_mirror_into_another_repository_gets_every_write_of_the_applier(
             "False",
             "ChangesNotWritten",
         );
+
+        folder.push_release(&super::releases::Release {
+            name: "panel",
+            chart: e2e::releases::PANEL,
+            values: json!({"data": {"color": "${PASSWORD}"}}),
+            ..Default::default()
+        });
+        folder.fetch_and_apply();
+        folder.wait_warning("SubstitutedSecret", &["/prod-panel"]);
+
         let mut scanner = crate::leak_scanner::LeakScanner::default();
         scanner.add(password);
         scanner.check_objects(backup.path());

@@ -284,6 +284,7 @@ const NO_FLAGS: &[&str] = &[
     "deploymentStrategy",
     "env",
     "helmValues.fluxNamespace",
+    "helmValues.releaseNamespaces",
     "hostNetwork",
     "image",
     "imagePullSecrets",

@@ -176,6 +176,7 @@ fn appliers_can_be_read_by_default_and_changed_only_on_request() {
         [["kustomizations"], ["get", "list"]],
         [["gitrepositories", "externalartifacts"], ["get"]],
         [["artifactgenerators"], ["get"]],
+        [["helmreleases"], ["get"]],
         [["applications"], ["get", "list"]],
     ]);
     assert_eq!(rights(json!({})), read);
