@@ -180,6 +180,27 @@ impl Secrets {
         let (mut found, is_replay) = (BTreeMap::new(), matches!(**intents, [Intent::Replay(_)]));
         let encrypted = BTreeSet::from_iter(outcome.encrypted.iter().map(|one| &one.id));
         let mut readable = outcome.decided.upserts.clone();
+        // The commands leave out an edit with a secret even if it is refused, which has another exit code.
+        let includes_refused = planner.guard.is_some() && self.check.has_secrets();
+        if includes_refused {
+            let refused = BTreeSet::from_iter(
+                outcome
+                    .refusals()
+                    .filter_map(|refusal| refusal.object.as_ref()),
+            );
+            readable.extend(
+                DecidedActions::capturing(intents)
+                    .upserts
+                    .into_iter()
+                    .filter(|object| refused.contains(object.id())),
+            );
+        }
+        let supplied = if includes_refused {
+            &[][..]
+        } else {
+            &outcome.supplied
+        };
+
         readable.retain(|object| !object.is_sensitive() && !encrypted.contains(object.id()));
 
         let checks = Vec::from_iter(
@@ -207,7 +228,7 @@ impl Secrets {
 
         for (object, mut check) in readable.iter().zip(checks) {
             let id = object.id();
-            let (before, after) = documents(&mut folder, object, outcome)?;
+            let (before, after) = documents(&mut folder, object, supplied)?;
             let is_whole = !folder.contains(id)
                 || object
                     .changed_fields()
@@ -364,7 +385,7 @@ const READ_AGAIN: &str = "once the operator can get the Secret, set the annotati
 fn documents(
     folder: &mut RenderedFolder<'_>,
     object: &DesiredObject,
-    outcome: &Outcome,
+    supplied: &[(ResourceId, FieldPath)],
 ) -> Result<(Value, Value), ReadError> {
     let id = object.id();
     let mut before = folder.value(id)?.unwrap_or_default();
@@ -373,12 +394,7 @@ fn documents(
         None => folder.matching(&before, object),
         Some(fields) => {
             let (mut after, mut fields) = (before.clone(), fields.to_vec());
-            fields.retain(|field| {
-                !outcome
-                    .supplied
-                    .iter()
-                    .any(|(of, it)| of == id && it == field)
-            });
+            fields.retain(|field| !supplied.iter().any(|(of, it)| of == id && it == field));
             object
                 .only(fields)
                 .copy_changes(&mut after, &folder.matching(&before, object));

@@ -76,7 +76,7 @@ impl Group {
             .flat_map(|values| [scalars(values), random_keys(values)].concat())
     }
 
-    /// Returns whether a new field that only a snapshot found may be a hidden one renamed, also a short one.
+    /// Returns whether a new field that only a snapshot found may be a missing or hidden one renamed, also a short one.
     pub(super) fn may_be_renamed(&self, added: &Value, missing: &[&Value]) -> bool {
         let text = added.get("value").unwrap_or(added);
         // The chart may have encoded a hidden value.
@@ -85,7 +85,10 @@ impl Group {
             .iter()
             .flat_map(|old| scalars(old.get("value").unwrap_or(old)))
             .for_each(|old| lost.add_hidden(&old));
-        if !self.release.hidden.is_null() && lost.is_secret_in(&all_text(text)) {
+        let is_moved = missing
+            .iter()
+            .any(|old| old.get("value").unwrap_or(old) == text);
+        if is_moved || (!self.release.hidden.is_null() && lost.is_secret_in(&all_text(text))) {
             return true;
         }
 

@@ -417,7 +417,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
         .first()
         {
             let message = format!(
-                "{} is new, and may have a deployed value that is not from Git",
+                "{} may be a field of its release under a new name",
                 shown(object, field)
             );
             self.omit(

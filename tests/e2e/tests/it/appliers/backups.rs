@@ -71,6 +71,10 @@ pub(super) fn a_mirror_into_another_repository_gets_every_write_of_the_applier(
             values: json!({"data": {"color": "${PASSWORD}"}}),
             ..Default::default()
         });
+        folder.push_files(&[(
+            &format!("{PATH}/kustomization.yaml"),
+            json!({"resources": ["namespace.yaml", "panel.yaml"]}),
+        )]);
         folder.fetch_and_apply();
         folder.wait_warning("SubstitutedSecret", &["/prod-panel"]);
 
