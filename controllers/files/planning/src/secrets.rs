@@ -1,7 +1,6 @@
 //! Applies the text check to the documents of a plan.
 //!
-//! It looks at the result, so the cluster is asked only about objects that change, and kept tokens, refused fields and
-//! conversions to another API version are accounted for.
+//! It looks at the result, so kept tokens, refused fields and conversions to another API version are accounted for.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
