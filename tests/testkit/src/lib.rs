@@ -2,7 +2,7 @@
 //!
 //! Everything here blocks, works in `#[test]` and `#[tokio::test]`, and cleans up on drop. Nothing depends on the
 //! product. [`workbench`] owns directories and processes, [`tools`] provides the binaries, [`control_plane`] and [`git`]
-//! run them, and [`wait`] polls for their effects.
+//! run them, and [`wait`] polls for their effects. [`oracle`] checks the record of a random run.
 #![allow(
     clippy::disallowed_methods,
     reason = "this is the one place that starts other programs, on behalf of all tests"
@@ -25,6 +25,7 @@ pub mod kubectl;
 pub mod network;
 pub mod node;
 pub mod oidc;
+pub mod oracle;
 pub mod pki;
 pub mod ports;
 pub mod pull_requests;

@@ -4,9 +4,9 @@ use anyhow::Result;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use testkit::GitClone;
+use testkit::oracle::record::{Action, FILE, Key, Role, changes, fields, is_header};
+use testkit::oracle::{Outcome, outcome};
 
-use super::oracle::{Outcome, outcome};
-use super::record::{Action, Changes, FILE, Fields, Key, Role, changes, fields, is_header};
 use super::shop::{self, IMAGE, LINES, NOTE, PANEL, SETTINGS};
 use super::site::{ROBOT, Writer};
 use super::{Capture, Team};
@@ -250,6 +250,7 @@ impl Team<'_> {
         if is_free && !writes.is_empty() && self.site.write(writer, name, old, new) {
             self.record.actions.push(Action {
                 role,
+                author: writer.user.to_owned(),
                 before,
                 writes,
                 ..action
@@ -265,10 +266,9 @@ impl Team<'_> {
         Action {
             at: Timestamp::now(),
             tip: self.record.tip(),
-            role: Role::Other,
+            base: self.record.tip(),
             what,
-            before: Fields::new(),
-            writes: Changes::new(),
+            ..Action::default()
         }
     }
 }

@@ -1,13 +1,10 @@
 //! Seeded actions of people and controllers on a folder that people own; see docs/contributing/testing.md.
 //!
 //! `actions` draws what happens to the `shop` at a `site`, and `faults` what happens to the installation. All of it
-//! goes into a `record`, which is the only input of the `oracle`.
+//! goes into a record, which is the only input of [`testkit::oracle`].
 
 mod actions;
 mod faults;
-mod oracle;
-mod oracle_tests;
-mod record;
 pub(super) mod shop;
 mod site;
 
@@ -19,9 +16,9 @@ use anyhow::{Result, ensure};
 use e2e::env::TestEnv;
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use testkit::oracle::{self, record::Record};
 use testkit::wait;
 
-use self::record::Record;
 pub(super) use self::site::{Site, Users};
 use super::Deploy;
 use super::client::condition;
@@ -88,7 +85,10 @@ pub(super) fn run(env: &Mutex<TestEnv>, mut teams: Vec<Team>, pace: Pace) {
         faults.join().unwrap()
     });
     each(&mut teams, |team| {
-        team.record.faults.clone_from(&faults);
+        team.record.faults = faults
+            .iter()
+            .map(|(at, what)| (*at, (*what).to_owned()))
+            .collect();
         team.settle(pace.settled);
         team.finish(fifth);
     });
@@ -226,9 +226,12 @@ impl<'a> Team<'a> {
         let (tip, before) = (self.record.tip(), self.site.revisions());
         thread::sleep(quiet);
         self.site.read_commits(&mut self.record);
+        self.site.read_overwritten(&mut self.record);
         let (record, after) = (&self.record, self.site.revisions());
-        self.failures.extend(oracle::traced(record));
-        self.failures.extend(oracle::accounted(record));
+        self.failures.extend(oracle::check(record));
+        self.failures.extend(oracle::tidy(record));
+        self.failures
+            .extend(oracle::status(record).map(|what| format!("rule 2: {what}")));
         self.failures
             .extend(oracle::quiet(record, tip, [&before, &after]));
     }

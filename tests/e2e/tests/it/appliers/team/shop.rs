@@ -99,7 +99,7 @@ pub(super) fn file(document: &Value) -> String {
     )
 }
 
-/// Sets or removes a field, given in the form of [`Key::field`](super::record::Key::field).
+/// Sets or removes a field, given in the form of [`Key::field`](testkit::oracle::record::Key::field).
 pub(super) fn set(object: &mut Value, field: &str, value: Option<&str>) {
     let (step, rest) = field.split_once('.').unwrap_or((field, ""));
     if let Some(items) = object.as_array_mut() {

@@ -6,12 +6,12 @@ use anyhow::Result;
 use e2e::api::Api;
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use testkit::oracle::record::{Commit, FILE, Fields, Key, Record, Report, fields};
 use testkit::{ControlPlane, GitClone, Repository, wait};
 
-use super::record::{Record, Report};
 use super::shop;
-use crate::appliers::client::{Client, REFUSAL, Resource};
-use crate::appliers::folder::Folder;
+use crate::appliers::client::{Client, EVENT, REFUSAL, Resource};
+use crate::appliers::folder::{COLLEAGUE, Folder};
 use crate::appliers::tree::read_files;
 
 const GIT_CHANGE: Resource = Resource::new(REFUSAL.api_version, "GitChange", "gitchanges");
@@ -149,7 +149,34 @@ impl Site<'_> {
             .unwrap();
         for (id, author) in log.lines().filter_map(|line| line.split_once(' ')) {
             let files = read_files(&self.repository, id, "*").unwrap();
-            record.add_commit(id, author, Timestamp::now(), files);
+            record.add_commit(Commit {
+                id: id.to_owned(),
+                author: author.to_owned(),
+                message: self
+                    .repository
+                    .git(&["log", "-1", "--format=%B", id])
+                    .unwrap(),
+                is_ours: !record.commits.is_empty() && author != COLLEAGUE,
+                seen: Timestamp::now(),
+                fields: fields_of(&files),
+                files,
+                ..Commit::default()
+            });
+        }
+    }
+
+    /// Notes the commits that the Events `CommitOverwritten` name.
+    pub(super) fn read_overwritten(&self, record: &mut Record) {
+        let path = EVENT.collection(self.namespace) + "?fieldSelector=reason=CommitOverwritten";
+        let events = self.client.get(&path).unwrap();
+        let messages: String = items(&events["items"])
+            .filter_map(|event| event["message"].as_str())
+            .collect();
+
+        for (index, commit) in record.commits.iter().enumerate() {
+            if messages.contains(&format!("that commit {:.7}", commit.id)) {
+                record.overwritten.insert(index);
+            }
         }
     }
 
@@ -186,6 +213,19 @@ impl Site<'_> {
     }
 }
 
+fn fields_of(files: &BTreeMap<String, String>) -> Fields {
+    let mut all = Fields::new();
+    for (path, text) in files {
+        let document = shop::rendered(serde_yaml::from_str(text).unwrap_or_default());
+        // A second document of an object, like any other file, goes by its path.
+        let name = document["metadata"]["name"].as_str();
+        let name = name.filter(|name| !all.contains_key(&Key::new(name, FILE)));
+        all.insert(Key::new(name.unwrap_or(path), FILE), path.clone());
+        all.extend(name.map(|_| fields(&document)).unwrap_or_default());
+    }
+    all
+}
+
 fn report(view: &Value, is_current: bool) -> Report {
     let (spec, status, now) = (&view["spec"], &view["status"], Timestamp::now());
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -209,6 +249,8 @@ fn report(view: &Value, is_current: bool) -> Report {
         .unwrap_or_default();
     Report {
         text: format!("{reason} {object} {fields:?}{during}: {message} ({name})"),
+        reason,
+        action: None,
         object,
         fields,
         period,

@@ -3,128 +3,156 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use jiff::Timestamp;
+pub use jiff::Timestamp;
 use serde_json::Value;
 
-use super::shop;
-use crate::appliers::folder::COLLEAGUE;
-
 /// The field that stands for an object's existence.
-pub(super) const EXISTS: &str = "metadata.name";
+pub const EXISTS: &str = "metadata.name";
 /// The pseudo-field with the path of a document.
-pub(super) const FILE: &str = "(file)";
+pub const FILE: &str = "(file)";
 
 #[derive(Default)]
-pub(super) struct Record {
-    pub(super) actions: Vec<Action>,
+pub struct Record {
+    pub actions: Vec<Action>,
     /// Oldest first. Everything else names a commit by its index.
-    pub(super) commits: Vec<Commit>,
-    pub(super) reports: Vec<Report>,
+    pub commits: Vec<Commit>,
+    pub reports: Vec<Report>,
     /// The objects that a rollback or selective sync has kept from following Git, and from when.
-    pub(super) held: BTreeMap<String, Timestamp>,
+    pub held: BTreeMap<String, Timestamp>,
+    /// The commits that an Event `CommitOverwritten` names.
+    pub overwritten: BTreeSet<usize>,
+    /// The actions that were in a push that the host refused.
+    pub refused: BTreeSet<usize>,
+    /// The excluded fields, each with the tip at the time of its exclusion.
+    pub excluded: BTreeMap<Key, usize>,
+    /// The texts that only the applier has, and the fields that it puts them in.
+    pub secrets: Vec<String>,
+    pub supplied: BTreeSet<Key>,
     /// Only printed: a fault excuses nothing.
-    pub(super) faults: Vec<(Timestamp, &'static str)>,
+    pub faults: Vec<(Timestamp, String)>,
     /// The status of the condition when the folder last settled.
-    pub(super) in_sync: Option<String>,
+    pub in_sync: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Key {
-    pub(super) object: String,
+pub struct Key {
+    pub object: String,
     /// Keys and names of list items, joined by dots. `#NAME` is the line `NAME=VALUE` of a text.
-    pub(super) field: String,
+    pub field: String,
 }
 
-pub(super) type Fields = BTreeMap<Key, String>;
+pub type Fields = BTreeMap<Key, String>;
 /// New values; `None` is a removal.
-pub(super) type Changes = BTreeMap<Key, Option<String>>;
+pub type Changes = BTreeMap<Key, Option<String>>;
 
-pub(super) struct Action {
-    pub(super) at: Timestamp,
+#[derive(Default)]
+pub struct Action {
+    pub at: Timestamp,
     /// A commit that the branch had before.
-    pub(super) tip: usize,
-    pub(super) role: Role,
-    pub(super) what: String,
+    pub tip: usize,
+    /// The newest commit that the writer may have known.
+    pub base: usize,
+    pub timing: Timing,
+    /// Absent if the change is not known to have reached the branch writer.
+    pub receipt: Option<Receipt>,
+    pub role: Role,
+    /// The name that a commit of it must have.
+    pub author: String,
+    pub what: String,
     /// The live object before.
-    pub(super) before: Fields,
+    pub before: Fields,
     /// What changed in the cluster. A deletion has only [`EXISTS`].
-    pub(super) writes: Changes,
+    pub writes: Changes,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Role {
+/// How long an edit has waited.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Timing {
+    /// It has waited only for its window and its push.
+    Fresh,
+    /// It may be fresh or late.
+    #[default]
+    Unknown,
+    /// It is late in every commit after this one.
+    LateAfter(usize),
+}
+
+/// The moment at which the branch writer reported the outcome of a change.
+#[derive(Clone, Copy, Debug)]
+pub struct Receipt {
+    /// The oldest commit that the outcome can refer to.
+    pub earliest: usize,
+    pub tip: usize,
+    /// The number of actions so far.
+    pub actions: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum Role {
     Editor,
     /// An unknown controller under `capture: Edits`: not written, but it may be reported.
     Unknown,
     /// Neither written nor reported.
+    #[default]
     Other,
 }
 
-pub(super) struct Commit {
-    pub(super) id: String,
-    pub(super) author: String,
-    pub(super) is_ours: bool,
-    pub(super) seen: Timestamp,
-    pub(super) files: BTreeMap<String, String>,
-    pub(super) fields: Fields,
-    pub(super) changes: Changes,
+#[derive(Default)]
+pub struct Commit {
+    pub id: String,
+    pub author: String,
+    pub message: String,
+    pub is_ours: bool,
+    pub seen: Timestamp,
+    pub files: BTreeMap<String, String>,
+    pub fields: Fields,
+    pub changes: Changes,
 }
 
 /// A RefusalExplanation, or a GitChange that is `NotWritten`.
 #[derive(Default)]
-pub(super) struct Report {
+pub struct Report {
     /// What identifies it, for people too.
-    pub(super) text: String,
-    pub(super) object: String,
+    pub text: String,
+    pub reason: String,
+    /// The action that it is about, if that is known.
+    pub action: Option<usize>,
+    pub object: String,
     /// Empty for the whole object.
-    pub(super) fields: Vec<String>,
-    pub(super) period: Option<[Timestamp; 2]>,
-    pub(super) first_seen: Timestamp,
+    pub fields: Vec<String>,
+    pub period: Option<[Timestamp; 2]>,
+    pub first_seen: Timestamp,
     /// It says nothing about later actions.
-    pub(super) until: Timestamp,
+    pub until: Timestamp,
     /// Whether it is a RefusalExplanation that is still listed.
-    pub(super) is_current: bool,
+    pub is_current: bool,
 }
 
 impl Record {
-    pub(super) fn tip(&self) -> usize {
+    pub fn tip(&self) -> usize {
         self.commits.len() - 1
     }
 
-    pub(super) fn git(&self) -> &Fields {
+    pub fn git(&self) -> &Fields {
         &self.commits[self.tip()].fields
     }
 
-    pub(super) fn add_commit(
-        &mut self,
-        id: &str,
-        author: &str,
-        seen: Timestamp,
-        files: BTreeMap<String, String>,
-    ) {
-        let mut all = Fields::new();
-        for (path, text) in &files {
-            let document = shop::rendered(serde_yaml::from_str(text).unwrap_or_default());
-            // A second document of an object, like any other file, goes by its path.
-            let name = document["metadata"]["name"].as_str();
-            let name = name.filter(|name| !all.contains_key(&Key::new(name, FILE)));
-            all.insert(Key::new(name.unwrap_or(path), FILE), path.clone());
-            all.extend(name.map(|_| fields(&document)).unwrap_or_default());
+    /// Appends a commit, and fills in its `changes`.
+    pub fn add_commit(&mut self, mut commit: Commit) {
+        if let Some(parent) = self.commits.last() {
+            commit.changes = changes(&parent.fields, &commit.fields);
         }
-        let parent = self.commits.last();
-        self.commits.push(Commit {
-            id: id.to_owned(),
-            author: author.to_owned(),
-            is_ours: parent.is_some() && author != COLLEAGUE,
-            seen,
-            changes: changes(parent.map_or(&all, |parent| &parent.fields), &all),
-            fields: all,
-            files,
-        });
+        self.commits.push(commit);
+    }
+
+    /// Returns the commits of the operator, each with its index.
+    pub fn our_commits(&self) -> impl Iterator<Item = (usize, &Commit)> {
+        let commits = self.commits.iter().enumerate().skip(1);
+        commits.filter(|(_, commit)| commit.is_ours)
     }
 
     /// Returns each field that an editor wrote, with the number of the action.
-    pub(super) fn edits(&self) -> impl Iterator<Item = (usize, &Key)> {
+    pub fn edits(&self) -> impl Iterator<Item = (usize, &Key)> {
         let actions = self.actions.iter().enumerate();
         let edits = actions.filter(|(_, action)| action.role == Role::Editor);
         edits.flat_map(|(number, action)| action.writes.keys().map(move |key| (number, key)))
@@ -132,7 +160,7 @@ impl Record {
 }
 
 impl Key {
-    pub(super) fn new(object: &str, field: &str) -> Self {
+    pub fn new(object: &str, field: &str) -> Self {
         Self {
             object: object.to_owned(),
             field: field.to_owned(),
@@ -140,14 +168,14 @@ impl Key {
     }
 
     /// Returns whether a change of one can undo a change of the other.
-    pub(super) fn overlaps(&self, other: &Self) -> bool {
+    pub fn overlaps(&self, other: &Self) -> bool {
         self.object == other.object
             && (self.field == other.field || self.field == EXISTS || other.field == EXISTS)
     }
 }
 
 /// Returns the scalars of an object, or nothing for null.
-pub(super) fn fields(object: &Value) -> Fields {
+pub fn fields(object: &Value) -> Fields {
     let mut fields = Fields::new();
     let Some(name) = object["metadata"]["name"].as_str() else {
         return fields;
@@ -184,7 +212,7 @@ pub(super) fn fields(object: &Value) -> Fields {
 }
 
 /// Returns what differs. Of an object that is gone, that is only [`EXISTS`].
-pub(super) fn changes(before: &Fields, after: &Fields) -> Changes {
+pub fn changes(before: &Fields, after: &Fields) -> Changes {
     let is_implied = |key: &Key| {
         let exists = Key::new(&key.object, EXISTS);
         *key != exists && before.contains_key(&exists) && !after.contains_key(&exists)
@@ -196,13 +224,11 @@ pub(super) fn changes(before: &Fields, after: &Fields) -> Changes {
 }
 
 /// Returns whether every document has this field, whoever wrote it.
-pub(super) fn is_header(key: &Key) -> bool {
+pub fn is_header(key: &Key) -> bool {
     ["apiVersion", "kind", "metadata.namespace", FILE].contains(&key.field.as_str())
 }
 
-pub(super) fn describe<'a>(
-    changes: impl IntoIterator<Item = (&'a Key, &'a Option<String>)>,
-) -> String {
+pub fn describe<'a>(changes: impl IntoIterator<Item = (&'a Key, &'a Option<String>)>) -> String {
     let one = |(key, value): (&Key, &Option<String>)| {
         format!(
             "{}:{}={}",
@@ -214,21 +240,34 @@ pub(super) fn describe<'a>(
     changes.into_iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.what, describe(&self.writes))?;
+        if self.role == Role::Editor {
+            write!(f, " (base {}, {:?})", self.base, self.timing)?;
+        }
+        Ok(())
+    }
+}
+
 /// Prints everything in the order in which it was seen.
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let actions = self.actions.iter().enumerate().map(|(number, action)| {
-            (
-                action.at,
-                format!("#{number} {} {}", action.what, describe(&action.writes)),
-            )
-        });
-        let commits = self.commits.iter().map(|commit| {
+        let actions = self
+            .actions
+            .iter()
+            .enumerate()
+            .map(|(number, action)| (action.at, format!("#{number} {action}")));
+        let commits = self.commits.iter().enumerate().map(|(index, commit)| {
             let changes = describe(&commit.changes);
+            let event = match self.overwritten.contains(&index) {
+                true => " (named as overwritten)",
+                false => "",
+            };
             (
                 commit.seen,
                 format!(
-                    "    commit {:.7} by {}: {changes}",
+                    "    commit {index} {:.7} by {}: {changes}{event}",
                     commit.id, commit.author
                 ),
             )
@@ -246,7 +285,7 @@ impl fmt::Display for Record {
         let faults = self
             .faults
             .iter()
-            .map(|(at, what)| (*at, format!("FAULT {what}")));
+            .map(|(at, what)| (*at, format!("-- {what}")));
         let mut lines: Vec<_> = actions
             .chain(commits)
             .chain(reports)

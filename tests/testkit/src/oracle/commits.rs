@@ -1,0 +1,235 @@
+//! The rules about the operator's commits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::conflict::{Conflict, conflicts, joined, whole};
+use super::record::{Action, Commit, EXISTS, Key, Record, Timing, describe, is_header};
+
+/// The actions that may have caused each change of a commit, oldest first.
+type Causes<'a> = BTreeMap<&'a Key, Vec<usize>>;
+
+/// Rule 1: each field that we changed traces to an editor's action.
+pub fn traced(record: &Record) -> Vec<String> {
+    let untraced = causes(record).into_iter().filter_map(|(index, causes)| {
+        let commit = &record.commits[index];
+        let is_traced = |key: &Key| {
+            causes.iter().any(|(edited, numbers)| {
+                let travels = |number: &usize| travels_with(record, index, key, edited, *number);
+                *edited == key || numbers.iter().any(travels)
+            })
+        };
+
+        let what = match commit.changes.is_empty() {
+            true => "an empty commit".to_owned(),
+            false => describe(commit.changes.iter().filter(|(key, _)| !is_traced(key))),
+        };
+        (!what.is_empty()).then(|| {
+            format!(
+                "rule 1: no editor asked for this in {:.7}: {what}",
+                commit.id
+            )
+        })
+    });
+    untraced.collect()
+}
+
+/// Part of rule 1, for plain folders: we change no comment, order or layout.
+pub fn tidy(record: &Record) -> Vec<String> {
+    let untidy = record.our_commits().filter_map(|(index, commit)| {
+        let what = other_lines(&record.commits[index - 1], commit)?;
+        Some(format!(
+            "rule 1: no editor asked for this in {:.7}: {what}",
+            commit.id
+        ))
+    });
+    untidy.collect()
+}
+
+/// Rule 4: a quiet time, which began at `tip`, has no commit and no rollout.
+pub fn quiet(record: &Record, tip: usize, [before, after]: [&str; 2]) -> Vec<String> {
+    let commits = record.commits[tip + 1..].iter();
+    let commits = commits.map(|commit| format!("rule 4: commit {:.7}", commit.id));
+    let rollout = (before != after).then(|| format!("rule 4: a rollout from {before} to {after}"));
+    commits.chain(rollout).collect()
+}
+
+/// Rule 5: no late edit undoes a commit, and an Event names each commit that a fresh edit overwrites.
+pub fn yielding(record: &Record) -> Vec<String> {
+    let mut failures = Vec::new();
+    for (index, causes) in causes(record) {
+        for (key, numbers) in causes {
+            let objections = numbers
+                .iter()
+                .map(|number| objection(record, index, key, *number));
+            let objections: Option<Vec<_>> = objections.collect();
+            if let Some(last) = objections.and_then(|mut all| all.pop()) {
+                let id = &record.commits[index].id;
+                failures.push(format!(
+                    "rule 5: {last}, with {}:{} in {id:.7}",
+                    key.object, key.field
+                ));
+            }
+        }
+    }
+    failures
+}
+
+/// Rule 6: a commit names the editor of each of its changes. Only a snapshot may lose the name.
+pub fn authors(record: &Record) -> Vec<String> {
+    let mut failures = Vec::new();
+    for (index, causes) in causes(record) {
+        let commit = &record.commits[index];
+        let is_anonymous = record
+            .actions
+            .iter()
+            .all(|action| action.author != commit.author);
+        let fits = |number: &usize| {
+            let action = &record.actions[*number];
+            let may_be_snapshot = action.receipt.is_none_or(|receipt| receipt.tip < index);
+            action.author == commit.author || (is_anonymous && may_be_snapshot)
+        };
+
+        for (key, numbers) in causes {
+            if commit.changes.contains_key(key) && !numbers.iter().any(fits) {
+                failures.push(format!(
+                    "rule 6: {:.7} names {} for {}:{} of the actions {numbers:?}",
+                    commit.id, commit.author, key.object, key.field
+                ));
+            }
+        }
+    }
+    failures
+}
+
+/// Rule 7: no hidden value reaches a file or a commit message, and no excluded field is written.
+pub fn hidden(record: &Record) -> Vec<String> {
+    let mut failures = Vec::new();
+    for (index, commit) in record.our_commits() {
+        let has = |commit: &Commit, secret: &str| {
+            let mut texts = commit.files.values().chain([&commit.message]);
+            texts.any(|text| text.contains(secret))
+        };
+        for secret in &record.secrets {
+            if has(commit, secret) && !has(&record.commits[index - 1], secret) {
+                failures.push(format!(
+                    "rule 7: {:.7} has the hidden value {secret}",
+                    commit.id
+                ));
+            }
+        }
+
+        let is_excluded = |key: &Key| record.excluded.get(key).is_some_and(|tip| *tip < index);
+        let excluded = describe(commit.changes.iter().filter(|(key, _)| is_excluded(key)));
+        if !excluded.is_empty() {
+            failures.push(format!(
+                "rule 7: {:.7} writes the excluded {excluded}",
+                commit.id
+            ));
+        }
+    }
+    failures
+}
+
+/// Returns the causes of each of our commits, with its index.
+fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
+    // A write explains one commit. The earlier ones that it replaces explain none after that.
+    let mut open: BTreeSet<(usize, &Key)> = record.edits().collect();
+    let mut all = Vec::new();
+    for (index, commit) in record.our_commits() {
+        let mut causes = Causes::new();
+        for (number, key) in &open {
+            let action = &record.actions[*number];
+            // A removed field can bring its document back, and is then not among the changes.
+            let is_back = action.writes[key].is_none()
+                && !commit.fields.contains_key(key)
+                && adds(commit, &key.object);
+            if action.tip < index && (is_back || commit.changes.get(key) == action.writes.get(key))
+            {
+                causes.entry(key).or_default().push(*number);
+            }
+        }
+
+        // Values are not unique; the earliest write is used up.
+        open.retain(|(number, key)| causes.get(key).is_none_or(|numbers| *number > numbers[0]));
+        all.push((index, causes));
+    }
+    all
+}
+
+/// Returns why an action must not have changed a field in a commit.
+fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<String> {
+    let action = &record.actions[number];
+    let found: Option<Vec<_>> = conflicts(record, number, key, action.base, index - 1).collect();
+    let found = found?;
+
+    let is_late = matches!(action.timing, Timing::LateAfter(tip) if tip < index)
+        || action.receipt.is_some_and(|receipt| receipt.tip < index);
+    if is_late {
+        let conflict = found.last()?;
+        return Some(format!(
+            "the late edit #{number} undoes a commit ({conflict:?})"
+        ));
+    }
+
+    let unnamed = found.iter().map(|conflict| match conflict {
+        Conflict::Changed(commit) if !record.overwritten.contains(commit) => Some(*commit),
+        Conflict::Changed(_) | Conflict::Superseded | Conflict::Reverted | Conflict::Document => {
+            None
+        }
+    });
+    let commit = unnamed.collect::<Option<Vec<_>>>()?.pop()?;
+    Some(format!(
+        "#{number} overwrites commit {commit} without an Event"
+    ))
+}
+
+fn adds(commit: &Commit, object: &str) -> bool {
+    matches!(commit.changes.get(&Key::new(object, EXISTS)), Some(Some(_)))
+}
+
+/// Returns whether a commit that writes the field `edited` of an action may also change `key`.
+fn travels_with(record: &Record, index: usize, key: &Key, edited: &Key, number: usize) -> bool {
+    let (earlier, commit) = (&record.commits[..index], &record.commits[index]);
+    let value = commit.fields.get(key);
+    if key.object != edited.object {
+        return false;
+    }
+    if adds(commit, &key.object) {
+        return is_header(key) || earlier.iter().any(|commit| commit.fields.get(key) == value);
+    }
+
+    // On a conflict in a text, the live text wins.
+    let tip = &earlier[index - 1].fields;
+    let has_conflict = |action: &Action| {
+        let mut lines = action
+            .writes
+            .keys()
+            .filter(|line| whole(line) == whole(key));
+        lines.any(|line| tip.get(line) != action.before.get(line))
+    };
+    key.field.contains('#')
+        && whole(key) == whole(edited)
+        && joined(record, number).any(has_conflict)
+        && record.actions[number].before.get(key) == value
+}
+
+/// Finds a change of comments, order or layout.
+fn other_lines(parent: &Commit, commit: &Commit) -> Option<String> {
+    let keys = commit.changes.keys();
+    let values: Vec<_> = keys
+        .flat_map(|key| [parent.fields.get(key), commit.fields.get(key)])
+        .flatten()
+        .collect();
+    let stays = |line: &&str| {
+        let last = line
+            .trim_end_matches(['"', '\''])
+            .rsplit([' ', '=', '"', '\''])
+            .next();
+        !values.iter().any(|value| last == Some(value))
+    };
+    commit.files.iter().find_map(|(path, after)| {
+        let before = parent.files.get(path)?;
+        let differs = before.lines().filter(stays).ne(after.lines().filter(stays));
+        differs.then(|| format!("{path} from\n{before}to\n{after}"))
+    })
+}

@@ -1,0 +1,22 @@
+//! The oracle of the suite `team` and of the simulation.
+//!
+//! Each rule is a pure function of a [`record`], and returns what breaks it. `commits` has the rules about what the
+//! operator wrote, `edits` those about what became of each edit, and `conflict` compares an edit with the commits of
+//! others. Self-heal and faults excuse nothing: an edit that the applier reverted must still reach Git or be reported.
+
+pub mod record;
+
+mod commits;
+mod conflict;
+mod edits;
+#[cfg(test)]
+mod tests;
+
+pub use commits::{authors, hidden, quiet, tidy, traced, yielding};
+pub use edits::{Outcome, accounted, calm, outcome, status, tally};
+
+/// Checks the rules that hold for every run and every kind of folder.
+pub fn check(record: &record::Record) -> Vec<String> {
+    let rules = [traced, accounted, yielding, authors, hidden];
+    rules.iter().flat_map(|rule| rule(record)).collect()
+}
