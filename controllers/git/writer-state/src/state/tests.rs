@@ -1,6 +1,5 @@
 //! The state machine against a simulated remote and a manual clock.
 
-mod applies;
 mod checkpoints;
 mod eviction;
 mod outcomes;

@@ -12,6 +12,7 @@ mod messages;
 mod others;
 mod recovered;
 mod saves;
+mod server;
 mod shared;
 mod support;
 mod unmerged;

@@ -1,15 +1,16 @@
 //! Applies happen when they should: during a push outage, on triggers, and after a forced push.
 
 use status_store::{ApplyPhase, ApplyReason};
+use writer::BranchMessage;
+use writer::applier::{ApplierReport, Trigger};
 
-use super::simulation::Simulation;
-use super::{assert_settles_at, data, git, one, start_apply, start_simulation};
-use crate::applier::{ApplierReport, Trigger};
-use crate::message::BranchMessage;
+use super::{assert_settles_at, data, one, start_apply, start_simulation};
+use crate::simulation::Simulation;
 
 /// Refuses our pushes, and lets enough time pass for a flush to time out.
 pub(super) fn refuse_pushes(sim: &mut Simulation) {
-    (sim.has_outages, sim.refuses_pushes) = (true, true);
+    sim.has_outages = true;
+    sim.fail_pushes(true);
     sim.watch_all();
     sim.send(BranchMessage::PushNotice);
     for _ in 0..3 {
@@ -22,7 +23,8 @@ pub(super) fn refuse_pushes(sim: &mut Simulation) {
 fn a_failing_push_holds_a_commit_back_for_two_minutes_and_the_edit_returns_afterwards() {
     for restarts in [false, true] {
         let mut sim = start_simulation(true);
-        (sim.has_outages, sim.refuses_pushes) = (true, true);
+        sim.has_outages = true;
+        sim.fail_pushes(true);
         sim.cluster.edit("app", "mine", Some("x".to_owned()));
         sim.watch_all();
         sim.git.push("app", Some(&data(&[("image", "2")])));
@@ -45,7 +47,7 @@ fn a_failing_push_holds_a_commit_back_for_two_minutes_and_the_edit_returns_after
         assert_eq!(sim.cluster.state(), one(&[("image", "3")]));
         assert_eq!(sim.applies.len(), 2, "a repair waits for the push");
 
-        sim.refuses_pushes = false;
+        sim.fail_pushes(false);
         assert_settles_at(&mut sim, &one(&[("image", "3"), ("mine", "x")]));
         assert_eq!(sim.applies[2..], [ApplyReason::Repair]);
     }
@@ -62,7 +64,7 @@ fn an_edit_that_a_snapshot_found_survives_an_apply_during_a_push_outage() {
     assert_eq!(sim.cluster.state(), one(&[("image", "2")]));
     sim.list();
     sim.settle();
-    sim.refuses_pushes = false;
+    sim.fail_pushes(false);
     assert_settles_at(&mut sim, &one(&[("image", "2"), ("mine", "x")]));
 }
 
@@ -100,7 +102,7 @@ fn a_commit_that_the_applier_fetched_first_makes_the_writer_read_the_branch() {
     let mut sim = start_simulation(true);
     sim.end_cycle();
     sim.git.push("app", Some(&data(&[("image", "2")])));
-    let commit = git::id(sim.git.tip());
+    let commit = sim.git.id(sim.git.tip());
     sim.report(ApplierReport::Fetched(commit.clone()));
     assert_eq!(sim.view().unread_commit, Some(commit));
     sim.end_cycle();
@@ -121,10 +123,10 @@ fn a_commit_of_ours_that_a_forced_push_drops_during_downtime_stays_dropped() {
     sim.end_cycle();
     sim.end_cycle();
     sim.record_status();
-    assert_eq!(sim.view().base_commit, Some(git::id(applied + 1)));
+    assert_eq!(sim.view().base_commit, Some(sim.git.id(applied + 1)));
     // Commits are numbered in order here, so the tip to return to is a copy.
     sim.git.push("app", Some(&data(&[("image", "1")])));
-    sim.status.applied = Some(git::id(sim.git.tip()));
+    sim.status.applied = Some(sim.git.id(sim.git.tip()));
     sim.start();
     assert_settles_at(&mut sim, &one(&[("image", "1")]));
 }

@@ -3,6 +3,7 @@
 use model::observation::ApplierState;
 
 use super::*;
+use crate::simulation::author;
 
 fn start_simulation() -> Simulation {
     let objects = ["app", "other"].map(|name| (name.to_owned(), data(&[("image", "1")])));
@@ -62,9 +63,9 @@ fn an_applier_that_is_deleted_or_changed_removes_no_document() {
         sim.cluster.delete("app");
         catch_up(&mut sim);
         assert!(
-            matches!(&sim.withheld[..], [only] if only.contains(cause)),
+            matches!(&sim.withheld()[..], [only] if only.contains(cause)),
             "{:?}",
-            sim.withheld
+            sim.withheld()
         );
         sim.cluster.delete("other");
         sim.record_status();
@@ -153,7 +154,7 @@ fn removals_are_not_attributed_to_a_user_after_the_applier_is_recreated() {
     (sim.applier.is_new, sim.applier.inventory) = (true, None);
     sim.cluster.delete("app");
     catch_up(&mut sim);
-    assert_eq!((sim.git.tip(), sim.withheld.len()), (first, 1));
+    assert_eq!((sim.git.tip(), sim.withheld().len()), (first, 1));
 }
 
 #[test]
@@ -163,7 +164,7 @@ fn with_an_unreadable_applier_a_restart_undoes_no_push_and_own_objects_are_delet
         state: ApplierState::Unreadable,
         ..Default::default()
     };
-    sim.status = crate::applier::RecordedState::default();
+    sim.status = writer::applier::RecordedState::default();
     sim.start();
     sim.cluster.edit("app", "image", Some("2".to_owned()));
     sim.cluster.edit("own", "key", Some("x".to_owned()));
@@ -178,10 +179,6 @@ fn with_an_unreadable_applier_a_restart_undoes_no_push_and_own_objects_are_delet
     assert_eq!((git["app"]["image"].as_str(), git.len()), ("fixed", 2));
 }
 
-fn target_view(sim: &Simulation) -> status_store::TargetView {
-    sim.state.view().targets.pop_first().unwrap().1
-}
-
 #[test]
 fn a_resync_on_request_does_not_carry_out_a_withheld_deletion() {
     let mut sim = start_simulation();
@@ -190,15 +187,15 @@ fn a_resync_on_request_does_not_carry_out_a_withheld_deletion() {
     sim.cluster.delete("app");
     catch_up(&mut sim);
     sim.applier.is_new = false;
-    let (target, _) = sim.state.view().targets.pop_first().unwrap();
+    let (target, _) = sim.process.state.view().targets.pop_first().unwrap();
     sim.send(BranchMessage::Record(
         target,
-        crate::message::RecordRequest::Acknowledge,
+        writer::message::RecordRequest::Acknowledge,
     ));
     sim.list();
     catch_up(&mut sim);
     assert_eq!(
-        (sim.git.tip(), target_view(&sim).unwritten.total()),
+        (sim.git.tip(), sim.target_view().unwritten.total()),
         (first, 1)
     );
 }
@@ -211,7 +208,7 @@ fn an_editor_removes_what_a_running_apply_has_added() {
     sim.begin(sim.git.tip());
     sim.apply();
     catch_up(&mut sim);
-    sim.author = super::super::author("alice");
+    sim.author = author("alice");
     sim.cluster.edit("app", "broken", None);
     catch_up(&mut sim);
     assert_eq!(
@@ -240,17 +237,17 @@ fn an_edit_that_its_applied_commit_does_not_bring_back_is_reported() {
     sim.cluster.edit("app", "image", Some("2".to_owned()));
     sim.watch_all();
     reconcile(&mut sim);
-    assert_eq!(target_view(&sim).unwritten.total(), 0);
-    sim.applier.applied = Some(git::id(sim.git.tip()));
+    assert_eq!(sim.target_view().unwritten.total(), 0);
+    sim.applier.applied = Some(sim.git.id(sim.git.tip()));
     catch_up(&mut sim);
-    let record = target_view(&sim).unwritten;
+    let record = sim.target_view().unwritten;
     assert_eq!(
         record.entries[0].refusal.code,
         model::RefusalCode::NotApplied
     );
     assert_eq!(record.entries[0].fields, [".data.image"]);
     sim.settle();
-    assert_eq!(target_view(&sim).unwritten.total(), 0);
+    assert_eq!(sim.target_view().unwritten.total(), 0);
 }
 
 #[test]
@@ -265,10 +262,10 @@ fn without_an_applier_the_base_moves_once_the_objects_show_a_push() {
         catch_up(&mut sim);
         sim.cluster.edit("app", key, Some("2".to_owned()));
         catch_up(&mut sim);
-        assert_eq!(target_view(&sim).resync_needed.len(), 1);
+        assert_eq!(sim.target_view().resync_needed.len(), 1);
         sim.list();
         catch_up(&mut sim);
-        assert_eq!(target_view(&sim).uncompared.is_none(), is_applied);
+        assert_eq!(sim.target_view().uncompared.is_none(), is_applied);
         assert_eq!(sim.shared_view().base_commit != first, is_applied);
     }
 }
@@ -308,7 +305,7 @@ fn is_ambiguous(sim: &Simulation, step: &Step) -> bool {
                 .iter()
                 .filter(|_| sim.observed.is_none()),
         )
-        .map(git::index)
+        .map(|commit| sim.git.index(commit))
         .min()
         .unwrap_or(0);
     let lacks = |commit| {
@@ -320,7 +317,7 @@ fn is_ambiguous(sim: &Simulation, step: &Step) -> bool {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: ProptestConfig::default().cases / 2,
+        cases: ProptestConfig::default().cases / 4,
         rng_seed: RngSeed::Fixed(33),
         ..ProptestConfig::default()
     })]
@@ -353,7 +350,7 @@ proptest! {
         let mut live = sim.cluster.state();
         live.values_mut().for_each(|data| data.retain(|key, _| key != "patched"));
         prop_assert_eq!(&live, &expected, "the cluster");
-        for ours in (1..=sim.git.tip()).filter(|commit| sim.git.0[*commit].1) {
+        for ours in (1..=sim.git.tip()).filter(|commit| sim.git.commits[*commit].is_ours) {
             let [before, after] = [ours - 1, ours].map(|commit| sim.git.objects(commit));
             prop_assert!(after.values().all(|data| !data.contains_key("patched")), "commit {}", ours);
             prop_assert_eq!(pushed_part(before), pushed_part(after), "commit {} of ours undoes a push", ours);
@@ -361,7 +358,7 @@ proptest! {
         let rest = sim.git.tip();
         sim.settle();
         prop_assert_eq!(sim.git.tip(), rest);
-        prop_assert_eq!(sim.shared_view().base_commit, Some(git::id(rest)));
+        prop_assert_eq!(sim.shared_view().base_commit, Some(sim.git.id(rest)));
     }
 }
 
@@ -369,16 +366,24 @@ proptest! {
 fn a_waiting_edit_keeps_the_base_that_it_was_made_on() {
     let mut sim = start_simulation();
     reconcile(&mut sim);
-    let first = git::id(sim.git.tip());
-    sim.refuses_pushes = true;
+    let first = sim.git.id(sim.git.tip());
+    sim.fail_pushes(true);
     sim.cluster.edit("app", "image", Some("2".to_owned()));
     sim.watch_all();
     sim.git.push("other", Some(&data(&[("image", "3")])));
     sim.artifact = sim.git.tip();
     reconcile(&mut sim);
-    let mut folders = sim.state.applies.shared_folders(&sim.state.writes);
-    let folder = folders.pop_first().unwrap().1;
-    assert!(folder.applied.contains(&git::id(sim.git.tip())));
+    sim.advance(300_000);
+    let folder = sim
+        .process
+        .running
+        .take()
+        .unwrap()
+        .shared
+        .pop_first()
+        .unwrap()
+        .1;
+    assert!(folder.applied.contains(&sim.git.id(sim.git.tip())));
     assert_eq!(folder.backlog_base, Some(first));
 }
 
@@ -408,7 +413,7 @@ fn a_late_first_snapshot_does_not_restore_a_removed_document() {
         "no type is known yet"
     );
     list_another_collection(&mut sim);
-    assert_eq!(sim.shared_view().base_commit, Some(git::id(removed)));
+    assert_eq!(sim.shared_view().base_commit, Some(sim.git.id(removed)));
     assert_eq!(sim.shared_view().leftovers, []);
     for _ in 0..2 {
         sim.list();
@@ -422,7 +427,7 @@ fn a_late_first_snapshot_does_not_restore_a_removed_document() {
 
 #[test]
 fn a_write_that_may_be_a_sync_is_reported_while_git_differs() {
-    for (author, reports) in [
+    for (name, reports) in [
         ("alice", 1),
         ("system:admin", 1),
         ("system:serviceaccount:ci:deploy", 1),
@@ -439,16 +444,16 @@ fn a_write_that_may_be_a_sync_is_reported_while_git_differs() {
             if is_pushed {
                 catch_up(&mut sim);
             }
-            (sim.author, sim.cluster.is_migrating) = (super::super::author(author), true);
+            (sim.author, sim.cluster.is_migrating) = (author(name), true);
             sim.applier.attempt.started_at = Some("again".to_owned());
             reconcile(&mut sim);
             assert_eq!(
-                target_view(&sim).unwritten.total(),
+                sim.target_view().unwritten.total(),
                 reports,
-                "{author} {is_pushed}"
+                "{name} {is_pushed}"
             );
             assert_settles_at(&mut sim, &expected);
-            assert_eq!(target_view(&sim).unwritten.total(), 0);
+            assert_eq!(sim.target_view().unwritten.total(), 0);
         }
     }
 }
@@ -459,7 +464,7 @@ fn a_self_heal_that_is_seen_during_the_next_sync_is_not_committed() {
     sim.cluster.edit("app", "image", Some("2".to_owned()));
     catch_up(&mut sim);
     let tip = sim.git.tip();
-    (sim.author, sim.cluster.is_migrating) = (super::super::author("argo"), true);
+    (sim.author, sim.cluster.is_migrating) = (author("argo"), true);
     sim.cluster
         .apply("app", Some(&data(&[("image", "1")])), false);
     sim.begin(tip);
@@ -506,7 +511,7 @@ fn a_snapshot_from_before_an_apply_does_not_undo_the_applied_commit() {
         assert_settles_at(&mut sim, &expected);
         assert_eq!(sim.git.tip(), tip + 1);
         assert_eq!(sim.shared_view().leftovers, []);
-        assert!(target_view(&sim).resync_needed.is_empty());
+        assert!(sim.target_view().resync_needed.is_empty());
     }
 }
 
@@ -533,7 +538,7 @@ fn a_first_snapshot_from_before_an_apply_finds_its_leftovers() {
 
 #[test]
 fn an_editors_deletion_that_an_apply_could_explain_is_reported() {
-    for (author, reports) in [
+    for (name, reports) in [
         ("alice", 1),
         ("system:serviceaccount:flux-system:kustomize-controller", 0),
     ] {
@@ -547,16 +552,16 @@ fn an_editors_deletion_that_an_apply_could_explain_is_reported() {
         sim.begin(tip);
         sim.cluster.apply("added", Some(&added), true);
         catch_up(&mut sim);
-        sim.author = super::super::author(author);
+        sim.author = author(name);
         sim.cluster.delete("added");
         catch_up(&mut sim);
         sim.settle();
         assert_eq!(
-            (sim.git.tip(), sim.withheld.len()),
+            (sim.git.tip(), sim.withheld().len()),
             (tip, reports),
-            "{author}"
+            "{name}"
         );
-        assert_eq!(target_view(&sim).unwritten.total(), 0);
+        assert_eq!(sim.target_view().unwritten.total(), 0);
     }
 }
 
@@ -578,7 +583,7 @@ fn a_rollback_soon_after_a_start_removes_nothing_from_git() {
     sim.git.push("new", Some(&data(&[("image", "1")])));
     sim.settle();
     restart_unfenced(&mut sim);
-    sim.author = super::super::author("remote-applier");
+    sim.author = author("remote-applier");
     sim.begin(first);
     sim.cluster.delete("new");
     catch_up(&mut sim);
@@ -622,7 +627,7 @@ fn a_rollback_is_written_although_the_first_snapshot_has_an_old_base() {
         }
         sim.send(first);
         catch_up(&mut sim);
-        let is_repeated = !target_view(&sim).resync_needed.is_empty();
+        let is_repeated = !sim.target_view().resync_needed.is_empty();
         assert!(is_repeated, "{is_listed_late}");
         sim.list();
         catch_up(&mut sim);

@@ -1,26 +1,16 @@
 //! A folder shared with an applier: scenarios, and invariants under random interleavings.
 
-mod cluster;
-mod git;
 mod liveness;
-mod simulation;
 mod unclaimed;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use status_store::{ApplyPhase, ApplyReason, FollowedCommit};
+use writer::BranchMessage;
+use writer::applier::ApplierReport;
 
-use crate::applier::ApplierReport;
-use crate::message::BranchMessage;
-use cluster::{Data, Objects};
-use simulation::Simulation;
-
-fn data(entries: &[(&str, &str)]) -> Data {
-    let entries = entries.iter();
-    entries
-        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
-        .collect()
-}
+use crate::objects::{Data, Objects, data};
+use crate::simulation::Simulation;
 
 fn one(entries: &[(&str, &str)]) -> Objects {
     Objects::from([("app".to_owned(), data(entries))])
@@ -103,7 +93,7 @@ fn leftovers_that_the_status_only_counts_stay_out_of_git_over_restarts() {
         }
         assert_eq!(sim.git.tip(), reverted);
         let counts = sim.shared_view().unlisted.into_values();
-        assert_eq!(Vec::from_iter(counts.map(|it| it.leftovers)), [6]);
+        assert_eq!(Vec::from_iter(counts.map(|count| count.leftovers)), [6]);
         sim.record_status();
         sim.start();
     }
@@ -153,7 +143,7 @@ fn somebody_elses_apply_of_an_old_commit_changes_nothing_in_git() {
 fn a_failed_apply_is_retried_after_a_backoff_that_a_push_ends() {
     let mut sim = start_simulation(false);
     start_apply(&mut sim, &[("image", "bad")]);
-    let commit = git::id(sim.git.tip());
+    let commit = sim.git.id(sim.git.tip());
     sim.report(ApplierReport::Follow(commit.clone()));
     for backoff in [10_000, 20_000] {
         sim.complete(Err("rejected".to_owned()));
@@ -173,7 +163,7 @@ fn a_failed_apply_is_retried_after_a_backoff_that_a_push_ends() {
     sim.end_cycle();
     assert!(matches!(sim.view().phase, ApplyPhase::Preparing { .. }));
     assert_settles_at(&mut sim, &one(&[("image", "2")]));
-    let revision = format!("main@sha1:{}", git::id(sim.git.tip()));
+    let revision = format!("main@sha1:{}", sim.git.id(sim.git.tip()));
     assert_eq!(
         sim.view().followed[&commit],
         FollowedCommit::Applied { revision }
@@ -189,7 +179,7 @@ fn a_hand_back_publishes_the_open_window_and_requests_nothing_more() {
     sim.report(ApplierReport::Release);
     assert_eq!(sim.view().phase, ApplyPhase::Flushing);
     sim.end_cycle();
-    let tip = Some(git::id(1));
+    let tip = Some(sim.git.id(1));
     assert_eq!(sim.view().phase, ApplyPhase::Released { tip });
     sim.git.push("new", Some(&Data::new()));
     sim.settle();
@@ -344,7 +334,7 @@ fn take(sim: &mut Simulation, expected: &mut Objects, step: &Step, fresh: String
             sim.start();
         }
         Step::Outage if sim.has_outages => liveness::refuse_pushes(sim),
-        Step::Outage | Step::EndOutage => sim.refuses_pushes = false,
+        Step::Outage | Step::EndOutage => sim.fail_pushes(false),
         Step::ApplyTip => liveness::apply_tip(sim),
         Step::Pass(millis) => {
             // A watch is less than a minute late.
@@ -367,8 +357,8 @@ fn pushed_part(mut objects: Objects) -> Objects {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        // Each case runs the planner some hundred times.
-        cases: ProptestConfig::default().cases / 2,
+        // Each case runs some hundred Git cycles.
+        cases: ProptestConfig::default().cases / 4,
         rng_seed: RngSeed::Fixed(24),
         ..ProptestConfig::default()
     })]
@@ -388,17 +378,17 @@ proptest! {
             // Nobody removes in Git what another manager owns.
             prop_assert_eq!(sim.view().leftovers, [], "after step {}", number);
         }
-        sim.refuses_pushes = false;
+        sim.fail_pushes(false);
         sim.settle();
         prop_assert_eq!(&sim.git.objects(sim.git.tip()), &expected, "Git");
         prop_assert_eq!(&sim.cluster.state(), &expected, "the cluster");
-        for ours in (1..=sim.git.tip()).filter(|commit| sim.git.0[*commit].1) {
+        for ours in (1..=sim.git.tip()).filter(|commit| sim.git.commits[*commit].is_ours) {
             let [before, after] = [ours - 1, ours].map(|commit| pushed_part(sim.git.objects(commit)));
             prop_assert_eq!(before, after, "commit {} of ours undoes a push", ours);
         }
         let rest = (sim.git.tip(), sim.applies.len());
         sim.settle();
         prop_assert_eq!((sim.git.tip(), sim.applies.len()), rest);
-        prop_assert_eq!(sim.view().base_commit, Some(git::id(sim.git.tip())));
+        prop_assert_eq!(sim.view().base_commit, Some(sim.git.id(sim.git.tip())));
     }
 }

@@ -1,0 +1,213 @@
+//! A cluster of objects with field managers, and the events of its watch.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use model::LiveObject;
+use serde_json::{Value, json};
+
+use crate::chart;
+use crate::objects::{APP, Data, NAMESPACE, Objects, WEB, document, field_set, served};
+
+/// What applies the folder.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) enum Tool {
+    #[default]
+    Flux,
+    /// Flux, with [`APP`] and [`WEB`] from a HelmRelease.
+    FluxWithHelm,
+    /// A pipeline that runs `kubectl apply`.
+    Kubectl,
+}
+
+#[derive(Clone)]
+pub(crate) struct WatchEvent {
+    pub(crate) version: u64,
+    pub(crate) before: Option<LiveObject>,
+    pub(crate) object: LiveObject,
+    pub(crate) is_deletion: bool,
+    pub(crate) is_migration: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+struct Object {
+    uid: u64,
+    data: Data,
+    /// The keys that each side owns. Both own a value that both set.
+    applied: Vec<String>,
+    edited: Vec<String>,
+    /// The second of the applier's last change, if it ever applied the object.
+    applied_at: Option<u64>,
+    last_applied: Data,
+}
+
+#[derive(Default)]
+pub(crate) struct Cluster {
+    objects: BTreeMap<String, Object>,
+    pub(crate) version: u64,
+    pub(crate) second: u64,
+    /// Whether the field managers do not show who changed a value, as when Argo CD uses that of kubectl.
+    pub(crate) is_migrating: bool,
+    /// The events that the watch has not read.
+    pub(crate) events: VecDeque<WatchEvent>,
+    tool: Tool,
+}
+
+impl Cluster {
+    pub(crate) fn new(tool: Tool) -> Self {
+        Self {
+            tool,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn live(&self) -> Vec<LiveObject> {
+        let objects = self.objects.iter();
+        objects
+            .map(|(name, object)| self.read(name, object))
+            .collect()
+    }
+
+    /// Returns whether a user's removal of the key or object is indistinguishable from the applier's.
+    pub(crate) fn is_applied(&self, name: &str, key: Option<&String>) -> bool {
+        let object = self
+            .objects
+            .get(name)
+            .filter(|object| object.applied_at.is_some());
+        object.is_some_and(|object| key.is_none_or(|key| object.applied.contains(key)))
+    }
+
+    pub(crate) fn state(&self) -> Objects {
+        let objects = self.objects.iter();
+        objects
+            .map(|(name, object)| (name.clone(), object.data.clone()))
+            .collect()
+    }
+
+    /// Sets or removes a key as a user, creating the object if needed.
+    pub(crate) fn edit(&mut self, name: &str, key: &str, value: Option<String>) {
+        self.edit_all(name, &[(key.to_owned(), value)]);
+    }
+
+    /// Sets or removes several keys in one write.
+    pub(crate) fn edit_all(&mut self, name: &str, changes: &[(String, Option<String>)]) {
+        self.write(name, |object| {
+            for (key, value) in changes {
+                object.applied.retain(|owned| owned != key);
+                object.edited.retain(|owned| owned != key);
+                object.data.remove(key);
+                if let Some(value) = value {
+                    object.data.insert(key.clone(), value.clone());
+                    object.edited.push(key.clone());
+                }
+            }
+        });
+    }
+
+    pub(crate) fn delete(&mut self, name: &str) {
+        if let Some(object) = self.objects.remove(name) {
+            self.emit(name, None, &object, true);
+        }
+    }
+
+    /// Applies one object server-side, or prunes it. With `takes_over`, users' fields are adopted first, as Flux does.
+    pub(crate) fn apply(&mut self, name: &str, data: Option<&Data>, takes_over: bool) {
+        let Some(data) = data else {
+            if self.tool != Tool::Kubectl && self.is_applied(name, None) {
+                self.delete(name);
+            }
+            return;
+        };
+        let second = self.second;
+        if takes_over
+            && self
+                .objects
+                .get(name)
+                .is_some_and(|object| !object.edited.is_empty())
+        {
+            self.write(name, |object| {
+                object.applied = object.data.keys().cloned().collect();
+                object.edited.clear();
+                object.applied_at.get_or_insert(second);
+            });
+        }
+        self.write(name, |object| {
+            let before = object.clone();
+            object
+                .edited
+                .retain(|key| data.get(key).is_none_or(|value| before.data[key] == *value));
+            object.data.retain(|key, _| object.edited.contains(key));
+            object.data.extend(data.clone());
+            object.applied = data.keys().cloned().collect();
+            object.last_applied.clone_from(data);
+            if *object != before || before.applied_at.is_none() {
+                object.applied_at = Some(second);
+            }
+        });
+    }
+
+    fn write(&mut self, name: &str, change: impl FnOnce(&mut Object)) {
+        let before = self.objects.get(name);
+        let new = || Object {
+            uid: self.version,
+            ..Object::default()
+        };
+        let mut object = before.cloned().unwrap_or_else(new);
+        change(&mut object);
+
+        if before != Some(&object) {
+            let before = self.objects.insert(name.to_owned(), object.clone());
+            self.emit(name, before.as_ref(), &object, false);
+        }
+    }
+
+    fn emit(&mut self, name: &str, before: Option<&Object>, object: &Object, is_deletion: bool) {
+        let before = before.map(|before| self.read(name, before));
+        self.version += 1;
+        self.events.push_back(WatchEvent {
+            version: self.version,
+            before,
+            object: self.read(name, object),
+            is_deletion,
+            is_migration: self.is_migrating,
+        });
+    }
+
+    fn read(&self, name: &str, object: &Object) -> LiveObject {
+        let entry = |manager: &str, second: u64, keys: &[String]| json!({"manager": manager, "operation": "Update", "time": format!("{second:09}"), "fieldsV1": field_set(name, keys)});
+        let mut value = document(name, &object.data);
+        let metadata = &mut value["metadata"];
+        let applier = object
+            .applied_at
+            .map(|second| entry(self.mark(name, object, metadata), second, &object.applied));
+        let user = (!object.edited.is_empty()).then(|| entry("kubectl", 0, &object.edited));
+
+        metadata["uid"] = json!(format!("u{}", object.uid));
+        metadata["resourceVersion"] = json!(self.version.to_string());
+        metadata["managedFields"] = applier.into_iter().chain(user).collect();
+        LiveObject {
+            served: served(name),
+            value: value.as_object().unwrap().clone(),
+        }
+    }
+
+    /// Adds the marks of the tool to an object that it has applied, and returns its field manager.
+    fn mark(&self, name: &str, object: &Object, metadata: &mut Value) -> &'static str {
+        match self.tool {
+            Tool::Kubectl => {
+                let manifest = document(name, &object.last_applied).to_string();
+                metadata["annotations"] =
+                    json!({"kubectl.kubernetes.io/last-applied-configuration": manifest});
+                "kubectl-client-side-apply"
+            }
+            Tool::FluxWithHelm if [APP, WEB].contains(&name) => {
+                metadata["labels"] = json!({"helm.toolkit.fluxcd.io/name": chart::NAME, "helm.toolkit.fluxcd.io/namespace": NAMESPACE});
+                metadata["annotations"] = json!({"meta.helm.sh/release-name": chart::NAME, "meta.helm.sh/release-namespace": NAMESPACE});
+                "helm-controller"
+            }
+            Tool::Flux | Tool::FluxWithHelm => {
+                metadata["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps", "kustomize.toolkit.fluxcd.io/namespace": "flux-system"});
+                "kustomize-controller"
+            }
+        }
+    }
+}
