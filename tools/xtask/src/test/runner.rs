@@ -22,7 +22,7 @@ use crate::tally::Tally;
 const SLOW_NOTICE: &str = " has been running for over 60 seconds";
 const SLOW_AFTER: Duration = Duration::from_secs(60);
 
-/// The unit tests or the integration tests of one package.
+/// The unit tests of one package, or one of its integration test targets.
 pub(super) struct TestBinary {
     /// The name of the package's directory.
     pub(super) package: String,

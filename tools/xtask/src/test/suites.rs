@@ -100,6 +100,9 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_team::beside_flux", TEAM), Tests("e2e", "suite_team::beside_argocd", TEAM),
         GITEA, Tests("e2e", "suite_team::with_a_protected_branch", TEAM),
     ] },
+    Suite { name: "simulation", about: "new seeds of conflicts and waits in the simulated branch writer", steps: &[
+        Tests("writer", "conflicts::random::new_seeds", &[("SIMULATION_SECONDS", Sizes(60, 900)), ("SIMULATION_FIRST_SEED", NewSeed)]),
+    ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
     ] },
@@ -150,6 +153,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("manifests", "plan_properties::", MANY_CASES),
         Tests("manifests", "yaml_properties::", MANY_CASES),
         Tests("writer", "cycle::", &[("PROPTEST_CASES", Sizes(200, 1000))]),
+        Tests("writer", "applies::", &[("PROPTEST_CASES", Sizes(1000, 4000))]),
     ] },
     Suite { name: "planner", about: "more generated cases for each rule of the planner", steps: &[
         Tests("differential", "plain_folders::", PLANNER), Tests("differential", "kustomize_folders::", PLANNER),

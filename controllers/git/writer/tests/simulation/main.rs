@@ -11,6 +11,7 @@
 )]
 
 mod applies;
+mod conflicts;
 
 mod chart;
 mod cluster;

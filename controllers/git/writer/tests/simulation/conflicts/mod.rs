@@ -1,0 +1,12 @@
+//! Edits and commits of the same fields, on every way that an edit can take to Git.
+//!
+//! A [`run`] performs [`step`]s, and its [`recorder`] keeps what the oracle needs. [`table`] scripts the steps for each
+//! row of the rule, and [`random`] gets them from [`draw`].
+
+mod draw;
+mod parallel;
+mod random;
+mod recorder;
+mod run;
+mod step;
+mod table;

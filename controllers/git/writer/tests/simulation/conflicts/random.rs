@@ -1,0 +1,76 @@
+//! Seeded random runs; see docs/contributing/testing.md.
+
+use std::time::{Duration, Instant};
+
+use super::draw::Draw;
+use super::parallel::{Played, play_all};
+use super::run::Run;
+
+const STEPS: usize = 24;
+
+#[test]
+fn edits_and_commits_of_the_same_fields_keep_the_rules() {
+    check(seeds(200), true);
+}
+
+#[test]
+fn edits_without_conflicts_keep_the_rules() {
+    check(seeds(30), false);
+}
+
+#[test]
+fn a_seed_repeats_exactly() {
+    for seed in 0..4 {
+        assert_eq!(play(seed, true), play(seed, true), "seed {seed}");
+    }
+}
+
+#[test]
+#[ignore = "runs for a minute or more; part of the suite simulation"]
+fn new_seeds_keep_the_rules() {
+    let (first, started) = (
+        variable("SIMULATION_FIRST_SEED").unwrap_or(1_000),
+        Instant::now(),
+    );
+    let duration = Duration::from_secs(variable("SIMULATION_SECONDS").unwrap_or(60));
+    check((first..).take_while(|_| started.elapsed() < duration), true);
+}
+
+/// Returns the seed that `SIMULATION_SEED` names, or else the first ones.
+fn seeds(count: u64) -> std::ops::Range<u64> {
+    match variable("SIMULATION_SEED") {
+        Some(seed) => seed..seed + 1,
+        None => 0..variable("SIMULATION_SEEDS").unwrap_or(count),
+    }
+}
+
+fn check(seeds: impl Iterator<Item = u64> + Send, has_conflicts: bool) {
+    let started = Instant::now();
+    let (count, failed) = play_all(seeds, |seed| play(seed, has_conflicts));
+    println!(
+        "{count} seeds, {:.0} a minute",
+        count as f64 * 60.0 / started.elapsed().as_secs_f64()
+    );
+
+    assert!(count > 0, "no seed has run");
+    assert_eq!(failed, 0, "seeds fail; repeat one with SIMULATION_SEED");
+}
+
+fn play(seed: u64, has_conflicts: bool) -> Played {
+    let mut draw = Draw::new(seed, has_conflicts);
+    Played::new(format!("seed {seed}"), Run::new(draw.setup()), |run| {
+        for _ in 0..STEPS {
+            let step = draw.step(run);
+            run.take(&step);
+        }
+        run.finish()
+    })
+}
+
+fn variable(name: &str) -> Option<u64> {
+    let text = std::env::var(name).ok()?;
+    Some(
+        text.parse()
+            .unwrap_or_else(|_| panic!("{name} is not a number: {text}")),
+    )
+}
