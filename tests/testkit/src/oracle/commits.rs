@@ -57,7 +57,7 @@ pub fn quiet(record: &Record, tip: usize, [before, after]: [&str; 2]) -> Vec<Str
 pub fn yielding(record: &Record) -> Vec<String> {
     let mut failures = Vec::new();
     for (index, causes) in causes(record) {
-        for (key, numbers) in causes {
+        for (key, numbers) in own_changes(record, index, &causes) {
             let objections = numbers
                 .iter()
                 .map(|number| objection(record, index, key, *number));
@@ -89,7 +89,7 @@ pub fn authors(record: &Record) -> Vec<String> {
             action.author == commit.author || (is_anonymous && may_be_snapshot)
         };
 
-        for (key, numbers) in causes {
+        for (key, numbers) in own_changes(record, index, &causes) {
             if commit.changes.contains_key(key) && !numbers.iter().any(fits) {
                 failures.push(format!(
                     "rule 6: {:.7} names {} for {}:{} of the actions {numbers:?}",
@@ -156,6 +156,22 @@ fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
     all
 }
 
+/// Leaves out the lines that come with the text of another edit.
+fn own_changes<'a>(record: &Record, index: usize, causes: &Causes<'a>) -> Causes<'a> {
+    let is_carried = |key: &Key| {
+        let mut others = causes.iter().filter(|(edited, _)| **edited != key);
+        others.any(|(edited, numbers)| {
+            numbers
+                .iter()
+                .any(|number| travels_with(record, index, key, edited, *number))
+        })
+    };
+
+    let mut own = causes.clone();
+    own.retain(|key, _| !key.field.contains('#') || !is_carried(key));
+    own
+}
+
 /// Returns why an action must not have changed a field in a commit.
 fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<String> {
     let action = &record.actions[number];
@@ -171,6 +187,9 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
         ));
     }
 
+    if record.unannounced.contains(&index) {
+        return None;
+    }
     let unnamed = found.iter().map(|conflict| match conflict {
         Conflict::Changed(commit) if !record.overwritten.contains(commit) => Some(*commit),
         Conflict::Changed(_) | Conflict::Superseded | Conflict::Reverted | Conflict::Document => {
@@ -205,7 +224,9 @@ fn travels_with(record: &Record, index: usize, key: &Key, edited: &Key, number: 
             .writes
             .keys()
             .filter(|line| whole(line) == whole(key));
-        lines.any(|line| tip.get(line) != action.before.get(line))
+        lines.any(|line| {
+            ![action.before.get(line), action.writes[line].as_ref()].contains(&tip.get(line))
+        })
     };
     key.field.contains('#')
         && whole(key) == whole(edited)

@@ -76,11 +76,11 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
 
     let is_hidden = action.writes[key]
         .as_ref()
-        .is_some_and(|value| record.secrets.contains(value));
+        .is_some_and(|value| record.secrets.iter().any(|secret| value.contains(secret)));
 
     if is_in_git(record, action, key) {
         Outcome::InGit
-    } else if is_superseded(record, number, key) {
+    } else if is_superseded(record, number, key) || undoes_own_edit(record, number, key) {
         Outcome::Superseded
     } else if record.excluded.get(key).is_some_and(is_excluded) || is_hidden {
         Outcome::Excluded
@@ -129,6 +129,22 @@ fn is_superseded(record: &Record, number: usize, key: &Key) -> bool {
     record.actions[number + 1..until].iter().any(is_later_edit)
         || (action.receipt.is_none()
             && commits.any(|commit| !commit.is_ours && replaces(&commit.changes)))
+}
+
+/// Returns whether an edit cancels one of the same author and commit window, so that the two change nothing.
+fn undoes_own_edit(record: &Record, number: usize, key: &Key) -> bool {
+    let action = &record.actions[number];
+    let ending = |action: &Action| {
+        action
+            .receipt
+            .map(|receipt| (receipt.earliest, receipt.tip))
+    };
+    joined(record, number).any(|first| {
+        first.author == action.author
+            && ending(first).is_some_and(|first| Some(first) == ending(action))
+            && first.writes.contains_key(key)
+            && first.before.get(key) == action.writes[key].as_ref()
+    })
 }
 
 /// Returns whether the cause that a report gives has occurred.
@@ -180,20 +196,17 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
 /// Returns whether the edit conflicts at some commit on which it may have been planned.
 fn may_conflict(record: &Record, number: usize, key: &Key, tip: usize) -> bool {
     let action = &record.actions[number];
-    // Without a receipt, only the newest possible base is known.
-    let bases: Vec<_> = match action.receipt {
-        Some(_) => joined(record, number).map(|edit| edit.base).collect(),
-        None => (0..=action.base).collect(),
-    };
+    let oldest = joined(record, number).map(|edit| edit.oldest_base).min();
+    let bases = oldest.unwrap_or(0)..=action.base;
     let until = action.receipt.map_or(number + 1, |receipt| receipt.actions);
     let is_joined = |later: &usize| {
         *later == number || joined(record, *later).any(|edit| std::ptr::eq(edit, action))
     };
 
     (number..until).filter(is_joined).any(|last| {
-        bases.iter().any(|base| {
-            (*base..=tip)
-                .any(|tip| conflicts(record, last, key, *base, tip).any(|found| found.is_some()))
+        bases.clone().any(|base| {
+            (base..=tip)
+                .any(|tip| conflicts(record, last, key, base, tip).any(|found| found.is_some()))
         })
     })
 }

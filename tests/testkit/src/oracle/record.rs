@@ -21,6 +21,8 @@ pub struct Record {
     pub held: BTreeMap<String, Timestamp>,
     /// The commits that an Event `CommitOverwritten` names.
     pub overwritten: BTreeSet<usize>,
+    /// Our commits whose Events may have ended with their process.
+    pub unannounced: BTreeSet<usize>,
     /// The actions that were in a push that the host refused.
     pub refused: BTreeSet<usize>,
     /// The excluded fields, each with the tip at the time of its exclusion.
@@ -50,8 +52,9 @@ pub struct Action {
     pub at: Timestamp,
     /// A commit that the branch had before.
     pub tip: usize,
-    /// The newest commit that the writer may have known.
+    /// The newest and the oldest commit that the writer may take as its base.
     pub base: usize,
+    pub oldest_base: usize,
     pub timing: Timing,
     /// Absent if the change is not known to have reached the branch writer.
     pub receipt: Option<Receipt>,

@@ -9,7 +9,8 @@ use super::record::{
 
 /// Plays steps of the form `VERB KEY=VALUE...`. A key without a value is removed, and `gone` removes the object.
 ///
-/// Ann makes the edits, and `late`, `fresh` and `ends` describe her last one. A report is `report REASON KEY`.
+/// Ann makes the edits, and `late`, `fresh` and `ends` describe her last one; `both end` settles all.
+/// A report is `report REASON KEY`.
 fn play(story: &str) -> Record {
     let first = fields(
         &json!({"metadata": {"name": "web"}, "data": {"x": "old", "y": "old", "text": "a=a\nb=b\n"}}),
@@ -39,7 +40,16 @@ fn play(story: &str) -> Record {
                     earliest: tip,
                     tip,
                     actions,
-                })
+                });
+            }
+            "both" => {
+                for action in &mut record.actions {
+                    action.receipt = Some(Receipt {
+                        earliest: tip,
+                        tip,
+                        actions,
+                    });
+                }
             }
             "push" | "commit" | "reformat" | "ben" | "snapshot" | "blab" => {
                 change(&mut git, &first, words);
@@ -71,6 +81,7 @@ fn play(story: &str) -> Record {
                     at,
                     tip,
                     base: tip,
+                    oldest_base: tip,
                     role,
                     author: if role == Role::Editor { "ann" } else { "ben" }.to_owned(),
                     writes: changes(&before, &live),
@@ -165,6 +176,7 @@ fn an_edit_needs_an_outcome() {
         "edit x=1, push x=2",
         "edit x=1, gap",
         "edit x=1, exclude x, ends",
+        "push x=2, edit x=1, edit x=old, both end",
     ];
     let failing = [
         "edit x=1, heal",

@@ -54,11 +54,11 @@ pub(super) fn play_all<T>(
     let mut failed = Vec::from_iter(results.iter().flatten());
     failed.sort_by_key(|played| (played.history.len(), &played.name));
     if let Some(shortest) = failed.first() {
-        println!("{}: {}", shortest.name, shortest.history);
+        eprintln!("{}: {}", shortest.name, shortest.history);
     }
     for played in &failed {
         for failure in &played.failures {
-            println!("{}: {failure}", played.name);
+            eprintln!("{}: {failure}", played.name);
         }
     }
     (results.len(), failed.len())

@@ -47,7 +47,7 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
 fn check(seeds: impl Iterator<Item = u64> + Send, has_conflicts: bool) {
     let started = Instant::now();
     let (count, failed) = play_all(seeds, |seed| play(seed, has_conflicts));
-    println!(
+    eprintln!(
         "{count} seeds, {:.0} a minute",
         count as f64 * 60.0 / started.elapsed().as_secs_f64()
     );

@@ -7,10 +7,12 @@ use model::{Millis, Now};
 use serde_json::json;
 use status_store::{ChangeReport, ChangeState, ChangeSubject};
 use testkit::oracle::record::{
-    Action, Commit, Fields, Key, Receipt, Record, Report, Role, Timestamp, Timing, changes, fields,
+    Action, Commit, EXISTS, Fields, Key, Receipt, Record, Report, Role, Timestamp, Timing, changes,
+    fields,
 };
 use writer::Occurrence;
 
+use crate::layout::Layout;
 use crate::objects::Data;
 use crate::process::News;
 use crate::simulation::Simulation;
@@ -82,10 +84,13 @@ impl Recorder {
         self.record.actions.get_mut(*self.actions.get(version)?)
     }
 
-    /// Notes that a change is handed to the writer.
-    pub(super) fn accept(&mut self, now: Now, version: &str, base: usize, timing: Timing) {
+    /// Notes that a change is handed to the writer. Without a base, any commit from before the change will do.
+    pub(super) fn accept(&mut self, now: Now, version: &str, base: Option<usize>, timing: Timing) {
         if let Some(action) = self.action(version) {
-            (action.base, action.timing) = (base, timing);
+            action.timing = timing;
+            if let Some(base) = base {
+                (action.oldest_base, action.base) = (base, base);
+            }
             self.open.insert(self.actions[version], now.monotonic);
         }
     }
@@ -149,6 +154,7 @@ impl Recorder {
                 fields,
                 ..Commit::default()
             });
+            self.note_moved_values(sim);
         }
 
         for (tip, news) in std::mem::take(&mut sim.news) {
@@ -168,12 +174,26 @@ impl Recorder {
                 }
                 News::Announced(occurrence) => {
                     if let Occurrence::Overwritten { overwritten, .. } = *occurrence {
-                        self.record
-                            .overwritten
-                            .insert(sim.git.index(&overwritten.commit));
+                        let mut named = sim.git.index(&overwritten.commit)..;
+                        let readable = named.find(|commit| !sim.git.commits[*commit].is_broken);
+                        self.record.overwritten.extend(readable);
                     }
                 }
             }
+        }
+    }
+
+    /// In a release with hidden values, one that a colleague removes may have moved into the same Secret.
+    fn note_moved_values(&mut self, sim: &Simulation) {
+        let commit = &self.record.commits[self.record.tip()];
+        if sim.setup.layout == Layout::Helm && sim.setup.hidden.is_some() && !commit.is_ours {
+            let removed = commit
+                .changes
+                .iter()
+                .filter(|(key, value)| value.is_none() && key.field != EXISTS);
+            self.record
+                .supplied
+                .extend(removed.map(|(key, _)| key.clone()));
         }
     }
 
@@ -218,7 +238,7 @@ impl Recorder {
             }),
             _ if self.record.actions[number].role != Role::Editor => {}
             ChangeState::Pushed(_) => {
-                self.note(sim.now, format!("#{number} is in commit {earliest}"))
+                self.note(sim.now, format!("#{number} is in commit {earliest}"));
             }
             state => self.note(sim.now, format!("#{number} is {state:?}")),
         }

@@ -74,7 +74,7 @@ impl Run {
         match *step {
             Step::Edit(user, name, ref changes) => self.edit(user, name, changes),
             Step::Delete(user, name) => {
-                self.write((user, Role::Editor), name, |sim| sim.cluster.delete(name))
+                self.write((user, Role::Editor), name, |sim| sim.cluster.delete(name));
             }
             Step::Push(name, ref changes) => {
                 let data = self.sim.git.objects(self.sim.git.tip()).remove(name);
@@ -89,7 +89,7 @@ impl Run {
             Step::Pass(millis) => self.pass(millis),
             Step::Flush => self.flush(WINDOW),
             Step::Apply if self.sim.setup.has_pipeline => {
-                self.apply((self.sim.artifact + 1).min(self.sim.git.tip()))
+                self.apply((self.sim.artifact + 1).min(self.sim.git.tip()));
             }
             Step::Apply => self.apply(self.sim.git.tip()),
             Step::Heal => self.apply(self.sim.artifact),
@@ -129,12 +129,11 @@ impl Run {
     /// Drains, applies the branch, and returns what breaks a rule.
     pub(super) fn finish(&mut self) -> Vec<String> {
         self.drain();
-        // A pipeline that loops with us never gets to the tip, so only the commits so far are applied.
-        let tip = self.sim.git.tip();
-        while self.sim.artifact < tip {
-            self.take(&Step::Apply);
+        // An apply can lead to a snapshot that writes a refused edit. Applying that commit must lead to nothing.
+        let mut tip = self.apply_branch();
+        if tip != self.sim.git.tip() {
+            tip = self.apply_branch();
         }
-        self.drain();
 
         let record = &self.recorder.record;
         let mut failures = oracle::check(record);
@@ -142,12 +141,22 @@ impl Run {
         failures
     }
 
+    /// Applies the commits so far, drains, and returns the applied one.
+    fn apply_branch(&mut self) -> usize {
+        let tip = self.sim.git.tip();
+        while self.sim.artifact < tip {
+            self.take(&Step::Apply);
+        }
+        self.drain();
+        tip
+    }
+
     fn edit(&mut self, user: &'static str, name: &str, changes: &Changes) {
         let live = self.sim.cluster.state().remove(name).unwrap_or_default();
         let changes = difference(&live, &changed(live.clone(), changes));
         if !changes.is_empty() {
             self.write((user, Role::Editor), name, |sim| {
-                sim.cluster.edit_all(name, &changes)
+                sim.cluster.edit_all(name, &changes);
             });
         }
     }
@@ -187,11 +196,10 @@ impl Run {
         self.watched = self.watched.max(version);
 
         if let Some(delivery) = delivery {
-            // A process that has not read the branch yet cannot know a base.
-            let (base, timing) = match (since, self.known_tip()) {
-                (Some(since), _) => (since, Timing::LateAfter(self.sim.git.tip())),
-                (None, Some(known)) => (known, Timing::Fresh),
-                (None, None) => (self.recorded_base(), Timing::Unknown),
+            let (base, timing) = match since {
+                Some(_) => (since, Timing::LateAfter(self.sim.git.tip())),
+                None if self.known_tip().is_some() => (self.known_tip(), Timing::Fresh),
+                None => (None, Timing::Unknown),
             };
             self.recorder
                 .accept(self.sim.now, &version.to_string(), base, timing);
@@ -294,7 +302,12 @@ impl Run {
         self.sim.record_status();
         self.checkpoint = Some(self.known_tip().unwrap_or_else(|| self.recorded_base()));
         if after_push {
+            let first = self.sim.git.tip() + 1;
             self.sim.run_cycle();
+            self.recorder
+                .record
+                .unannounced
+                .extend(first..=self.sim.git.tip());
         }
 
         for (_, version) in self.sim.process.outcomes.open.values() {
@@ -316,7 +329,7 @@ impl Run {
                 since = since.min(
                     self.recorder
                         .action(version)
-                        .map_or(since, |action| action.base),
+                        .map_or(since, |action| action.oldest_base),
                 );
             }
         }

@@ -6,8 +6,11 @@ use std::{fs, thread};
 
 use e2e::env::TestEnv;
 use jiff::Timestamp;
+use testkit::oracle::record::Record;
 
 use crate::rng::Rng;
+
+const KILLED: &str = "the Pod is killed";
 
 /// Injects one fault after another for that long, repairs the last, and returns what happened when.
 pub(super) fn inject(
@@ -41,7 +44,7 @@ pub(super) fn inject(
         }
         if let Some(is_kill) = is_kill {
             if is_kill {
-                note("the Pod is killed");
+                note(KILLED);
                 env.kill_operator();
             } else {
                 note("the Pod is stopped");
@@ -58,4 +61,15 @@ pub(super) fn inject(
         }
     }
     log
+}
+
+/// Marks the commits that were first seen around a kill, which may have come between a push and its Events.
+pub(super) fn note_lost_events(record: &mut Record) {
+    for (at, _) in record.faults.iter().filter(|(_, what)| what == KILLED) {
+        for (index, commit) in record.commits.iter().enumerate() {
+            if commit.seen.duration_since(*at).as_secs().abs() <= 10 {
+                record.unannounced.insert(index);
+            }
+        }
+    }
 }

@@ -227,6 +227,7 @@ impl<'a> Team<'a> {
         thread::sleep(quiet);
         self.site.read_commits(&mut self.record);
         self.site.read_overwritten(&mut self.record);
+        faults::note_lost_events(&mut self.record);
         let (record, after) = (&self.record, self.site.revisions());
         self.failures.extend(oracle::check(record));
         self.failures.extend(oracle::tidy(record));
