@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use manifests::plan::{DecidedRemoval, RemovalCause};
 use manifests::{DecidedActions, Intent};
-use model::fields::as_edit;
+
 use model::sanitize::{identity, left_out_by_wildcard};
 use model::{
-    Collection, DesiredObject, FieldPath, LeftOut, LiveObject, ResourceId, Scope, ServedType,
+    Collection, DesiredObject, Edit, FieldPath, LeftOut, LiveObject, ResourceId, Scope, ServedType,
     TypeId,
 };
 use serde_json::{Map, Value};
@@ -53,11 +53,9 @@ pub(crate) fn gather(mirror: &Mirror, request: &PlanRequest) -> Result<Input, Pl
             for (collection, served) in collections(mirror)? {
                 let objects = input.read(mirror, &collection, served, None)?;
                 let protected = input.protected(&collection).collect();
-                input.intents.push(Intent::Sweep {
-                    collection,
-                    objects,
-                    protected,
-                });
+                input
+                    .intents
+                    .push(Intent::sweep(collection, objects, protected));
             }
         }
         PlanRequest::Live(id) => input.read_one(mirror, id)?,
@@ -85,7 +83,7 @@ pub(crate) fn gather(mirror: &Mirror, request: &PlanRequest) -> Result<Input, Pl
             );
             input.intents.push(match object {
                 // The planner leaves it out, and names its applier.
-                Some(object) if object.other_applier().is_some() => Intent::Upsert(object),
+                Some(object) if object.other_applier().is_some() => Intent::whole(object),
                 _ => Intent::Remove { id },
             });
         }
@@ -206,17 +204,17 @@ impl Input {
         mirror: &Mirror,
         object: DesiredObject,
         manifest: &LiveObject,
-    ) -> Result<DesiredObject, PlanError> {
+    ) -> Result<Edit, PlanError> {
         let object = with_owners(mirror, object, manifest);
         Ok(match shared_object(mirror, object.id(), object.served())? {
             Some(live) => {
                 self.compares_live = true;
-                as_edit(&live, &object)
+                Edit::between(&live, &object)
             }
             None if object.has_ownership() && object.applier().is_some() => {
-                object.restricted_to(Some(vec![FieldPath::default()]))
+                Edit::of(&object, Some(vec![FieldPath::default()]))
             }
-            None => object.restricted_to(None),
+            None => Edit::of(&object, None),
         })
     }
 
@@ -227,7 +225,7 @@ impl Input {
             return Ok(());
         };
         if let Some(object) = self.read(mirror, &collection, served, Some(id))?.pop() {
-            self.intents.push(Intent::Upsert(object));
+            self.intents.push(Intent::whole(object));
         } else if self.protected(&collection).next().is_none() {
             let removal = DecidedRemoval {
                 id: id.clone(),

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use ::crds::GitTarget;
 use anyhow::{Context as _, Result};
 use manifests::{Encryption, Intent, Policy};
-use model::fields::{Ownership, Replaced, as_edit, diff_by_name};
-use model::{Applier, DesiredObject, FieldPath, FolderPath, LeftOut, Namespace, ResourceId};
+use model::edit::{Old, OldValue};
+use model::fields::{Ownership, diff_by_name};
+use model::{Applier, DesiredObject, Edit, FieldPath, FolderPath, LeftOut, Namespace, ResourceId};
 use serde_json::{Map, Value, json};
 use sops::Identities;
 
@@ -94,21 +95,23 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
     for file in &arguments.upsert {
         for object in read_live_objects(file)? {
             match question.given(object) {
-                Given::Desired(mut object) => {
-                    if let Some(before) = before.get(object.id()) {
-                        object = Arc::new(
-                            match before
-                                .ownership()
-                                .managers(&FieldPath::default())
-                                .is_empty()
-                                && question.policy.edits_helm_values
-                            {
-                                true => as_edit_of_applied(before, &object),
-                                false => as_edit(before, &object),
-                            },
-                        );
-                    }
-                    question.intents.push(Intent::Upsert(object));
+                Given::Desired(object) => {
+                    let has_managers = |before: &DesiredObject| {
+                        !before
+                            .ownership()
+                            .managers(&FieldPath::default())
+                            .is_empty()
+                    };
+                    let edit = match before.get(object.id()) {
+                        None => Edit::from(object),
+                        Some(before)
+                            if question.policy.edits_helm_values && !has_managers(before) =>
+                        {
+                            as_edit_of_applied(before, &object)
+                        }
+                        Some(before) => Edit::between(before, &object),
+                    };
+                    question.intents.push(Intent::Upsert(Arc::new(edit)));
                 }
                 Given::LeftOut(id, object, why) if why.protects_document() => {
                     protected.extend(id.clone());
@@ -148,22 +151,18 @@ pub(super) fn ask(arguments: &Plan) -> Result<Question, Problem> {
 }
 
 /// Returns an edit of an object without field managers, all of whose fields count as applied.
-fn as_edit_of_applied(before: &DesiredObject, after: &DesiredObject) -> DesiredObject {
+fn as_edit_of_applied(before: &DesiredObject, after: &DesiredObject) -> Edit {
     let [old, new] = [before, after].map(DesiredObject::value_with_withheld);
     let fields = diff_by_name(&old, &new);
-    let replaced = fields
-        .iter()
-        .filter(|_| !after.is_sensitive())
-        .filter_map(|field| {
-            Some(Replaced {
-                field: field.clone(),
-                value: Some(field.get(&old)?.clone()),
-            })
-        });
-    let replaced = replaced.collect();
-    as_edit(before, after)
+    let applied = |field: &FieldPath| OldValue {
+        field: field.clone(),
+        old: field.get(&old).cloned().map_or(Old::Absent, Old::Applied),
+    };
+
+    let old_values = fields.iter().map(applied).collect();
+    Edit::between(before, after)
         .restricted_to(Some(fields))
-        .with_replaced(replaced)
+        .with_old_values(old_values)
 }
 
 fn applier(arguments: &Plan) -> Result<Option<Applier>, String> {
@@ -263,7 +262,7 @@ impl Question {
             Given::Desired(object) => {
                 self.intents.push(match object.other_applier() {
                     // The planner leaves it out, and says whose it is.
-                    Some(_) => Intent::Upsert(object),
+                    Some(_) => Intent::whole(object),
                     None => Intent::Remove { id },
                 });
             }
@@ -330,11 +329,8 @@ impl Question {
                 }
             }
         }
-        self.intents.push(Intent::Sweep {
-            collection,
-            objects,
-            protected,
-        });
+        self.intents
+            .push(Intent::sweep(collection, objects, protected));
         Ok(())
     }
 }

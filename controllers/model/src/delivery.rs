@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::applier::Writer;
 use crate::applier_owner::ApplierOwner;
 use crate::author::Author;
+use crate::edit::{Edit, Timing};
 use crate::name::{CommitId, TargetKey};
 use crate::object::DesiredObject;
 use crate::resource::{Collection, ResourceId, Sensitivity, ServedType};
@@ -83,8 +84,8 @@ impl Gap {
 pub enum Change {
     /// The object exists with this content.
     Upsert {
-        /// The content.
-        object: Arc<DesiredObject>,
+        /// The live object, and what changed in it.
+        object: Arc<Edit>,
         /// Whether the object was created or changed.
         operation: Operation,
     },
@@ -96,6 +97,8 @@ pub enum Change {
         served: Arc<ServedType>,
         /// The resourceVersion of the removal.
         resource_version: String,
+        #[serde(default, skip_serializing_if = "Timing::is_unknown")]
+        timing: Timing,
     },
 }
 
@@ -188,6 +191,21 @@ impl Change {
             Self::Remove {
                 resource_version, ..
             } => resource_version,
+        }
+    }
+
+    /// Returns when the change was made, relative to the branch.
+    pub fn timing(&self) -> &Timing {
+        match self {
+            Self::Upsert { object, .. } => &object.timing,
+            Self::Remove { timing, .. } => timing,
+        }
+    }
+
+    pub fn timing_mut(&mut self) -> &mut Timing {
+        match self {
+            Self::Upsert { object, .. } => &mut Arc::make_mut(object).timing,
+            Self::Remove { timing, .. } => timing,
         }
     }
 

@@ -2,7 +2,8 @@
 //!
 //! Names, paths, resource identities, sanitized objects, authors, deliveries, folder layouts and refusals. This crate
 //! only validates and classifies values; it has no access to Git, Kubernetes clients, files or clocks. Start with
-//! [`name`] and [`path`], then [`resource`], [`object`] and [`delivery`]. [`refusal`] describes decisions not to write.
+//! [`name`] and [`path`], then [`resource`], [`object`], [`edit`] and [`delivery`].
+//! [`refusal`] describes decisions not to write.
 
 pub mod applier;
 pub mod applier_build;
@@ -10,6 +11,7 @@ mod applier_owner;
 pub mod author;
 pub mod capture;
 pub mod delivery;
+pub mod edit;
 mod fence;
 pub mod fields;
 pub mod files;
@@ -37,6 +39,7 @@ pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature, trailers_start};
 pub use capture::Capture;
 pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};
+pub use edit::{Delay, Edit, Timing};
 pub use fence::Fence;
 pub use fields::FieldPath;
 pub use files::{

@@ -8,8 +8,8 @@ use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
 use crate::applier_owner::ApplierOwner;
-use crate::capture::{Creation, Kept, Write};
-use crate::fields::{FieldPath, Ownership, Replaced, copy_fields};
+use crate::capture::{Creation, Kept};
+use crate::fields::{FieldPath, Ownership, copy_fields};
 use crate::name::Uid;
 use crate::resource::{ResourceId, Sensitivity, ServedType};
 
@@ -60,23 +60,14 @@ pub struct DesiredObject {
     pub(crate) digest: ObjectDigest,
     pub(crate) content_digest: ObjectDigest,
     pub(crate) size: usize,
-    /// The fields to write, in a folder that is shared with an applier; `None` is the whole object.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) changed: Option<Vec<FieldPath>>,
-    /// Whether its applier does not apply the target's folder, in such a folder.
+    /// Whether its applier does not apply the target's folder, if that is shared with an applier.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_of_other_applier: bool,
-    /// The applier's values that a user's edit replaced, in such a folder.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) replaced: Vec<Replaced>,
     #[serde(default, skip_serializing_if = "Kept::is_empty")]
     pub(crate) kept: Kept,
     /// Who created it and when, in a folder that people own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) creation: Option<Box<Creation>>,
-    /// The write that led to this state, if a watch saw it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) write: Option<Box<Write>>,
     /// Its [`Ownership`] as JSON text, in such a folder.
     #[serde(skip)]
     pub(crate) ownership: Option<Arc<str>>,
@@ -239,27 +230,21 @@ impl DesiredObject {
         value
     }
 
-    /// Returns the only fields that are written to an existing document; `None` is the whole object.
-    pub fn changed_fields(&self) -> Option<&[FieldPath]> {
-        self.changed.as_deref()
-    }
-
-    /// Returns a copy, without ownership, of which only these fields are written. The paths of a sensitive object stop
-    /// at lists, because the keys of items are values.
-    #[must_use]
-    pub fn restricted_to(&self, mut fields: Option<Vec<FieldPath>>) -> Self {
-        if let Some(fields) = &mut fields {
-            if self.is_sensitive() {
-                *fields = fields.drain(..).map(FieldPath::without_items).collect();
-            }
-            fields.sort();
-            fields.dedup();
-        }
+    /// Returns a copy without field managers, which an edit does not need.
+    pub(crate) fn without_ownership(&self) -> Self {
         Self {
-            changed: fields,
             ownership: None,
             ..self.clone()
         }
+    }
+
+    /// Returns a copy with other content.
+    pub(crate) fn with_value(&self, value: &Value) -> Self {
+        Self {
+            content: value.as_object().map(text_of).unwrap_or_default(),
+            ..self.clone()
+        }
+        .finish()
     }
 
     /// Attaches the object's field managers. An applier among them is the object's owner, if it has no mark.
@@ -329,43 +314,12 @@ impl DesiredObject {
         self.applier.as_ref().filter(|_| self.is_of_other_applier)
     }
 
-    /// Returns the applier's values that a user's edit replaced or removed.
-    pub fn replaced(&self) -> &[Replaced] {
-        &self.replaced
-    }
-
-    /// Sets the applier's values that a user's edit replaced or removed.
-    #[must_use]
-    pub fn with_replaced(mut self, replaced: Vec<Replaced>) -> Self {
-        self.replaced = replaced;
-        self
-    }
-
-    /// Returns the whole object with the replaced values back in their places.
-    #[must_use]
-    pub fn before_edit(&self) -> Self {
-        let mut value = Value::Object(self.value());
-        for replaced in &self.replaced {
-            replaced.restore(&mut value);
-        }
-        Self {
-            content: value.as_object().map(text_of).unwrap_or_default(),
-            replaced: Vec::new(),
-            ..self.restricted_to(None)
-        }
-        .finish()
-    }
-
     /// Returns the object with these fields as another state has them.
     #[must_use]
     pub fn with_fields_of(&self, other: &Value, fields: &[FieldPath]) -> Self {
         let mut value = Value::Object(self.value());
-        crate::fields::copy_fields(&mut value, other, fields);
-        Self {
-            content: value.as_object().map(text_of).unwrap_or_default(),
-            ..self.clone()
-        }
-        .finish()
+        copy_fields(&mut value, other, fields);
+        self.with_value(&value)
     }
 
     /// Returns the digest of the desired content, with withheld and filled fields and without kept ones. States with
@@ -430,8 +384,7 @@ impl DesiredObject {
             user_finalizers: Vec::new(),
             filled: Vec::new(),
             kept: Kept::default(),
-            write: self.write.as_ref().map(|it| Box::new(it.without_content())),
-            replaced: Vec::new(),
+
             ownership: None,
             ..self.clone()
         };

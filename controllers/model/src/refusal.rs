@@ -287,6 +287,11 @@ impl RefusalCode {
                 | Self::DocumentChanged
         )
     }
+
+    /// Returns whether a change is not written because of a commit that may be newer.
+    pub fn is_conflict(self) -> bool {
+        matches!(self, Self::DocumentChanged | Self::GitMayBeAhead)
+    }
 }
 
 impl fmt::Display for Refusal {

@@ -7,7 +7,7 @@ use manifests::plan::{Counts, ObjectDecision, Omission};
 use manifests::{
     Decision, FileEdit, Folder, FolderVerdict, Mode, Outcome, PruneMode, redacted_diff,
 };
-use model::{FileTree, Files, FolderPath, Layout, RepoPath};
+use model::{FileTree, Files, FolderPath, Layout, RepoPath, ResourceId};
 use planning::{HelmReport, Planner};
 
 use super::builds::{Build, Builds, LOCKED, Neighbours, first_issue, is_locked, stable};
@@ -584,6 +584,9 @@ impl Part {
             .extend(one.differences.autoscaler_conflicts);
         all.shared_builds.extend(one.shared_builds);
         all.renames.extend(one.renames);
+        all.differences
+            .overwritten
+            .extend(one.differences.overwritten);
         all.explanations.objects.extend(one.explanations.objects);
         self.live.unlisted.extend(part.live.unlisted);
         self.live.left_out.extend(part.live.left_out);
@@ -631,6 +634,7 @@ impl Part {
         }
         plan.diagnostics.extend([notes, appliers.notes()].concat());
         plan.diagnostics.extend(released.notes());
+        plan.diagnostics.extend(overwritten_commits(&outcome));
         plan.diagnostics.extend(
             (!locked.is_empty()).then(|| format!("not compared: {}: {LOCKED}", listed(&locked))),
         );
@@ -706,4 +710,23 @@ impl Part {
 fn keep_first<T, K: Ord>(list: &mut Vec<T>, key: impl Fn(&T) -> K) {
     let mut seen = BTreeSet::new();
     list.retain(|it| seen.insert(key(it)));
+}
+
+/// Names the commits that the cluster may lack, and whose values the live ones replace.
+fn overwritten_commits(outcome: &Outcome) -> impl Iterator<Item = String> {
+    let is_written = |id: &ResourceId| {
+        let mut decisions = outcome.decisions.iter();
+        decisions.any(|one| one.id == *id && matches!(one.decision, Decision::Edited { .. }))
+    };
+    let written = outcome
+        .differences
+        .overwritten
+        .iter()
+        .filter(move |(id, _)| is_written(id));
+    written.map(|(id, commit)| {
+        format!(
+            "{id}: a live value replaces that of commit {}, which may not be applied",
+            commit.short()
+        )
+    })
 }

@@ -9,46 +9,55 @@ use model::{
     Content, ContentId, Contents, FileEntry, FileTree, Files, FolderPath, LARGEST_FILE, ReadError,
     RepoPath,
 };
-use planning::compare::{History, VisitCommit};
+use planning::compare::History;
+use planning::conflicts::RECENT_COMMITS;
 
 use crate::checkout::Checkout;
 
-const MAX_COMMITS: &str = "--max-count=50";
-
 /// The commits of a working copy. Outside of a repository there are none.
 pub(super) struct Commits<'a> {
-    pub(super) checkout: &'a Checkout,
+    pub(super) files: &'a FirstParents<'a>,
     /// The directory that has all the files which the folder reads.
     pub(super) inputs: FolderPath,
-    /// Whether a file belongs to another build.
-    pub(super) is_hidden: &'a dyn Fn(&RepoPath) -> bool,
+    pub(super) appliers: &'a super::sharing::Appliers,
 }
 
 impl History for Commits<'_> {
-    fn search(&self, visit: &mut VisitCommit<'_>) -> Result<(), ReadError> {
-        let checkout = self.checkout;
+    fn recent(&self) -> Vec<CommitId> {
+        let (checkout, limit) = (self.files.checkout, format!("--max-count={RECENT_COMMITS}"));
         let log = |below: &FolderPath| {
+            let below = Some(below.as_str())
+                .filter(|path| !path.is_empty())
+                .unwrap_or(".");
             checkout
-                .git(&["rev-list", MAX_COMMITS, "HEAD", "--", below.as_str()])
+                .git(&["rev-list", &limit, "HEAD", "--", below])
                 .unwrap_or_default()
         };
-        let (own, around) = (log(&checkout.folder), log(&self.inputs));
-        let mut blobs = Blobs::new(checkout);
-        for commit in own
+
+        // The folder's own commits may reach further back.
+        let (around, own) = (log(&self.inputs), log(&checkout.folder));
+        let older = own.lines().filter(|commit| !around.contains(commit));
+        around
             .lines()
-            .chain(around.lines().filter(|it| !own.contains(it)))
-        {
-            let files = blobs.list(commit, &[], self.is_hidden);
-            if visit(FileTree {
-                files: &files,
-                contents: &blobs,
-            })?
-            .is_break()
-            {
-                break;
-            }
-        }
-        Ok(())
+            .chain(older)
+            .flat_map(CommitId::new)
+            .collect()
+    }
+
+    fn read(&self, commit: &CommitId, visit: &mut dyn FnMut(FileTree<'_>)) {
+        planning::Commits::read(self.files, commit, visit);
+    }
+
+    fn is_shallow(&self) -> bool {
+        let answer = self
+            .files
+            .checkout
+            .git(&["rev-parse", "--is-shallow-repository"]);
+        answer.is_ok_and(|answer| answer.trim() == "true") && self.recent().len() < RECENT_COMMITS
+    }
+
+    fn applied(&self, owner: &model::ApplierOwner) -> Option<CommitId> {
+        self.appliers.applied_commit(owner)
     }
 }
 

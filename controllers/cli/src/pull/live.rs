@@ -328,7 +328,7 @@ impl Live {
     }
 
     pub(super) fn upserts(&self) -> Vec<Intent> {
-        self.objects.iter().cloned().map(Intent::Upsert).collect()
+        self.objects.iter().cloned().map(Intent::whole).collect()
     }
 
     /// Returns the intents that find the documents without an object.

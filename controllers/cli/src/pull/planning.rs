@@ -40,14 +40,14 @@ pub(super) struct Planning<'a> {
 impl Planning<'_> {
     pub(super) fn run(&mut self, live: &mut Live, appliers: &Appliers) -> Result<Outcome> {
         self.policy.sharing = appliers.sharing();
-        let (guard, listed) = (&appliers.guard, live.left_out.len());
-        self.skip_secrets_without_keys(live, guard)?;
-        let (mut outcome, withheld) = self.plan_all(live, guard)?;
+        let listed = live.left_out.len();
+        self.skip_secrets_without_keys(live, appliers)?;
+        let (mut outcome, withheld) = self.plan_all(live, appliers)?;
         live.left_out
             .splice(listed..listed, withheld.iter().map(report));
         if self.keep_unapplied(&outcome, live, appliers) | self.leave_out_contested(&outcome, live)
         {
-            (outcome, _) = self.plan_all(live, guard)?;
+            (outcome, _) = self.plan_all(live, appliers)?;
         }
         Ok(outcome)
     }
@@ -82,24 +82,25 @@ impl Planning<'_> {
     fn plan(
         &mut self,
         intents: &[Intent],
-        guard: &SecretGuard,
+        appliers: &Appliers,
         asks_cluster: bool,
     ) -> Result<Plan<'_>> {
-        let (run, build) = (self.run, self.build);
+        let (run, build, guard) = (self.run, self.build, &appliers.guard);
         let mut lookups = asks_cluster.then_some(Lookups { run, guard });
         let is_hidden = |path: &model::RepoPath| {
             build.folder.contains(path) && build.files.get(path) != run.tree.files.get(path)
         };
+        let first_parents = super::history::FirstParents::new(self.checkout, &is_hidden);
         let commits = Commits {
-            checkout: self.checkout,
+            files: &first_parents,
             inputs: self.inputs(),
-            is_hidden: &is_hidden,
+            appliers,
         };
         let releases = run
             .releases
             .filter(|_| asks_cluster && !self.released.objects.is_empty());
         let mut helm = releases.map(|it| (it.program.borrow_mut(), it.settings.borrow()));
-        let first_parents = super::history::FirstParents::new(self.checkout, &is_hidden);
+
         let planner = Planner {
             helm: helm.as_mut().map(|(program, settings)| planning::Helm {
                 program: &mut **program,
@@ -115,10 +116,10 @@ impl Planning<'_> {
     }
 
     /// Leaves out the sensitive objects that cannot be encrypted, and those that every run would encrypt again.
-    fn skip_secrets_without_keys(&mut self, live: &mut Live, guard: &SecretGuard) -> Result<()> {
+    fn skip_secrets_without_keys(&mut self, live: &mut Live, appliers: &Appliers) -> Result<()> {
         let sensitive = live.objects.iter().filter(|object| object.is_sensitive());
-        let intents: Vec<_> = sensitive.cloned().map(Intent::Upsert).collect();
-        let outcome = self.plan(&intents, guard, false)?.outcome;
+        let intents: Vec<_> = sensitive.cloned().map(Intent::whole).collect();
+        let outcome = self.plan(&intents, appliers, false)?.outcome;
         let mut reasons = BTreeMap::new();
         let unproven = outcome
             .encrypted
@@ -149,15 +150,15 @@ impl Planning<'_> {
         Ok(())
     }
 
-    fn plan_all(&mut self, live: &Live, guard: &SecretGuard) -> Result<(Outcome, Vec<Withheld>)> {
-        let released = self.released.objects.values().cloned().map(Intent::Upsert);
+    fn plan_all(&mut self, live: &Live, appliers: &Appliers) -> Result<(Outcome, Vec<Withheld>)> {
+        let released = self.released.objects.values().cloned().map(Intent::whole);
         let intents = [live.upserts(), released.collect(), live.sweeps()].concat();
         let Plan {
             outcome,
             policy,
             withheld,
             helm,
-        } = self.plan(&intents, guard, true)?;
+        } = self.plan(&intents, appliers, true)?;
         self.policy = policy.into_owned();
         self.helm = helm;
         Ok((outcome, withheld))

@@ -129,6 +129,10 @@ impl Appliers {
             .any(|it| it.contains(id, kind))
     }
 
+    pub(super) fn applied_commit(&self, owner: &ApplierOwner) -> Option<model::CommitId> {
+        self.own.get(owner)?.build.as_ref()?.reading.applied.clone()
+    }
+
     pub(super) fn applies_folder(&self, owner: &ApplierOwner) -> bool {
         self.own.contains_key(owner)
     }

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use model::fields::diff_by_name;
-use model::{DesiredObject, FieldPath, FileTree, Operation, ReadError};
+use model::{Edit, FieldPath, FileTree, Operation, ReadError};
 use serde_json::Value;
 
 use crate::text_check::{TextCheck, passwords::names_secret};
@@ -51,15 +51,12 @@ impl FieldChanges {
     }
 
     /// Takes the fields from the edit of an object that has no document, such as the output of a chart.
-    pub fn of_edit(object: &DesiredObject) -> Self {
+    pub fn of_edit(object: &Edit) -> Self {
         let paths = object.changed_fields().filter(|_| !object.is_sensitive());
         let live = Value::Object(object.value());
-        let edited = |path: &FieldPath| {
-            let replaced = object.replaced().iter().find(|it| it.field == *path);
-            FieldChange {
-                old: replaced.and_then(|it| short(it.value.as_ref()?)),
-                ..change(path, &live, &live)
-            }
+        let edited = |path: &FieldPath| FieldChange {
+            old: object.old_value(path).and_then(short),
+            ..change(path, &live, &live)
         };
         Self(paths.into_iter().flatten().map(edited).collect())
     }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use manifests::plan::{Decision, RenderedFolder, autoscaler_type, scales};
 use manifests::{Intent, Outcome, Policy};
-use model::{DesiredObject, FieldPath, Namespace, ReadError, Refusal, RefusalCode, ResourceId};
+use model::{
+    DesiredObject, Edit, FieldPath, Namespace, ReadError, Refusal, RefusalCode, ResourceId,
+};
 use serde_json::Value;
 
 use crate::doubts::refusal;
@@ -63,12 +65,9 @@ pub(crate) fn leave_out_new_counts(
         .intents
         .to_mut()
         .iter_mut()
-        .flat_map(|intent| match intent {
-            Intent::Replay(actions) => actions.upserts.as_mut_slice(),
-            other => other.objects_mut(),
-        });
+        .flat_map(Intent::edits_mut);
     for object in objects.filter(|object| left_out.contains(object.id())) {
-        *object = Arc::new(object.without_replicas());
+        *object = Arc::new(object.map_object(|live| live.without_replicas()));
     }
     Ok(true)
 }
@@ -187,7 +186,7 @@ fn conflicts(
     Ok(found)
 }
 
-fn written(outcome: &Outcome) -> impl Iterator<Item = &Arc<DesiredObject>> {
+fn written(outcome: &Outcome) -> impl Iterator<Item = &Arc<Edit>> {
     let decisions = outcome.decisions.iter();
     let written = decisions.filter(|one| {
         matches!(
@@ -203,7 +202,7 @@ fn written(outcome: &Outcome) -> impl Iterator<Item = &Arc<DesiredObject>> {
         .filter(move |object| ids.contains(object.id()))
 }
 
-fn has_count_to_write(object: &DesiredObject) -> bool {
+fn has_count_to_write(object: &Edit) -> bool {
     let is_changed = |fields: &[FieldPath]| fields.iter().any(|field| field.overlaps(&replicas()));
     object.changed_fields().is_none_or(is_changed) && has_count(&object.value().into())
 }

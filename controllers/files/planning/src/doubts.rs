@@ -6,13 +6,13 @@ use std::sync::Arc;
 use manifests::plan::EncryptReason;
 use manifests::{Decision, Outcome};
 use model::capture::unknown_editor;
-use model::{Actor, DesiredObject, Refusal, RefusalCode, RefusalScope, ResourceId};
+use model::{Actor, Edit, Refusal, RefusalCode, RefusalScope, ResourceId};
 
 /// The fields of one object that are reported if they differ from Git.
 #[derive(Debug, Clone)]
 pub struct Doubt {
     /// Restricted to those fields.
-    pub(crate) object: Arc<DesiredObject>,
+    pub(crate) object: Arc<Edit>,
     pub(crate) reason: Reason,
 }
 

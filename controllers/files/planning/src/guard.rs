@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::{Intent, Outcome};
-use model::{ApplierOwner, DesiredObject, IssueKind, ResourceId};
+use model::{ApplierOwner, DesiredObject, Edit, IssueKind, ResourceId};
 
 use crate::compare::distrust_lists;
 
@@ -30,7 +30,7 @@ pub struct ApplierFacts {
 
 /// An object that is not planned.
 pub struct Withheld {
-    pub object: Arc<DesiredObject>,
+    pub object: Arc<Edit>,
     pub reason: WithheldReason,
 }
 

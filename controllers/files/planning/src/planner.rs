@@ -1,7 +1,7 @@
 //! The sequence: select what may be written, plan, answer the questions, plan again.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::plan::{report_reset_accounts, report_unknown_scaling};
@@ -10,7 +10,7 @@ use model::{FileTree, ReadError};
 
 use crate::autoscalers;
 use crate::charts::{self, Helm, HelmReport, Live};
-use crate::compare::{History, keep_edits};
+use crate::compare::{History, Overwritten, keep_edits};
 use crate::doubts::{self, Doubt};
 use crate::guard::{SecretGuard, Withheld, leave_out};
 use crate::questions::{Cluster, Inputs, Question};
@@ -110,7 +110,7 @@ impl<'a> Planner<'a> {
             omitted_counts: BTreeMap::new(),
         };
         let chart_output = charts::take_out(&mut self, &mut inputs.intents, policy)?;
-        let withheld = self.select(&mut inputs.intents, policy)?;
+        let (withheld, overwritten) = self.select(&mut inputs.intents, policy)?;
         let trial = self.try_doubts(policy)?;
         let mut outcome = self.pass(&inputs)?;
         for question in Question::IN_ORDER {
@@ -125,6 +125,7 @@ impl<'a> Planner<'a> {
             doubts::report(&self.doubts, trial, &mut outcome);
         }
         outcome.differences.omitted.extend(reports);
+        outcome.differences.overwritten = overwritten;
         // Changes without a cluster are replays, whose questions an earlier plan has asked.
         let is_offline = self.cluster.is_none() && self.input != Input::Changes;
         report_unknown_scaling(&inputs.intents, policy, &mut outcome, |namespace| {
@@ -158,24 +159,26 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Takes the objects and fields that must not be written out of the intents.
+    /// Takes the objects and fields that must not be written out of the intents. Also returns the commits that edits overwrite.
     fn select(
         &mut self,
         intents: &mut Cow<'_, [Intent]>,
         policy: &Policy,
-    ) -> Result<Vec<Withheld>, ReadError> {
+    ) -> Result<(Vec<Withheld>, Overwritten), ReadError> {
         // This needs the field managers, which the reduction drops.
         let withheld = match self.guard {
             Some(guard) => guard.withhold_by_applier(intents.to_mut()),
             None => Vec::new(),
         };
+        let mut overwritten = BTreeSet::new();
         if self.input != Input::Changes && (policy.sharing.is_some() || self.history.is_some()) {
-            self.doubts = keep_edits(self, intents.to_mut(), policy)?;
+            let kept = keep_edits(self, intents.to_mut(), policy)?;
+            (self.doubts, overwritten) = (kept.doubts, kept.overwritten);
         }
         if let Some(guard) = self.guard {
             guard.distrust_patched_lists(intents.to_mut());
         }
-        Ok(withheld)
+        Ok((withheld, overwritten))
     }
 
     /// Plans the doubted fields alone, because only a plan compares encrypted values.

@@ -133,10 +133,10 @@ impl Question {
                         .convert(&object, &version)
                         .map_err(Error::Unanswered)?
                     {
+                        let mut edit = model::Edit::from(converted.with_marks_of(&object));
+                        edit.timing.clone_from(&object.timing);
                         // Of several upserts of one object, the last counts.
-                        intents
-                            .to_mut()
-                            .push(Intent::Upsert(Arc::new(converted.with_marks_of(&object))));
+                        intents.to_mut().push(Intent::Upsert(Arc::new(edit)));
                     }
                 }
                 intents.len() > before

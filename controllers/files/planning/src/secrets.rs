@@ -9,8 +9,8 @@ use manifests::plan::RenderedFolder;
 use manifests::text_check::{TextCheck, passwords};
 use manifests::{DecidedActions, Intent, Outcome};
 use model::applier::SubstitutedSecrets;
-use model::{ApplierOwner, Secret};
-use model::{DesiredObject, FieldPath, Namespace, ReadError, Refusal, RefusalCode, ResourceId};
+use model::{ApplierOwner, Edit, Secret};
+use model::{FieldPath, Namespace, ReadError, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
 use crate::Planner;
@@ -383,7 +383,7 @@ const READ_AGAIN: &str = "once the operator can get the Secret, set the annotati
 /// Returns the object's document before and after the write. Its namespace counts as known.
 fn documents(
     folder: &mut RenderedFolder<'_>,
-    object: &DesiredObject,
+    object: &Edit,
     supplied: &[(ResourceId, FieldPath)],
 ) -> Result<(Value, Value), ReadError> {
     let id = object.id();

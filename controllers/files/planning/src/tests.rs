@@ -58,7 +58,10 @@ fn mirror(
             scope: Scope::Namespace(Namespace::new("shop").unwrap()),
             selector: Selector::everything(),
         },
-        objects: objects.iter().cloned().map(Arc::new).collect(),
+        objects: objects
+            .iter()
+            .map(|object| Arc::new(object.clone().into()))
+            .collect(),
         protected: Vec::new(),
     };
     let mut folder = Folder::new(policy.folder.clone());
@@ -183,7 +186,7 @@ fn a_count_without_an_owner_is_reported_if_the_autoscalers_are_unknown() {
     );
     let live = deployment("web", "replicas: 4")
         .replace("spec:", "  managedFields: [{manager: tool}]\nspec:");
-    let intents = [Intent::Upsert(object(&live).into())];
+    let intents = [Intent::whole(object(&live))];
     for (input, is_forbidden, reported) in [
         (Input::Changes, Some(true), 1),
         (Input::Changes, Some(false), 0),
@@ -287,9 +290,10 @@ fn a_key_that_git_removed_from_an_encrypted_document_is_a_leftover() {
         finds_leftovers: true,
         ..Default::default()
     };
-    let (mut intent, findings) = compare::Reduction::of(&snapshot, &base, tip.unwrap(), earlier)
-        .unwrap()
-        .finish();
+    let (mut intent, findings) =
+        compare::Reduction::of(&snapshot, &base, tip.unwrap(), earlier, None)
+            .unwrap()
+            .finish();
     assert_eq!(findings.leftovers[0].field, ".spec.old");
     assert!(intent.objects_mut().is_empty());
 }
@@ -303,10 +307,10 @@ fn a_password_is_withheld_and_the_rest_of_its_edit_is_written() {
     let mut files = FilesInMemory::default();
     files.put(&path, old.as_bytes());
     let fields = ["replicas", "password"].map(|key| model::FieldPath::of_keys(&["spec", key]));
-    let edit = object(&deployment(
+    let edit = model::Edit::from(object(&deployment(
         "web",
         &format!("replicas: 3\n  password: {PASSWORD}"),
-    ))
+    )))
     .only(fields.into());
     let intents = [Intent::Upsert(edit.into())];
 

@@ -206,9 +206,6 @@ pub struct HistoryAnswers {
 /// What the Git job checks the edits of a shared folder against.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SharedFolder {
-    /// The tip that each draft from the journal was accepted on, if the target edits Helm values.
-    #[serde(default, with = "crate::record::as_pairs")]
-    pub replayed: BTreeMap<crate::state::WriteId, CommitId>,
     /// The Helm releases whose edits wait for a chart.
     #[serde(default)]
     pub waiting: BTreeMap<String, model::Refusal>,

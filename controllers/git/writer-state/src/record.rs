@@ -77,18 +77,7 @@ fn strip_request(request: &mut CycleRequest) {
     for query in &mut request.history.removals {
         strip_change(&mut query.delivery.change);
     }
-    for draft in &mut request.drafts {
-        let mut bare = Draft::clone(draft);
-        match &mut bare.kind {
-            DraftKind::Window { entries, .. } => {
-                entries
-                    .iter_mut()
-                    .for_each(|entry| strip_change(&mut entry.change));
-            }
-            DraftKind::Resync(snapshot) => snapshot.objects.iter_mut().for_each(strip),
-        }
-        *draft = Arc::new(bare);
-    }
+    request.drafts.iter_mut().for_each(strip_draft);
     for write in &mut request.pending {
         let mut bare = PendingWrite::clone(write);
         strip_write(&mut bare);
@@ -112,12 +101,28 @@ fn strip_outcome(outcome: &mut CycleOutcome) {
 }
 
 fn strip_write(write: &mut PendingWrite) {
-    write.actions.upserts.iter_mut().for_each(strip);
+    write.actions.upserts.iter_mut().for_each(strip_edit);
+    write.window.iter_mut().for_each(strip_draft);
+}
+
+fn strip_draft(draft: &mut Arc<Draft>) {
+    match &mut Arc::make_mut(draft).kind {
+        DraftKind::Window { entries, .. } => {
+            entries
+                .iter_mut()
+                .for_each(|entry| strip_change(&mut entry.change));
+        }
+        DraftKind::Resync(snapshot) => snapshot.objects.iter_mut().for_each(strip),
+    }
+}
+
+fn strip_edit(edit: &mut Arc<model::Edit>) {
+    *edit = Arc::new(edit.without_content());
 }
 
 fn strip_change(change: &mut Change) {
     if let Change::Upsert { object, .. } = change {
-        strip(object);
+        strip_edit(object);
     }
 }
 

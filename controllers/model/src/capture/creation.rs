@@ -20,7 +20,7 @@ const CLOCK_SKEW: Millis = 5_000;
 pub(crate) struct Creation {
     pub(super) manager: Option<String>,
     /// Whether a watch event has shown that the creator is an editor.
-    pub(super) is_editors: bool,
+    pub(crate) is_editors: bool,
     pub(super) is_helms: bool,
     at: Option<Millis>,
     /// When the time to live of a finished Job ends.

@@ -15,7 +15,7 @@ const RESTARTED_AT: &str = "/template/metadata/annotations/kubectl.kubernetes.io
 #[serde(default)]
 pub(crate) struct Kept {
     /// Written only if an editor turns out to have changed them.
-    pub(super) controllers: Vec<FieldPath>,
+    pub(crate) controllers: Vec<FieldPath>,
     /// Never written.
     excluded: Vec<ExcludedFields>,
 }
@@ -167,15 +167,16 @@ impl DesiredObject {
         !self.kept.controllers.is_empty()
     }
 
-    /// Adds the exclusions that a target has got since the object was read.
-    #[must_use]
-    pub fn excluding(&self, exclusions: &Exclusions) -> Self {
-        let (mut object, fields) = (self.clone(), exclusions.fields(self.id()));
+    /// Adds the exclusions that a target has got since the object was read. Returns `None` if there are none.
+    pub(crate) fn with_exclusions(&self, exclusions: &Exclusions) -> Option<Self> {
+        let fields = exclusions.fields(self.id());
         if fields.is_empty() || self.kept.excluded.contains(&fields) {
-            return object;
+            return None;
         }
+
+        let mut object = self.clone();
         object.kept.excluded.push(fields);
-        object.finish()
+        Some(object.finish())
     }
 
     /// Takes the kept fields and the creator from the same state in another API version.

@@ -7,7 +7,7 @@ mod evidence;
 mod exclude;
 mod helm;
 mod kept;
-mod last_values;
+
 #[cfg(test)]
 mod tests;
 
@@ -22,7 +22,6 @@ pub use evidence::{Origin, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
 pub use helm::{HelmValues, NamedChart, NamedRelease};
 pub(crate) use kept::Kept;
-pub use last_values::last_values;
 
 /// The settings `capture`, `editors`, `exclude`, `helm` and `passwords` of a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::{Bar, Capture, Origin};
-use crate::fields::{Ownership, as_edit, classify_change};
+use crate::Edit;
+use crate::fields::{Ownership, classify_change};
 use crate::*;
 
 const ROBOT: &str = "system:serviceaccount:tools:robot";
@@ -89,7 +90,7 @@ fn event(
     before: Option<&DesiredObject>,
     after: &DesiredObject,
     user: &str,
-) -> Option<(Arc<DesiredObject>, Option<String>)> {
+) -> Option<(Arc<Edit>, Option<String>)> {
     let object = Arc::new(classify_change(before, after)?.1);
     let operation = before.map_or(Operation::Create, |_| Operation::Update);
     let mut sent = delivery(Change::Upsert { object, operation }, user);
@@ -180,7 +181,7 @@ fn a_document_keeps_what_it_has_at_a_controllers_list_item() {
     let (document, mut wanted) = (Value::Object(old.value()), Value::Object(new.value()));
     new.keep(&document, &mut wanted);
     assert_eq!(wanted, document);
-    let object = new.mirrored_change(Some(&old), true).unwrap();
+    let object = Arc::new(new.mirrored_change(Some(&old), true).unwrap());
     let change = Change::Upsert {
         object,
         operation: Operation::Update,
@@ -249,7 +250,7 @@ fn a_field_counts_as_added_if_the_first_of_its_edits_added_it() {
         .map(|(before, after)| event(Some(before), after, "ann").unwrap().0);
     let field = &second.changed_fields().unwrap()[0];
     assert!(first.adds(field) && !second.adds(field));
-    assert!(second.following(&first).adds(field));
+    assert!(first.join(&second).adds(field));
 }
 
 #[test]
@@ -258,8 +259,8 @@ fn combined_edits_keep_the_creator_and_the_first_replaced_text() {
         ["1\n", "2\n", "3\n"].map(|it| state(&live(&[("script", "text", json!(it))])));
     let [created, first, second] = [(None, &one), (Some(&one), &two), (Some(&two), &three)]
         .map(|(before, after)| event(before, after, "ann").unwrap().0);
-    assert_eq!(edits().bars_document(&first.following(&created)), None);
-    let both = second.following(&first);
+    assert_eq!(edits().bars_document(&created.join(&first)), None);
+    let both = first.join(&second);
     assert_eq!(
         Vec::from_iter(both.replaced_texts().map(|it| it.1)),
         ["1\n"]
@@ -283,6 +284,7 @@ fn a_cleanup_by_kubernetes_shows_in_the_object_or_the_author() {
         id: state(&job).id,
         served: job.served,
         resource_version: "1".to_owned(),
+        timing: crate::Timing::default(),
     };
     for (is_shared, writer) in [(true, Writer::Applier), (false, Writer::User)] {
         let mut removal = delivery(change.clone(), TTL);
@@ -313,7 +315,7 @@ fn a_recovered_creation_takes_only_the_fields_of_a_later_edit() {
     let [created, tuned, edited] = [1, 2, 3].map(|count| state(&live(&fields[..count])));
     let (edit, _) = event(Some(&tuned), &edited, "").unwrap();
     assert_eq!(
-        edit.on_top_of(&created).new_document()["spec"],
+        Edit::from(created.clone()).join(&edit).new_document()["spec"],
         json!({"a": 1, "c": 1})
     );
 }
@@ -370,16 +372,16 @@ fn a_later_edit_undoes_an_earlier_one_only_after_a_revert() {
                 ..live(&[("kubectl", "size", json!(1))])
             })
         });
-        let first = as_edit(&applied, &edited);
+        let first = Edit::between(&applied, &edited);
         assert!(
-            !as_edit(&applied, &reverted)
-                .conflicts_with(&first)
+            !first
+                .discontinued_in(&Edit::between(&applied, &reverted))
                 .is_empty(),
             "{case:?}"
         );
         assert!(
-            as_edit(&edited, &continued)
-                .conflicts_with(&first)
+            first
+                .discontinued_in(&Edit::between(&edited, &continued))
                 .is_empty(),
             "{case:?}"
         );
@@ -417,7 +419,7 @@ fn a_reorder_keeps_the_items_of_the_document() {
         ("c b a", "a1 c d", "c a1 d"),
         ("c b a", "a b $", "c b a"),
     ] {
-        let edit = as_edit(&synced("a b c"), &synced(live));
+        let edit = Edit::between(&synced("a b c"), &synced(live));
         let mut value = json!({"spec": {"items": keyed_items(document)}});
         edit.copy_changes(&mut value, &edit.value().into());
         assert_eq!(value["spec"]["items"], keyed_items(expected), "{document}");
@@ -426,14 +428,15 @@ fn a_reorder_keeps_the_items_of_the_document() {
 
 #[test]
 fn a_reorder_does_not_replace_an_edit_of_an_item() {
-    let first = as_edit(&synced("a b"), &synced("a1 b"));
-    let reorder = as_edit(&synced("a1 b"), &synced("b a1"));
-    assert_eq!(reorder.conflicts_with(&first).len(), 1);
-    let back = as_edit(&synced("b a1"), &synced("a1 b"));
-    assert_eq!(back.conflicts_with(&reorder).len(), 1);
-    let last = as_edit(&synced("b a1"), &synced("b2 a1"));
+    let first = Edit::between(&synced("a b"), &synced("a1 b"));
+    let reorder = Edit::between(&synced("a1 b"), &synced("b a1"));
+    assert_eq!(first.discontinued_in(&reorder).len(), 1);
+    let back = Edit::between(&synced("b a1"), &synced("a1 b"));
+    assert_eq!(reorder.discontinued_in(&back).len(), 1);
+    let last = Edit::between(&synced("b a1"), &synced("b2 a1"));
     assert!(
-        last.following(&reorder)
+        reorder
+            .join(&last)
             .reorders(&FieldPath::of_keys(&["spec", "items"]))
     );
 
@@ -441,19 +444,22 @@ fn a_reorder_does_not_replace_an_edit_of_an_item() {
         object: Arc::new(it),
         operation: Operation::Update,
     });
-    assert_eq!(super::last_values(&[&first, &reorder])[0], Some(first));
+    assert_eq!(
+        crate::edit::last_values(&[&first, &reorder])[0],
+        Some(first)
+    );
 }
 
 #[test]
 fn an_item_that_is_added_again_gets_its_new_position() {
     for (removed, live) in [("b c", "b c a"), ("b c", "a b c"), ("c", "b1 c a")] {
-        let removal = as_edit(&synced("a b c"), &synced(removed));
-        let addition = as_edit(&synced(removed), &synced(live));
+        let removal = Edit::between(&synced("a b c"), &synced(removed));
+        let addition = Edit::between(&synced(removed), &synced(live));
         // Only the removal has the values that show what the applier supplied.
-        assert!(addition.conflicts_with(&removal).is_empty());
+        assert!(removal.discontinued_in(&addition).is_empty());
         let mut value = json!({"spec": {"items": keyed_items("a b c")}});
-        addition
-            .following(&removal)
+        removal
+            .join(&addition)
             .copy_changes(&mut value, &addition.value().into());
         assert_eq!(value["spec"]["items"], keyed_items(live));
     }
@@ -470,6 +476,6 @@ fn a_restored_order_is_recognized_by_the_merge_key() {
     });
     let field = FieldPath::of_keys(&["spec", "ports"]);
     let document = json!({"spec": {"ports": ports(&[1, 2])}});
-    assert!(as_edit(&swapped, &restored).restores_order(&field, &document));
-    assert!(!as_edit(&restored, &swapped).restores_order(&field, &document));
+    assert!(Edit::between(&swapped, &restored).restores_order(&field, &document));
+    assert!(!Edit::between(&restored, &swapped).restores_order(&field, &document));
 }

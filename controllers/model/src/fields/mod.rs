@@ -7,7 +7,7 @@ mod masked;
 mod merge;
 mod order;
 mod ownership;
-mod replaced;
+
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -28,7 +28,7 @@ pub use merge::{copies_other_fields, copy_fields, may_replace, put};
 pub(crate) use order::Reorder;
 pub use ownership::Ownership;
 pub(crate) use ownership::{APPLIERS, HELM};
-pub use replaced::{Replaced, as_edit, replaced_values};
+
 pub use writer::{classify_change, classify_removal, classify_write};
 
 /// Shorter secrets occur in other text by chance.

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{FieldPath, Step};
+use super::{FieldPath, ItemKey, Step};
 use crate::applier_owner::TRACKING_ID;
 
 /// The field managers of Flux and Argo CD.
@@ -30,6 +30,8 @@ struct Manager {
     is_applier: bool,
     /// Whether Argo CD may have written under this name.
     may_be_migration: bool,
+    /// Whether it is that of `kubectl apply`, on the client or the server side.
+    is_kubectl_apply: bool,
     time: String,
     fields: Value,
 }
@@ -49,6 +51,8 @@ impl Ownership {
                 Manager {
                     is_applier: APPLIERS.contains(&text("manager").as_str()),
                     may_be_migration: is_tracked && entry["manager"] == CLIENT_SIDE_APPLY,
+                    is_kubectl_apply: entry["manager"] == CLIENT_SIDE_APPLY
+                        || (entry["manager"] == "kubectl" && entry["operation"] == "Apply"),
                     name: text("manager"),
                     time: text("time"),
                     fields: entry["fieldsV1"].clone(),
@@ -85,6 +89,49 @@ impl Ownership {
     /// Returns whether only `kubectl apply` has written the field.
     pub fn is_applied_client_side(&self, field: &FieldPath) -> bool {
         self.managers(field) == [CLIENT_SIDE_APPLY]
+    }
+
+    /// Returns whether `kubectl apply` has written the object.
+    pub fn has_kubectl_apply(&self) -> bool {
+        self.0.iter().any(|manager| manager.is_kubectl_apply)
+    }
+
+    /// Returns whether only `kubectl apply` has written the field, on either side.
+    pub fn is_applied_by_kubectl(&self, field: &FieldPath) -> bool {
+        let owners = self.owners(field);
+        !owners.is_empty() && owners.iter().all(|manager| manager.is_kubectl_apply)
+    }
+
+    /// Returns whether `kubectl apply` has run since an earlier state, which also shows if it only removed fields.
+    pub(crate) fn has_kubectl_apply_since(&self, earlier: &Self) -> bool {
+        let time = |owners: &Self| {
+            let applies = owners.0.iter().filter(|manager| manager.is_kubectl_apply);
+            applies.map(|manager| manager.time.clone()).max()
+        };
+        self.has_kubectl_apply()
+            && (time(self) > time(earlier) || (self.1.is_some() && self.1 != earlier.1))
+    }
+
+    /// Like [`applier_lists`](Self::applier_lists), for a path in its display form.
+    pub fn applier_lists_text(&self, text: &str) -> bool {
+        let sets = self
+            .appliers()
+            .map(|manager| (FieldPath::default(), &manager.fields));
+        let mut open = Vec::from_iter(sets);
+        while let Some((path, set)) = open.pop() {
+            if path.to_string().len() >= text.len() {
+                return true;
+            }
+            for (member, below) in set.as_object().into_iter().flatten() {
+                let inner = step_of(member).map(|step| FieldPath([&path.0[..], &[step]].concat()));
+                open.extend(
+                    inner
+                        .filter(|inner| inner.overlaps_text(text))
+                        .map(|inner| (inner, below)),
+                );
+            }
+        }
+        false
     }
 
     /// Returns whether the applier owns the field itself, as opposed to a value around it.
@@ -274,4 +321,14 @@ pub(super) fn child<'a>(set: &'a Value, step: &Step) -> Option<&'a Value> {
             key.matches(&item).then_some(below)
         }),
     }
+}
+
+/// Returns the step that a member of a field set stands for.
+fn step_of(member: &str) -> Option<Step> {
+    if let Some(key) = member.strip_prefix("f:") {
+        return Some(Step::Key(key.to_owned()));
+    }
+    let item: Value = serde_json::from_str(member.strip_prefix("k:")?).ok()?;
+    let names = Vec::from_iter(item.as_object()?.keys().cloned());
+    ItemKey::of(&item, &names).map(Step::Item)
 }

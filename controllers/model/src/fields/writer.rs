@@ -5,16 +5,17 @@
 
 use serde_json::{Map, Value};
 
-use super::{FieldPath, Ownership, diff, replaced_values};
+use super::{FieldPath, Ownership, diff};
 use crate::applier::Writer;
+use crate::edit::Edit;
 use crate::object::DesiredObject;
 
-/// Returns the writer of a new state, and the object restricted to what that writer changed. Returns `None` if nothing
+/// Returns the writer of a new state, and what that writer changed. Returns `None` if nothing
 /// changed, and no fields if the applier only took some over.
 pub fn classify_change(
     before: Option<&DesiredObject>,
     after: &DesiredObject,
-) -> Option<(Writer, DesiredObject)> {
+) -> Option<(Writer, Edit)> {
     let is_same = |it: &&DesiredObject| {
         it.digest() == after.digest() && after.controlled_since(before).is_empty()
     };
@@ -24,21 +25,18 @@ pub fn classify_change(
     };
     if let Some(before) = before.filter(|_| fields.as_ref().is_some_and(Vec::is_empty)) {
         let is_applied = after.ownership().is_applied_since(&before.ownership());
-        return is_applied.then(|| (Writer::Applier, after.restricted_to(fields)));
+        return is_applied.then(|| (Writer::Applier, Edit::of(after, fields)));
     }
     // Unlike an object of a snapshot, a user's copy of an applied object is an edit.
     let copy = after
         .applier()
         .filter(|_| writer.is_user())
         .map(|_| vec![FieldPath::default()]);
-    let replaced = before
-        .filter(|_| writer != Writer::Applier)
-        .map(|before| replaced_values(before, after));
-    let mut object = after.restricted_to(fields.or(copy));
-    if writer != Writer::Applier {
-        object = object.with_write(before, after);
-    }
-    Some((writer, object.with_replaced(replaced.unwrap_or_default())))
+    let edit = Edit::of(after, fields.or(copy));
+    Some(match writer {
+        Writer::Applier => (writer, edit),
+        _ => (writer, edit.observed(before, after)),
+    })
 }
 
 /// Returns the writer of a new state and the fields that it changed; `None` for a new object. Both states must carry

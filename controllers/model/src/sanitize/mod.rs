@@ -76,7 +76,7 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
         applied_at: managers::applied_at(metadata).map(Box::from),
         kept: Kept::always(&id, &value),
         creation: None,
-        write: None,
+
         id,
         uid: Uid::new(text("uid")).ok(),
         resource_version: text("resourceVersion"),
@@ -90,11 +90,11 @@ pub fn sanitize(live: &LiveObject) -> Result<DesiredObject, LeftOut> {
         user_finalizers: finalizers::set_by_users(metadata),
         revealing_annotations,
         is_of_other_applier: false,
-        replaced: Vec::new(),
+
         digest: ObjectDigest::default(),
         content_digest: ObjectDigest::default(),
         size: 0,
-        changed: None,
+
         ownership: None,
     }
     .finish())

@@ -213,6 +213,7 @@ fn leave_a_journal(data: &Path) -> std::path::PathBuf {
             },
             served: Arc::new(served),
             resource_version: "7".to_owned(),
+            timing: model::Timing::default(),
         },
         author: Author::Operator,
         recovered: None,

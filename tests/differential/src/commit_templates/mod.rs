@@ -158,6 +158,7 @@ fn change(rng: &mut Rng, index: usize, author: &Author) -> (Delivery, Resource) 
                 id,
                 served: Arc::clone(&served),
                 resource_version: "9".to_owned(),
+                timing: model::Timing::default(),
             };
             (removal, None)
         }
@@ -176,7 +177,7 @@ fn change(rng: &mut Rng, index: usize, author: &Author) -> (Delivery, Resource) 
             };
             let object = sanitize(&live).expect("because the object is whole");
             let upsert = Change::Upsert {
-                object: Arc::new(object),
+                object: Arc::new(object.into()),
                 operation,
             };
             (upsert, Some(labels))

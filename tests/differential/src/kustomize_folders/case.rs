@@ -134,7 +134,7 @@ impl Case {
     }
 
     pub fn update(&mut self, was: &Value, is: Value, expect: Expect, rng: &mut Rng) {
-        let intent = Intent::Upsert(live(&is, rng));
+        let intent = Intent::whole(live(&is, rng));
         let was = was.clone();
         let expect = match expect {
             Expect::Written(supplier) if may_be_dropped(&is) => Expect::WrittenOrRefused(supplier),
@@ -144,7 +144,7 @@ impl Case {
     }
 
     pub fn create(&mut self, value: Value, expect: Expect, rng: &mut Rng) {
-        let intent = Intent::Upsert(kept(&value, rng));
+        let intent = Intent::whole(kept(&value, rng));
         self.record(LiveChange::Create(value), expect, intent);
     }
 

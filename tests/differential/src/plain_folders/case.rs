@@ -328,7 +328,7 @@ impl<'d> CaseBuilder<'d> {
 
     pub fn upsert(&mut self, value: &Value) -> Arc<DesiredObject> {
         let object = live(value, self.rng);
-        self.intents.push(Intent::Upsert(Arc::clone(&object)));
+        self.intents.push(Intent::whole(Arc::clone(&object)));
         object
     }
 
@@ -340,7 +340,7 @@ impl<'d> CaseBuilder<'d> {
             value.clone()
         };
         let object = kept(&value, self.rng);
-        self.intents.push(Intent::Upsert(object));
+        self.intents.push(Intent::whole(object));
         value
     }
 

@@ -68,7 +68,10 @@ fn sweep(
     };
     Intent::Sweep {
         collection,
-        objects: objects.iter().map(|value| live(value, rng)).collect(),
+        objects: objects
+            .iter()
+            .map(|value| std::sync::Arc::new(live(value, rng).into()))
+            .collect(),
         protected: protected.iter().map(id_of).collect(),
     }
 }

@@ -157,7 +157,7 @@ fn removed_fields(rng: &mut Rng) -> Option<Case> {
         map.remove("status");
     }
     let object = live(&happened, builder.rng);
-    builder.push_intent(Intent::Upsert(object));
+    builder.push_intent(Intent::whole(object));
     builder.expect_document(&at, Expected::Edited(at.index, wanted));
     Some(builder.finish())
 }

@@ -192,7 +192,7 @@ fn two_namespaces(rng: &mut Rng) -> Option<Case> {
     other["metadata"]["namespace"] = json!("team-b");
     for value in [&held, &other] {
         let object = kept(value, builder.rng);
-        builder.push_intent(manifests::Intent::Upsert(object));
+        builder.push_intent(manifests::Intent::whole(object));
         builder.expect_refusal(value, RefusalCode::MultipleSourceNamespaces);
     }
     Some(builder.finish())

@@ -91,11 +91,7 @@ fn past(rng: &mut Rng, is_swept: bool, is_saved: bool) -> Option<Past> {
         let objects = [&wanted, &same]
             .map(|value| live(value, builder.rng))
             .to_vec();
-        builder.push_intent(Intent::Sweep {
-            collection,
-            objects,
-            protected: Vec::new(),
-        });
+        builder.push_intent(Intent::sweep(collection, objects, Vec::new()));
     } else {
         builder.upsert(&wanted);
         builder.upsert(&same);

@@ -128,10 +128,7 @@ impl Overlay {
         (policy.is_working_copy, policy.kustomize.patches) = (true, PatchMode::Author);
 
         let tree = ours::tree(&self.files).map_err(|error| anyhow!(error))?;
-        let (mut folder, intents) = (
-            Folder::new(policy.folder.clone()),
-            [Intent::Upsert(object.into())],
-        );
+        let (mut folder, intents) = (Folder::new(policy.folder.clone()), [Intent::whole(object)]);
         let outcome = manifests::plan(
             &mut folder,
             tree.tree(),

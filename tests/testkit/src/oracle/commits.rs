@@ -13,10 +13,12 @@ pub fn traced(record: &Record) -> Vec<String> {
     let untraced = causes(record).into_iter().filter_map(|(index, causes)| {
         let commit = &record.commits[index];
         let is_traced = |key: &Key| {
-            causes.iter().any(|(edited, numbers)| {
-                let travels = |number: &usize| travels_with(record, index, key, edited, *number);
-                *edited == key || numbers.iter().any(travels)
-            })
+            is_applied_again(record, index, &key.object)
+                || causes.iter().any(|(edited, numbers)| {
+                    let travels =
+                        |number: &usize| travels_with(record, index, key, edited, *number);
+                    *edited == key || numbers.iter().any(travels)
+                })
         };
 
         let what = match commit.changes.is_empty() {
@@ -175,8 +177,39 @@ fn own_changes<'a>(record: &Record, index: usize, causes: &Causes<'a>) -> Causes
 /// Returns why an action must not have changed a field in a commit.
 fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<String> {
     let action = &record.actions[number];
-    let found: Option<Vec<_>> = conflicts(record, number, key, action.base, index - 1).collect();
-    let found = found?;
+    // A snapshot's base is the applied commit, which the writer may not have known when the edit was made.
+    let is_snapshot = record.commits[index].author != action.author
+        && action.receipt.is_none_or(|receipt| receipt.tip < index);
+    let base = if is_snapshot { action.tip } else { action.base };
+    // Without an applier, that commit is only assumed, so a tip with any earlier value counts as unchanged.
+    let at_tip = record.commits[index - 1].fields.get(key);
+    let is_earlier = record.commits[..base]
+        .iter()
+        .any(|commit| commit.fields.get(key) == at_tip);
+    if is_snapshot && record.has_pipeline && is_earlier {
+        return None;
+    }
+
+    // A later edit of the same commit window may take the conflicting line back.
+    let is_joined = |later: &Action| {
+        later.author == action.author
+            && later
+                .receipt
+                .zip(action.receipt)
+                .is_some_and(|(one, other)| (one.tip, one.actions) == (other.tip, other.actions))
+    };
+    let mut later =
+        (number + 1..record.actions.len()).filter(|later| is_joined(&record.actions[*later]));
+    if key.field.contains('#')
+        && later.any(|later| {
+            conflicts(record, later, key, base, index - 1).any(|found| found.is_none())
+        })
+    {
+        return None;
+    }
+
+    let found: Option<Vec<_>> = conflicts(record, number, key, base, index - 1).collect();
+    let found = found.filter(|found| !found.contains(&Conflict::Rollback))?;
 
     let is_late = matches!(action.timing, Timing::LateAfter(tip) if tip < index)
         || action.receipt.is_some_and(|receipt| receipt.tip < index);
@@ -192,14 +225,26 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     }
     let unnamed = found.iter().map(|conflict| match conflict {
         Conflict::Changed(commit) if !record.overwritten.contains(commit) => Some(*commit),
-        Conflict::Changed(_) | Conflict::Superseded | Conflict::Reverted | Conflict::Document => {
-            None
-        }
+        Conflict::Changed(_)
+        | Conflict::Superseded
+        | Conflict::Rollback
+        | Conflict::Reverted
+        | Conflict::Document => None,
     });
     let commit = unnamed.collect::<Option<Vec<_>>>()?.pop()?;
     Some(format!(
         "#{number} overwrites commit {commit} without an Event"
     ))
+}
+
+/// Returns whether `kubectl apply` has brought back an object whose deletion we committed. A person does that too.
+fn is_applied_again(record: &Record, index: usize, object: &str) -> bool {
+    let exists = Key::new(object, EXISTS);
+    let mut earlier = record.commits[..index].iter();
+    let last = earlier.rfind(|commit| commit.changes.contains_key(&exists));
+    record.has_pipeline
+        && adds(&record.commits[index], object)
+        && last.is_some_and(|commit| commit.is_ours)
 }
 
 fn adds(commit: &Commit, object: &str) -> bool {

@@ -11,6 +11,8 @@ pub(super) enum Conflict {
     Superseded,
     /// Somebody changed the field away from the edit's new value.
     Reverted,
+    /// The first change since the base left the edit's new value. The edit rolls it back, if that was applied.
+    Rollback,
     /// Somebody changed the document of a creation or deletion, or removed that of an edit.
     Document,
 }
@@ -92,15 +94,17 @@ fn in_field(
         .filter(|index| at(*index) != at(index - 1))
         .collect();
     let last_foreign = changed.iter().copied().rfind(is_foreign)?;
-    // If the first change leaves the new value, Git had it before the edit: the edit rolls that commit back.
+
     if changed[1..]
         .iter()
         .any(|index| is_foreign(index) && at(index - 1) == new)
     {
         return Some(Conflict::Reverted);
     }
+    let rollback =
+        (is_foreign(&changed[0]) && at(changed[0] - 1) == new).then_some(Conflict::Rollback);
     if at(tip) == old || at(last_foreign) == old {
-        return None;
+        return rollback;
     }
 
     let in_git = &record.commits[tip].fields;
@@ -108,7 +112,10 @@ fn in_field(
     let clash = keys.chain([key]).find(|line| {
         let [old, new, in_git] = [before, after, in_git].map(|fields| fields.get(*line));
         old != new && in_git != old && in_git != new
-    })?;
+    });
+    let Some(clash) = clash else {
+        return rollback;
+    };
     let sets_line = |index: &usize| record.commits[*index].changes.contains_key(clash);
     Some(
         match changed.into_iter().rfind(sets_line).filter(is_foreign) {

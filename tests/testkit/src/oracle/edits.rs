@@ -187,7 +187,19 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
             let mut keys = edits
                 .filter(|edit| edit.role == Role::Editor)
                 .flat_map(|edit| edit.writes.keys());
-            keys.any(|other| other.object == key.object && record.supplied.contains(other))
+            // Writing a field of a list item that Git lacks would copy the rest of the live item.
+            let is_item = |key: &Key| key.field.contains("env.") && lacks(key);
+            // After a wait, a release is compared with another deployed state than the edit replaced.
+            let is_upgraded = |key: &Key| {
+                let mut later = record.actions[number..until].iter();
+                action.timing != Timing::Fresh
+                    && report.text.contains("the chart")
+                    && later.any(|it| it.role != Role::Editor && it.writes.contains_key(key))
+            };
+            keys.any(|other| {
+                other.object == key.object
+                    && (record.supplied.contains(other) || is_item(other) || is_upgraded(other))
+            })
         }
         _ => false,
     }

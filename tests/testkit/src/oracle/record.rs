@@ -17,6 +17,8 @@ pub struct Record {
     /// Oldest first. Everything else names a commit by its index.
     pub commits: Vec<Commit>,
     pub reports: Vec<Report>,
+    /// Whether `kubectl apply` is how commits get into the cluster.
+    pub has_pipeline: bool,
     /// The objects that a rollback or selective sync has kept from following Git, and from when.
     pub held: BTreeMap<String, Timestamp>,
     /// The commits that an Event `CommitOverwritten` names.

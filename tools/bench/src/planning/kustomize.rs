@@ -96,7 +96,7 @@ impl Repository {
     fn set_image(&mut self, folder: &mut Folder, policy: &Policy, round: u32) -> Result<()> {
         let tag = (round + 2).to_string();
         let object = live(&deployment(OBJECTS_PER_OVERLAY - 1, Some("team-0"), &tag))?;
-        let intents = [Intent::Upsert(object)];
+        let intents = [Intent::whole(object)];
         let tree = self.files.tree();
         let outcome = manifests::plan(folder, tree, &intents, policy, Mode::Apply, None)?;
         let edit = outcome.edits.first().context("nothing was edited")?;

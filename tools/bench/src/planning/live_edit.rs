@@ -62,7 +62,7 @@ fn measure(edit: Edit, objects: usize) -> Result<Duration> {
     let mut folder = Folder::new(policy.folder.clone());
     let mut costs = Vec::new();
     for round in 0..WARM_UP + EDITS {
-        let intents = [Intent::Upsert(live(&edit.object(round))?)];
+        let intents = [Intent::whole(live(&edit.object(round))?)];
         let start = thread_time()?;
         let tree = files.tree();
         let outcome = manifests::plan(&mut folder, tree, &intents, &policy, Mode::Explain, None)?;

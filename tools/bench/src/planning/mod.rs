@@ -123,11 +123,7 @@ fn measure(size: usize) -> Result<()> {
         .collect::<Result<Vec<_>>>()?;
     line("(making the objects)", &generated, start, 1);
     let start = Instant::now();
-    let intents = [Intent::Sweep {
-        collection,
-        objects,
-        protected: Vec::new(),
-    }];
+    let intents = [Intent::sweep(collection, objects, Vec::new())];
     let outcome = manifests::plan(
         &mut folder,
         generated.files.tree(),
@@ -154,7 +150,7 @@ fn edit_one(
     round: usize,
 ) -> Result<()> {
     let index = round * 7 % generated.documents;
-    let intent = Intent::Upsert(config_map(index, round + 2)?);
+    let intent = Intent::whole(config_map(index, round + 2)?);
     let outcome = manifests::plan(
         folder,
         generated.files.tree(),

@@ -37,7 +37,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         match &mut delivery.change {
             Change::Upsert { object, .. } if role != ApplierRole::Own => {
                 self.metrics.ownership_conflicts(1);
-                mark(object);
+                *object = Arc::new(object.map_object(DesiredObject::of_other_applier));
             }
             // Its document, if there is one, is left alone.
             Change::Remove { .. } if role == ApplierRole::Other => {

@@ -336,6 +336,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                         id: id.clone(),
                         served: Arc::clone(&self.served),
                         resource_version: object.resource_version().to_owned(),
+                        timing: model::Timing::default(),
                     };
                     let writer = match self.appliers.is_shared {
                         true if object.is_expired((self.clock)().wall) => Writer::Applier,

@@ -9,16 +9,16 @@ use model::{Capture, Change, Delivery, FieldPath, Operation, ResourceId, Writer}
 
 /// The edits of each object that still have a field, oldest first.
 #[derive(Default)]
-pub(super) struct LastEdits(BTreeMap<ResourceId, Vec<Edit>>);
+pub(super) struct LastEdits(BTreeMap<ResourceId, Vec<Entry>>);
 
-struct Edit {
+struct Entry {
     delivery: Delivery,
     query: Option<Query>,
     /// Its writer, and the entry of `spec.editors` that it lacks. These decide whether it is written.
     source: (Writer, Option<String>),
 }
 
-impl Edit {
+impl Entry {
     fn reordered(&self) -> impl Iterator<Item = &FieldPath> {
         let object = match &self.delivery.change {
             Change::Upsert { object, .. } => Some(object),
@@ -53,7 +53,7 @@ impl LastEdits {
         let source = (admitted.writer, capture.unlisted(&admitted));
         let edits = self.0.entry(delivery.object_id().clone()).or_default();
         // A reorder is checked against the list that the edits before it have committed.
-        let mut reordered: Vec<_> = edits.iter().flat_map(Edit::reordered).cloned().collect();
+        let mut reordered: Vec<_> = edits.iter().flat_map(Entry::reordered).cloned().collect();
         edits.retain_mut(|earlier| {
             let own = earlier.reordered().count();
             let is_left = earlier.source != source
@@ -68,7 +68,7 @@ impl LastEdits {
         });
         // A creation that includes later edits may have several authors.
         let query = query.filter(|_| delivery.change.operation() == admitted.change.operation());
-        edits.push(Edit {
+        edits.push(Entry {
             delivery,
             query,
             source,
@@ -77,8 +77,8 @@ impl LastEdits {
 
     /// Returns the edits that are not settled, in their order.
     pub(super) fn finish(self, settled: &BTreeSet<u64>) -> Vec<(Delivery, Option<Query>)> {
-        let version = |edit: &Edit| edit.delivery.change.resource_version().parse().unwrap_or(0);
-        let is_open = |edit: &Edit| !settled.contains(&version(edit));
+        let version = |edit: &Entry| edit.delivery.change.resource_version().parse().unwrap_or(0);
+        let is_open = |edit: &Entry| !settled.contains(&version(edit));
         let mut edits = Vec::from_iter(self.0.into_values().flatten().filter(is_open));
         edits.sort_by_key(version);
         edits
@@ -105,14 +105,14 @@ fn hand_over(earlier: &mut Change, later: &mut Change, reordered: &[FieldPath]) 
             return true;
         }
         *operation = Operation::Create;
-        *object = Arc::new(object.on_top_of(first));
+        *object = Arc::new(first.join(object));
         return false;
     };
     let is_replaced = |field: &FieldPath| {
         own.iter().any(|it| it.overlaps(field)) && !reordered.iter().any(|it| it.overlaps(field))
     };
     let conflicts = match fields.iter().any(is_replaced) {
-        true => object.conflicts_with(first),
+        true => first.discontinued_in(object),
         false => Vec::new(),
     };
     let (moved, left): (Vec<_>, Vec<_>) = fields
@@ -120,14 +120,7 @@ fn hand_over(earlier: &mut Change, later: &mut Change, reordered: &[FieldPath]) 
         .cloned()
         .partition(|field| is_replaced(field) && !conflicts.contains(&field));
     if !moved.is_empty() {
-        let part = first.only(moved.clone());
-        let replaced = [part.replaced(), object.replaced()].concat();
-        *object = Arc::new(
-            object
-                .following(&part)
-                .restricted_to(Some([own, &moved].concat()))
-                .with_replaced(replaced),
-        );
+        *object = Arc::new(first.only(moved).join(object));
         *first = Arc::new(first.only(left.clone()));
     }
     // Without its private key a document is written whole, which would undo an edit that the applier has reverted.

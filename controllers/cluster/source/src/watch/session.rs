@@ -494,9 +494,7 @@ impl Session {
         };
         let known = Some(Known::present(&object));
         let change = match self.is_shared {
-            true => {
-                classify_change(before, &object).map(|(writer, object)| (writer, Arc::new(object)))
-            }
+            true => classify_change(before, &object),
             false => object
                 .mirrored_change(before, self.memory.has(&object))
                 .map(|it| (Writer::User, it)),
@@ -520,7 +518,13 @@ impl Session {
             expires_at: None,
             resource_version: Some(resource_version),
         });
-        Step::Deliver(Change::Upsert { object, operation }, receipt)
+        Step::Deliver(
+            Change::Upsert {
+                object: Arc::new(object),
+                operation,
+            },
+            receipt,
+        )
     }
 
     fn remover(&self, id: &ResourceId) -> Writer {
@@ -598,6 +602,7 @@ impl Session {
             id,
             served: Arc::clone(&self.served),
             resource_version,
+            timing: model::Timing::default(),
         }
     }
 

@@ -2,8 +2,8 @@
 
 use manifests::folder::helm::resolve;
 use manifests::yaml;
-use model::FieldPath;
-use model::{DesiredObject, FileTree, ReadError, RepoPath};
+use model::{Edit, FieldPath};
+use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use super::repository::documents;
@@ -69,14 +69,14 @@ impl Fields {
         }
     }
 
-    fn overlaps(&self, field: &FieldPath, object: &DesiredObject) -> bool {
+    fn overlaps(&self, field: &FieldPath, object: &Edit) -> bool {
         match self {
             Self::Below(keys) => keys.iter().zip(field.keys()).all(|(one, other)| one == other),
             Self::Merged(patch) => {
                 let mut around = std::iter::successors(field.parent(), FieldPath::parent);
                 field.get(patch).is_some() || around.any(|outer| outer.get(patch).is_some_and(Value::is_null))
             }
-            Self::Image(name) => [object, &object.before_edit()].iter().any(|state| {
+            Self::Image(name) => [&**object, &object.before()].iter().any(|state| {
                 let content = serde_json::json!({field.key().unwrap_or_default(): field.get(&state.value().into())}).to_string();
                 let mut images = content.split("\"image\":\"").skip(1);
                 images.any(|image| name.is_empty() || image.strip_prefix(name).is_some_and(|rest| rest.starts_with([':', '@', '"'])))
@@ -188,7 +188,7 @@ fn literal(pattern: &Value) -> String {
 
 impl Release {
     /// Describes something that may change a field after Helm has rendered it.
-    pub fn rewriter_of(&self, object: &DesiredObject, field: &FieldPath) -> Option<&str> {
+    pub fn rewriter_of(&self, object: &Edit, field: &FieldPath) -> Option<&str> {
         let found = self.rewrites.iter().find(|rewrite| {
             ["", &object.served().kind].contains(&rewrite.kind.as_str())
                 && ["", object.id().name.as_str()].contains(&rewrite.name.as_str())

@@ -201,9 +201,10 @@ impl Workspace<'_> {
             value: value.as_object().cloned().unwrap_or_default(),
         };
         let edit = model::sanitize::sanitize(&live).map_err(|_| cannot())?;
-        let intent = Intent::Upsert(Arc::new(
-            edit.with_applier(None).restricted_to(Some(fields)),
-        ));
+        let intent = Intent::Upsert(Arc::new(model::Edit::of(
+            &edit.with_applier(None),
+            Some(fields),
+        )));
         let outcome = manifests::plan(
             &mut self.folder.clone(),
             self.tree,

@@ -1,17 +1,16 @@
 //! Checks that the values in Git explain what the applier had put where a user edited.
 //!
-//! Otherwise a write could copy a Secret's value into Git, replace a list that a Secret fills, or undo a commit.
+//! Otherwise a write could copy a Secret's value into Git, or replace a list that a Secret fills.
 
 use manifests::plan::wanted_whole;
 use manifests::text_check::{TextCheck, all_text, scalars};
 use model::fields::{copies_other_fields, copy_fields, diff_by_name};
-use model::{DesiredObject, FieldPath};
+use model::{Edit, FieldPath};
 use serde_json::Value;
 
 use super::Request;
-use super::path::items;
 use super::reason::Reason;
-use super::render::{Key, agree, ancestors, at};
+use super::render::{Key, agree, ancestors};
 
 /// Returns the list whose other items are checked. A field of a container does not depend on the other containers.
 pub(super) fn edited_list(field: &FieldPath) -> Option<FieldPath> {
@@ -21,7 +20,7 @@ pub(super) fn edited_list(field: &FieldPath) -> Option<FieldPath> {
 
 /// The states of one object, all in the notation of the render.
 pub(super) struct Fidelity<'a> {
-    object: &'a DesiredObject,
+    object: &'a Edit,
     rendered: &'a Value,
     live: &'a Value,
     target: &'a Value,
@@ -34,7 +33,7 @@ pub(super) struct Fidelity<'a> {
 impl<'a> Fidelity<'a> {
     pub(super) fn new(
         request: &'a Request,
-        object: &'a DesiredObject,
+        object: &'a Edit,
         rendered: &'a Value,
         live: &'a Value,
         target: &'a Value,
@@ -53,14 +52,14 @@ impl<'a> Fidelity<'a> {
                 object.changed_fields().unwrap_or(&[FieldPath::default()]),
             );
         }
-        let old = wanted_whole(rendered, &object.before_edit(), &request.defaults);
+        let old = wanted_whole(rendered, &object.as_applied(), &request.defaults);
         let in_applied = applied.map(|applied| {
             (
                 applied,
-                wanted_whole(applied, &object.before_edit(), &request.defaults),
+                wanted_whole(applied, &object.as_applied(), &request.defaults),
             )
         });
-        for field in object.replaced().iter().map(|replaced| &replaced.field) {
+        for field in object.unproven().map(|old| &old.field) {
             if !in_applied
                 .as_ref()
                 .is_some_and(|(applied, old)| agree(applied, old, field))
@@ -131,17 +130,10 @@ impl<'a> Fidelity<'a> {
             };
             is_random(it) || self.was_in_git(state, it)
         };
-        if !self.explains(field)
+        let is_supplied = !self.explains(field)
             || changed.iter().any(copies_more)
-            || !self.foreign_items(field).iter().all(is_explained)
-        {
-            return Some(Reason::Supplied);
-        }
-        self.applied
-            .into_iter()
-            .chain([&self.supplied])
-            .any(|it| self.undoes_git(it, field))
-            .then_some(Reason::GitAhead)
+            || !self.foreign_items(field).iter().all(is_explained);
+        is_supplied.then_some(Reason::Supplied)
     }
 
     /// Returns what the applier has in the edited list, and the render lacks.
@@ -160,21 +152,5 @@ impl<'a> Fidelity<'a> {
             replaced.filter(|it| it.starts_with(&list) && it.get(&self.supplied).is_some()),
         );
         fields
-    }
-
-    /// Returns whether Git has added or removed a line or an item that the edit left alone.
-    fn undoes_git(&self, applied: &Value, field: &FieldPath) -> bool {
-        let [applied, rendered, target] =
-            [applied, self.rendered, self.target].map(|it| match at(it, field) {
-                Value::String(text) if text.contains('\n') => {
-                    text.lines().map(Value::from).collect()
-                }
-                other => items(other).to_vec(),
-            });
-        applied != target
-            && applied.iter().chain(&rendered).any(|it| {
-                applied.contains(it) == target.contains(it)
-                    && rendered.contains(it) != target.contains(it)
-            })
     }
 }

@@ -3,7 +3,7 @@
 use manifests::plan::{Defaults, wanted_whole};
 use manifests::text_check::{Finding, TextCheck};
 use model::fields::{copy_fields, diff_by_name, may_replace, put};
-use model::{DesiredObject, FieldPath};
+use model::{Edit, FieldPath};
 use serde_json::Value;
 
 use super::fidelity::Fidelity;
@@ -17,7 +17,7 @@ const INDEPENDENT: [&str; 4] = ["metadata", "labels", "annotations", "data"];
 
 /// A field that is written whole or not at all.
 pub(super) struct Goal<'a> {
-    pub object: &'a DesiredObject,
+    pub object: &'a Edit,
     pub key: Key,
     pub template: String,
     pub field: FieldPath,
@@ -67,7 +67,7 @@ impl Goal<'_> {
 /// Returns the goals of an edit. Fields that need no search are added to `found`.
 pub(super) fn goals<'a>(
     request: &'a Request,
-    object: &'a DesiredObject,
+    object: &'a Edit,
     (render, random): (&Render, &Random),
     found: &mut super::Found,
 ) -> Vec<Goal<'a>> {
@@ -184,7 +184,7 @@ fn added_by_applier() -> [FieldPath; 4] {
 
 fn editable<'a>(
     render: &'a Render,
-    object: &DesiredObject,
+    object: &Edit,
     namespace: &str,
 ) -> Result<(&'a Key, &'a Manifest), Reason> {
     let (hooks, others): (Vec<_>, Vec<_>) = render

@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use manifests::plan::Defaults;
 use manifests::text_check::TextCheck;
-use model::{DesiredObject, FieldPath, Refusal, ResourceId};
+use model::{Edit, FieldPath, Refusal, ResourceId};
 use serde_json::Value;
 
 use crate::{Chart, ReleaseName, Values};
@@ -47,7 +47,7 @@ pub struct Request {
     /// The keys of that layer that carry our marker.
     pub marked: Vec<Vec<String>>,
     /// Without changed fields, every difference from the render counts as edited.
-    pub edits: Vec<DesiredObject>,
+    pub edits: Vec<Edit>,
     /// The manifests that the applier last applied, if they are known.
     pub applied: Vec<Value>,
     /// The manifests that earlier commits render. What one of them has came from Git.
@@ -97,7 +97,7 @@ impl Hash for Request {
             .hash(state);
         for edit in edits {
             edit.digest().as_bytes().hash(state);
-            serde_json::json!([edit.value(), edit.changed_fields(), edit.replaced()]).hash(state);
+            serde_json::json!([edit.value(), edit.changed_fields(), edit.old_values()]).hash(state);
         }
     }
 }

@@ -10,7 +10,6 @@ use super::{FieldOutcome, Verdict};
 pub(super) enum Reason {
     Unsupported(&'static str),
     Supplied,
-    GitAhead,
     Hidden {
         value: String,
     },
@@ -73,7 +72,11 @@ impl Reason {
     fn explain(&self) -> (Option<IssueKind>, String, &'static str) {
         let by_hand = "change the values by hand";
         match self {
-            Self::Unsupported(why) => (Some(IssueKind::HelmUnsupportedEdit), (*why).to_owned(), by_hand),
+            Self::Unsupported(why) => (
+                Some(IssueKind::HelmUnsupportedEdit),
+                (*why).to_owned(),
+                by_hand,
+            ),
             Self::Supplied => (
                 None,
                 "the chart and the values in Git do not render what was applied there".to_owned(),
@@ -84,33 +87,70 @@ impl Reason {
                 format!("the deployed value of {value} is not from Git, or Git has removed it"),
                 "change it at its source, such as a Secret, `--set`, a substitution or the applier",
             ),
-            Self::Text(Finding::Substituted) => (None, "it repeats a value that an applier takes from a Secret".to_owned(), by_hand),
-            Self::Text(Finding::HiddenValue) => (None, "it repeats a value that was deployed and is not from Git".to_owned(), by_hand),
-            Self::Text(Finding::Password) => (None, "it looks like a credential".to_owned(), passwords::REMEDY),
-            Self::GitAhead => (None, "it would undo a change of the same text or list that Git has and that is not applied".to_owned(), by_hand),
+            Self::Text(Finding::Substituted) => (
+                None,
+                "it repeats a value that an applier takes from a Secret".to_owned(),
+                by_hand,
+            ),
+            Self::Text(Finding::HiddenValue) => (
+                None,
+                "it repeats a value that was deployed and is not from Git".to_owned(),
+                by_hand,
+            ),
+            Self::Text(Finding::Password) => (
+                None,
+                "it looks like a credential".to_owned(),
+                passwords::REMEDY,
+            ),
             Self::NoValue { template, tried } => {
-                let tried = if tried.is_empty() { String::new() } else { format!(" (tried {})", tried.join(", ")) };
-                (Some(IssueKind::HelmNoValue), format!("no value was found that makes {template} render it{tried}"), "set the value by hand if the template has one, add one to the chart")
+                let tried = if tried.is_empty() {
+                    String::new()
+                } else {
+                    format!(" (tried {})", tried.join(", "))
+                };
+                (
+                    Some(IssueKind::HelmNoValue),
+                    format!("no value was found that makes {template} render it{tried}"),
+                    "set the value by hand if the template has one, add one to the chart",
+                )
             }
             Self::Rejected { template, value } => (
                 Some(IssueKind::HelmRenderFailed),
-                format!("Helm rejects it as {value}, and no other value makes {template} render it"),
+                format!(
+                    "Helm rejects it as {value}, and no other value makes {template} render it"
+                ),
                 "choose a value that the chart and its schema accept",
             ),
             Self::SideEffects { value, effects } => {
-                let mut names: Vec<_> = effects.list.iter().take(5).map(|it| match it.field.as_str() {
-                    "" => format!("whether {} {} exists", it.kind, it.name),
-                    field => format!("{field} of {} {}", it.kind, it.name),
-                }).collect();
+                let mut names: Vec<_> = effects
+                    .list
+                    .iter()
+                    .take(5)
+                    .map(|it| match it.field.as_str() {
+                        "" => format!("whether {} {} exists", it.kind, it.name),
+                        field => format!("{field} of {} {}", it.kind, it.name),
+                    })
+                    .collect();
                 if effects.list.len() > names.len() {
                     names.push(format!("and {} more", effects.list.len() - names.len()));
                 }
-                let remedy = if effects.is_harmful { by_hand } else { "make those changes too, accept them with --helm-side-effects" };
-                (Some(IssueKind::HelmSideEffects), format!("the value {value} also changes {}", names.join(", ")), remedy)
+                let remedy = if effects.is_harmful {
+                    by_hand
+                } else {
+                    "make those changes too, accept them with --helm-side-effects"
+                };
+                (
+                    Some(IssueKind::HelmSideEffects),
+                    format!("the value {value} also changes {}", names.join(", ")),
+                    remedy,
+                )
             }
             Self::Shadowed { value, layer } => (
                 Some(IssueKind::HelmValuesNotWritable),
-                format!("{value} is set in layer {} of the values, counted from the lowest, which cannot be written", layer + 1),
+                format!(
+                    "{value} is set in layer {} of the values, counted from the lowest, which cannot be written",
+                    layer + 1
+                ),
                 "change the value there",
             ),
         }

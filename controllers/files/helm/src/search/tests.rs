@@ -110,7 +110,7 @@ impl Release {
             values,
             writable: 1,
             marked: Vec::new(),
-            edits: vec![object.restricted_to(Some(diff_by_name(&before, &live)))],
+            edits: vec![model::Edit::of(&object, Some(diff_by_name(&before, &live)))],
             applied: vec![before],
             may_lack_values: self.may_lack_values,
             checks_unchanged: false,
@@ -265,19 +265,13 @@ fn git_may_be_ahead_unless_values_are_hidden() {
 }
 
 #[test]
-fn a_list_loses_no_item_of_the_applier_or_of_git() {
+fn a_list_loses_no_item_of_the_applier() {
     let [password, mode] = ["PASSWORD", "MODE"].map(|name| json!({"name": name, "value": "x"}));
     Release {
         applied: Some(json!({"env": [password]})),
         ..verbatim(json!({"env": []}))
     }
     .refuses(json!({"env": [password, mode]}), "SuppliedByApplier");
-    Release {
-        applied: Some(json!({"args": ["a"]})),
-        is_applied_from_git: true,
-        ..verbatim(json!({"args": ["a", "b"]}))
-    }
-    .refuses(json!({"args": ["a", "c"]}), "would undo");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{DesiredObject, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
+use model::{Edit, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::built::{Changes, key};
 use super::outcome::{Decision, FileContent};
@@ -41,7 +41,7 @@ impl Planner<'_, '_> {
     fn restore(
         &mut self,
         id: &ResourceId,
-        object: &Arc<DesiredObject>,
+        object: &Arc<Edit>,
     ) -> Result<Option<Decision>, ReadError> {
         let folder = self.folder;
         let wanted = ObjectKey {
@@ -85,7 +85,7 @@ impl Planner<'_, '_> {
     fn bring_back(
         &mut self,
         id: &ResourceId,
-        object: &Arc<DesiredObject>,
+        object: &Arc<Edit>,
         root: &FolderPath,
         changed: Changes,
     ) -> Result<Option<Box<Refusal>>, ReadError> {

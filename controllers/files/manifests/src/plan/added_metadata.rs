@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::files::Content as FileContent;
-use model::{DesiredObject, FileEntry, FileTree};
+use model::{Edit, FileEntry, FileTree};
 use serde_json::{Map, Value};
 
 use crate::folder::Document;
@@ -39,7 +39,7 @@ pub(super) enum Obstacle {
 /// Adds to `wanted` the metadata that the build adds, if the object has not been applied yet.
 pub(super) fn keep_unapplied(
     rendered: &Rendered,
-    object: &DesiredObject,
+    object: &Edit,
     was_created_without: impl FnOnce() -> bool,
     wanted: &mut Value,
 ) {
@@ -179,7 +179,7 @@ fn obstacle(rendered: &Rendered, field: &FieldPath) -> Option<Obstacle> {
 }
 
 /// Whether the change that is being written removed a field.
-fn is_removed(object: &DesiredObject, live: &Value, field: &FieldPath) -> bool {
+fn is_removed(object: &Edit, live: &Value, field: &FieldPath) -> bool {
     let keys = field.steps().iter().map_while(|step| match step {
         Step::Key(key) => Some(key.as_str()),
         Step::Item(_) => None,

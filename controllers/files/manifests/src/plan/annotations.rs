@@ -38,7 +38,7 @@ pub(super) fn omit_listed(
                 // A text that the document has reveals nothing new.
                 let is_new = |key: &&str| held[key] != live["metadata"]["annotations"][key];
                 let keys: Vec<&str> = listed.split(',').filter(is_new).collect();
-                Arc::make_mut(object).omit_annotations(&keys);
+                Arc::make_mut(object).object_mut().omit_annotations(&keys);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Keeps an object that an applier manages from getting a second document in a shared folder.
 
-use model::{DesiredObject, FieldPath, Filler};
+use model::{Edit, FieldPath, Filler};
 
 use super::omission::Omission;
 use super::outcome::Decision;
@@ -12,7 +12,7 @@ impl Planner<'_, '_> {
     pub(super) fn exclude_applied(
         &self,
         id: &model::ResourceId,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Option<Decision> {
         let owner = object.applier()?;
         let is_other = object.other_applier().is_some();
@@ -42,12 +42,12 @@ impl Planner<'_, '_> {
 }
 
 /// Whether a user has changed the object.
-pub(super) fn is_edit(object: &DesiredObject) -> bool {
+pub(super) fn is_edit(object: &Edit) -> bool {
     edited_fields(object).next().is_some()
 }
 
 /// Returns the fields that a user has changed. Those that an autoscaler set do not count.
-pub(super) fn edited_fields(object: &DesiredObject) -> impl Iterator<Item = &FieldPath> {
+pub(super) fn edited_fields(object: &Edit) -> impl Iterator<Item = &FieldPath> {
     let is_scaled = |field: &FieldPath| {
         object.filled().iter().any(|filled| {
             let keys: Vec<&str> = filled.path.iter().map(String::as_str).collect();

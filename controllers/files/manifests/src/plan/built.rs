@@ -6,9 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{
-    DesiredObject, FolderPath, IssueKind, Location, ReadError, Refusal, RepoPath, ResourceId,
-};
+use model::{Edit, FolderPath, IssueKind, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::outcome::Decision;
@@ -44,7 +42,7 @@ impl Planner<'_, '_> {
     pub(super) fn match_made(
         &mut self,
         id: &ResourceId,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Decision, ReadError> {
         let folder = self.folder;
         let mut desired_changes = Vec::new();
@@ -109,7 +107,7 @@ impl Planner<'_, '_> {
     pub(super) fn note_masked<'c>(
         &'c mut self,
         (rendered, held): (&Rendered, &Value),
-        object: &'c DesiredObject,
+        object: &'c Edit,
         path: &RepoPath,
     ) -> Comparison<'c> {
         let (is_opaque, keeps_tokens) =
@@ -127,12 +125,7 @@ impl Planner<'_, '_> {
     }
 
     /// Returns the desired rendered form of an object.
-    pub(super) fn wanted_of(
-        &self,
-        rendered: &Rendered,
-        held: &Value,
-        object: &DesiredObject,
-    ) -> Value {
+    pub(super) fn wanted_of(&self, rendered: &Rendered, held: &Value, object: &Edit) -> Value {
         comparable_in(
             (self.tree, self.folder),
             (rendered, held),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{DesiredObject, RepoPath, ResourceId};
+use model::{Edit, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::added_metadata::{Obstacle, first_obstacle, keep_unapplied};
@@ -21,11 +21,11 @@ pub(super) struct Expected<'w> {
     /// Removed objects.
     pub(super) gone: BTreeSet<&'w ResourceId>,
     /// Added objects, each with its file.
-    pub(super) come: BTreeMap<&'w ResourceId, (&'w DesiredObject, &'w RepoPath)>,
+    pub(super) come: BTreeMap<&'w ResourceId, (&'w Edit, &'w RepoPath)>,
     /// Objects whose document is encrypted and so cannot be checked.
     pub(super) unchecked: BTreeSet<&'w ResourceId>,
     /// Those of them that get a new file, each with that file.
-    pub(super) new_encrypted: BTreeMap<&'w ResourceId, (&'w DesiredObject, &'w RepoPath)>,
+    pub(super) new_encrypted: BTreeMap<&'w ResourceId, (&'w Edit, &'w RepoPath)>,
 }
 
 /// An unexpected difference in a build.
@@ -140,7 +140,7 @@ pub(super) fn compare(
 /// that applying will add are no difference.
 fn mismatch(
     rendered: &Rendered,
-    object: &DesiredObject,
+    object: &Edit,
     policy: &Policy,
 ) -> Option<(String, Option<FieldPath>)> {
     let live = Value::Object(object.new_document());

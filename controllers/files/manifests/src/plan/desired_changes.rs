@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{DesiredObject, Namespace, ResourceId, Scope};
+use model::{Edit, Namespace, ResourceId, Scope};
 
 use super::intent::{Intent, RemovalCause};
 use crate::folder::{AcceptedFolder, TypeCatalog};
@@ -13,7 +13,7 @@ use kustomize::fidelity::has_variable;
 #[derive(Debug, Clone)]
 pub(crate) enum DesiredChange {
     /// It exists with this content.
-    Upsert(Arc<DesiredObject>),
+    Upsert(Arc<Edit>),
     /// It is gone.
     Remove(RemovalCause),
 }
@@ -26,7 +26,7 @@ pub(crate) type DesiredChanges = BTreeMap<ResourceId, DesiredChange>;
 pub(crate) fn named(intents: &[Intent]) -> DesiredChanges {
     let mut desired_changes = DesiredChanges::new();
     for intent in intents {
-        let objects: &[Arc<DesiredObject>] = match intent {
+        let objects: &[Arc<Edit>] = match intent {
             Intent::Upsert(object) => std::slice::from_ref(object),
             Intent::Sweep { objects, .. } => objects,
             Intent::Replay(actions) => &actions.upserts,

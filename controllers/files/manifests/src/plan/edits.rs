@@ -7,7 +7,7 @@ use std::borrow::{Borrow, Cow};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{DesiredObject, LARGEST_FILE, Location, Refusal, RepoPath, ResourceId};
+use model::{Edit, LARGEST_FILE, Location, Refusal, RepoPath, ResourceId};
 use serde_json::{Map, Value};
 
 use super::refuse;
@@ -21,7 +21,7 @@ use crate::yaml;
 #[derive(Default)]
 pub(crate) struct FileWork {
     /// Documents that get another value, by their position.
-    pub(crate) edits: BTreeMap<Position, Edit>,
+    pub(crate) edits: BTreeMap<Position, DocumentEdit>,
     /// Documents to remove, by position; one document can be rendered to several objects.
     pub(crate) removals: BTreeMap<Position, BTreeSet<ResourceId>>,
     /// Documents to add, ordered by identity and without duplicates.
@@ -98,7 +98,7 @@ impl FileWork {
 /// A document to add. Its content is parsed only when it is written, so that only one is in memory in parsed form.
 #[derive(Clone)]
 pub(crate) struct Addition {
-    pub(crate) object: Arc<DesiredObject>,
+    pub(crate) object: Arc<Edit>,
     /// Whether it names no namespace.
     pub(crate) is_bare: bool,
     /// Its content, if that omits defaults or what a build adds to names and metadata.
@@ -123,7 +123,7 @@ impl Addition {
 
 /// A document and its desired content.
 #[derive(Clone)]
-pub(crate) struct Edit {
+pub(crate) struct DocumentEdit {
     pub(crate) id: ResourceId,
     pub(crate) wanted: Value,
 }
@@ -201,7 +201,7 @@ pub(crate) fn document_at(documents: &[Document], position: Position) -> &Docume
 
 fn edited<'e>(
     values: &[Value],
-    edits: impl IntoIterator<Item = (&'e Position, &'e Edit)>,
+    edits: impl IntoIterator<Item = (&'e Position, &'e DocumentEdit)>,
 ) -> BTreeMap<usize, Cow<'e, Value>> {
     let mut documents = BTreeMap::new();
     for (position, edit) in edits {

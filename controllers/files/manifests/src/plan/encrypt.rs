@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use model::{DesiredObject, Millis, RepoPath, ResourceId};
+use model::{Edit, Millis, RepoPath, ResourceId};
 use serde_json::{Map, Value};
 use sops::key_service::{FileKey, KeyRequest, KeyService};
 use sops::{
@@ -124,7 +124,7 @@ impl EncryptionContext<'_> {
     /// Encrypts an object that has no document yet. `config` is the nearest SOPS configuration.
     pub(super) fn create(
         &mut self,
-        object: &DesiredObject,
+        object: &Edit,
         value: &Map<String, Value>,
         path: &RepoPath,
         config: Option<(&RepoPath, &str)>,
@@ -170,7 +170,7 @@ impl EncryptionContext<'_> {
     /// document is encrypted again unless its fingerprint shows that nothing changed.
     pub(super) fn update(
         &mut self,
-        object: &DesiredObject,
+        object: &Edit,
         held: &Held<'_>,
         mut comparison: Comparison<'_>,
     ) -> Result<Encrypted, NotEncrypted> {
@@ -321,7 +321,7 @@ impl EncryptionContext<'_> {
 }
 
 /// Refuses to write an object into a document of another version.
-fn check_version(document: &Value, object: &DesiredObject) -> Result<(), NotEncrypted> {
+fn check_version(document: &Value, object: &Edit) -> Result<(), NotEncrypted> {
     let version = object.served().api_version();
     if document["apiVersion"].as_str() == Some(&*version) {
         return Ok(());

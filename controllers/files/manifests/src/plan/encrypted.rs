@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use model::fields::{copy_fields, diff};
-use model::{DesiredObject, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
+use model::{Edit, FileTree, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
 use super::annotations;
@@ -31,7 +31,7 @@ impl Planner<'_, '_> {
         &mut self,
         id: &ResourceId,
         document: &Document,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Decision, ReadError> {
         let open = self.texts.open(&document.path)?;
         let config = self.nearest_config(&document.path)?;
@@ -109,7 +109,7 @@ impl Planner<'_, '_> {
     pub(super) fn note_encrypted_patches(
         &mut self,
         document: &Document,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<(), ReadError> {
         let folder = self.folder;
         for made in folder.made(object.id()) {
@@ -138,7 +138,7 @@ impl Planner<'_, '_> {
         &mut self,
         id: &ResourceId,
         document: &Document,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Option<Decision>, ReadError> {
         let open = self.texts.open(&document.path)?;
         let held = &*open.value(document);
@@ -152,7 +152,7 @@ impl Planner<'_, '_> {
     pub(super) fn refuse_overridden(
         &self,
         id: &ResourceId,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Option<Refusal>, ReadError> {
         let made = self.folder.made(id).iter();
         for (render, rendered) in made.filter_map(|made| self.folder.object(made)) {
@@ -168,7 +168,7 @@ impl Planner<'_, '_> {
         &self,
         tree: FileTree<'_>,
         (render, rendered): (&Render, &Rendered),
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Option<Refusal>, ReadError> {
         let id = object.id();
         let built = rendered.node.to_value();
@@ -204,7 +204,7 @@ impl Planner<'_, '_> {
         &mut self,
         id: &ResourceId,
         made: &Made,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Decision, ReadError> {
         let path = self.source_of(made);
         let refused = |path: &RepoPath| {

@@ -1,6 +1,6 @@
 //! Objects that several builds give. Each build is an environment, so none may get the values of another.
 
-use model::{DesiredObject, ResourceId};
+use model::{Edit, ResourceId};
 
 use super::outcome::Decision;
 use super::planner::Planner;
@@ -19,11 +19,7 @@ impl Planner<'_, '_> {
 
     /// Decides about such an object. An edit may give it another environment's values, so only a listed object is
     /// excused by matching one build.
-    pub(super) fn match_environments(
-        &self,
-        id: &ResourceId,
-        object: &DesiredObject,
-    ) -> Option<Decision> {
+    pub(super) fn match_environments(&self, id: &ResourceId, object: &Edit) -> Option<Decision> {
         let refused = self.refuse_environments(id)?;
         let built = self
             .folder

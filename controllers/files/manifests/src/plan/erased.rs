@@ -3,7 +3,7 @@
 //! A removed field leaves no trace in a build, and encrypted documents are not verified by rebuilding. So if an object
 //! has a field that its build lacks, a stand-in with the same fields and dummy values is built.
 
-use model::{DesiredObject, ReadError, Refusal, ResourceId};
+use model::{Edit, ReadError, Refusal, ResourceId};
 use serde_json::Value;
 
 use super::built::Changes;
@@ -23,7 +23,7 @@ impl Planner<'_, '_> {
         &mut self,
         id: &ResourceId,
         document: &Document,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Option<Refusal>, ReadError> {
         let folder = self.folder;
         let graph = folder.graph();
@@ -78,7 +78,7 @@ impl Planner<'_, '_> {
 }
 
 /// Returns a field that the build of an object's new document lacks.
-pub(super) fn erased_from_new(object: &DesiredObject, built: &Rendered) -> Option<FieldPath> {
+pub(super) fn erased_from_new(object: &Edit, built: &Rendered) -> Option<FieldPath> {
     let mut written = Value::Object(object.value());
     object.keep(&Value::Null, &mut written);
     let fields = compared(written);

@@ -76,7 +76,7 @@ impl<'a> RenderedFolder<'a> {
     /// Gives `value` the labels and annotations that the build adds, if the object has never been applied.
     pub fn keep_unapplied(&self, live: &DesiredObject, value: &mut Value) {
         if let Some(built) = self.built(live.id()) {
-            super::added_metadata::keep_unapplied(built, live, || true, value);
+            super::added_metadata::keep_unapplied(built, &live.clone().into(), || true, value);
         }
     }
 
@@ -314,7 +314,7 @@ mod tests {
             value: value.as_object().unwrap().clone(),
         };
         let fields = vec![FieldPath::of_keys(&["data", "edited"])];
-        let object = sanitize(&live).unwrap().restricted_to(Some(fields));
+        let object = model::Edit::of(&sanitize(&live).unwrap(), Some(fields));
         let document = |edited: &str| {
             let texts = json!({"edited": edited, "pushed": "unapplied"});
             json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": texts})

@@ -7,7 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{DesiredObject, FileTree, Namespace, ObjectName, ReadError, ResourceId, ServedType};
+use model::{
+    DesiredObject, Edit, FileTree, Namespace, ObjectName, ReadError, ResourceId, ServedType,
+};
 use serde_json::Value;
 
 use super::built::Changes;
@@ -174,7 +176,7 @@ pub(super) fn resolve(
 /// What a batch says about the generations of one object.
 #[derive(Default)]
 struct Batch {
-    upserts: BTreeMap<ResourceId, Arc<DesiredObject>>,
+    upserts: BTreeMap<ResourceId, Arc<Edit>>,
     removals: Vec<(RemovalCause, ResourceId)>,
     protected: Vec<ResourceId>,
 }
@@ -299,7 +301,7 @@ impl Family<'_> {
         self.rendered.is_generated_secret() || removed.count() < self.rendered.referrers.len()
     }
 
-    fn is_up_to_date(&self, object: &DesiredObject) -> bool {
+    fn is_up_to_date(&self, object: &Edit) -> bool {
         let held = self.rendered.node.to_value();
         yaml::same(
             &held,

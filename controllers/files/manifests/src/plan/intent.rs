@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use model::{Collection, DesiredObject, ResourceId};
+use model::{Collection, DesiredObject, Edit, ResourceId};
 use serde::{Deserialize, Serialize};
 
 /// A desired change. A batch is planned as a whole; the order of intents for different objects does not matter.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Intent {
     /// The object exists with this content.
-    Upsert(Arc<DesiredObject>),
+    Upsert(Arc<Edit>),
     /// The object's deletion was observed.
     Remove {
         /// Which object.
@@ -21,7 +21,7 @@ pub enum Intent {
         /// caller must protect objects of the target's other collections.
         collection: Collection,
         /// Every object of it that is mirrored.
-        objects: Vec<Arc<DesiredObject>>,
+        objects: Vec<Arc<Edit>>,
         /// Objects that exist although they are not in `objects`: their documents stay as they are.
         protected: Vec<ResourceId>,
     },
@@ -33,7 +33,7 @@ pub enum Intent {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct DecidedActions {
     /// The objects whose upsert changed the tree.
-    pub upserts: Vec<Arc<DesiredObject>>,
+    pub upserts: Vec<Arc<Edit>>,
     /// The documents that were removed.
     pub removals: Vec<DecidedRemoval>,
 }
@@ -57,8 +57,38 @@ pub enum RemovalCause {
 }
 
 impl Intent {
+    /// Returns the intent to write all of an object.
+    pub fn whole(object: impl Into<Arc<DesiredObject>>) -> Self {
+        Self::Upsert(Arc::new(Edit::from(object.into())))
+    }
+
+    /// Returns the intent to make a collection hold exactly these objects.
+    pub fn sweep(
+        collection: Collection,
+        objects: impl IntoIterator<Item = Arc<DesiredObject>>,
+        protected: Vec<ResourceId>,
+    ) -> Self {
+        let objects = objects
+            .into_iter()
+            .map(|object| Arc::new(object.into()))
+            .collect();
+        Self::Sweep {
+            collection,
+            objects,
+            protected,
+        }
+    }
+
+    /// Returns its edits, also those of a replay.
+    pub fn edits_mut(&mut self) -> &mut [Arc<Edit>] {
+        match self {
+            Self::Replay(actions) => &mut actions.upserts,
+            other => other.objects_mut(),
+        }
+    }
+
     /// Returns the objects that are not decided yet.
-    pub fn objects_mut(&mut self) -> &mut [Arc<DesiredObject>] {
+    pub fn objects_mut(&mut self) -> &mut [Arc<Edit>] {
         match self {
             Self::Upsert(object) => std::slice::from_mut(object),
             Self::Sweep { objects, .. } => objects,

@@ -1,7 +1,7 @@
 //! Merges an edit of a multi-line text with what Git has changed since the value that the editor replaced.
 
 use model::fields::put;
-use model::{DesiredObject, ReadError};
+use model::{Edit, ReadError};
 use serde_json::Value;
 use similar::TextMerge;
 
@@ -10,7 +10,7 @@ use super::{Decision, Outcome, RenderedFolder};
 
 /// Adds the document's changed lines to the edited texts in `wanted`. Returns whether a text has a conflict, and so
 /// keeps its live value.
-pub(super) fn merge(document: &Value, wanted: &mut Value, object: &DesiredObject) -> bool {
+pub(super) fn merge(document: &Value, wanted: &mut Value, object: &Edit) -> bool {
     let changed = object.changed_fields().unwrap_or_default();
     let mut has_conflict = false;
     for (field, base) in object.replaced_texts() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kustomize::Cache;
 use kustomize::overlay::Overlay;
 use model::fields::diff_by_name;
-use model::{DesiredObject, FieldPath, ResourceId};
+use model::{DesiredObject, Edit, FieldPath, ResourceId};
 use serde_json::Value;
 
 use super::deployed::{DeployedBuilds, Supply, comparable, differ};
@@ -70,15 +70,15 @@ impl RenderedFolder<'_> {
     }
 
     /// Returns an object with the values of the files in place of those that its applier has supplied.
-    pub fn without_supplied(&self, object: &DesiredObject) -> Option<DesiredObject> {
+    pub fn without_supplied(&self, object: &Edit) -> Option<Edit> {
         let deployed = self.deployed(object)?;
         let mut fields = deployed.changed_fields();
         fields.retain(|field| deployed.is_supplied(field));
-        Some(object.with_fields_of(&deployed.in_files, &fields))
+        Some(object.map_object(|live| live.with_fields_of(&deployed.in_files, &fields)))
     }
 
     /// Turns the recreation of an object into an edit of the fields in which it differs from its deployed form.
-    pub(super) fn as_edit(&self, object: &DesiredObject) -> Option<DesiredObject> {
+    pub(super) fn as_edit(&self, object: &Edit) -> Option<Edit> {
         let is_recreated =
             object.changed_fields()? == [FieldPath::default()] && !object.is_sensitive();
         let deployed = is_recreated.then(|| self.deployed(object))??;
@@ -108,7 +108,7 @@ impl RenderedFolder<'_> {
     }
 
     /// Returns the fields that an edit sets and its applier changes, each with whether it has the applier's value.
-    pub(super) fn applier_fields(&self, object: &DesiredObject) -> Vec<(FieldPath, bool)> {
+    pub(super) fn applier_fields(&self, object: &Edit) -> Vec<(FieldPath, bool)> {
         let changed = object.changed_fields().unwrap_or_default();
         let Some(deployed) = changed.first().and_then(|_| self.deployed(object)) else {
             return Vec::new();
@@ -146,12 +146,10 @@ impl RenderedFolder<'_> {
                 Some(DesiredChange::Upsert(object)) => Some(&**object),
                 _ => None,
             };
-            let edited = object
-                .and_then(DesiredObject::changed_fields)
-                .unwrap_or_default();
+            let edited = object.and_then(Edit::changed_fields).unwrap_or_default();
             let of_document = || {
                 self.builds
-                    .supply(&one.id, object.and_then(DesiredObject::applier))
+                    .supply(&one.id, object.and_then(|object| object.applier()))
             };
             let supply = match &one.decision {
                 Decision::Created { path, .. } => self.builds.supply_of_new(path),
@@ -183,7 +181,7 @@ impl RenderedFolder<'_> {
         &self,
         after: &DeployedBuilds<'a>,
         supply: &Supply<'a>,
-        object: &DesiredObject,
+        object: &Edit,
         cache: &mut Cache,
     ) -> Option<Vec<FieldPath>> {
         let (mut edited, before) = (object.changed_fields()?.to_vec(), self.deployed(object)?);

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use model::{
-    DesiredObject, FileEntry, FolderPath, Location, Namespace, Naming, ReadError, Refusal,
-    RepoPath, ResourceId,
+    Edit, FileEntry, FolderPath, Location, Namespace, Naming, ReadError, Refusal, RepoPath,
+    ResourceId,
 };
 use serde_json::Value;
 
@@ -21,11 +21,7 @@ use kustomize::register::governing;
 
 impl Planner<'_, '_> {
     /// Chooses a new document's path. Conflicts are resolved once all paths are known.
-    pub(super) fn place(
-        &mut self,
-        id: &ResourceId,
-        object: &Arc<DesiredObject>,
-    ) -> Option<Decision> {
+    pub(super) fn place(&mut self, id: &ResourceId, object: &Arc<Edit>) -> Option<Decision> {
         if let Some(left_out) = self.leave_out_unknown(object) {
             return Some(left_out);
         }

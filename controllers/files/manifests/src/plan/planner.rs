@@ -4,9 +4,7 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{
-    Collection, DesiredObject, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId,
-};
+use model::{Collection, Edit, FileTree, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::{Map, Value};
 use sops::EncryptedBytes;
 
@@ -14,7 +12,7 @@ use super::applied::is_edit;
 use super::built::{BuildChanges, Changes};
 use super::deployed::DeployedBuilds;
 use super::desired_changes::{DesiredChange, DesiredChanges};
-use super::edits::{Edit, FileWork, NewText, apply, apply_in_sections, document_at};
+use super::edits::{DocumentEdit, FileWork, NewText, apply, apply_in_sections, document_at};
 use super::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
 use super::omission::Omission;
@@ -54,13 +52,13 @@ pub(crate) struct Planner<'a, 's> {
     /// Built objects to remove that have no document in the folder.
     pub(super) built_removals: BTreeSet<ResourceId>,
     /// New objects that a patch of ours may keep out of a build.
-    pub(super) absent: BTreeMap<ResourceId, Arc<DesiredObject>>,
+    pub(super) absent: BTreeMap<ResourceId, Arc<Edit>>,
     /// The kustomizations outside the folder that read it, computed on demand.
     pub(super) readers: Option<Readers>,
     /// The cache of parsed kustomize files.
     pub(super) cache: &'a mut Cache,
     pub(super) newcomers: NewDocuments,
-    pub(super) placed: BTreeMap<ResourceId, (Arc<DesiredObject>, Placed)>,
+    pub(super) placed: BTreeMap<ResourceId, (Arc<Edit>, Placed)>,
     /// The content of new documents whose names a build changes, or that omit defaults.
     pub(super) unrenamed: BTreeMap<ResourceId, Map<String, Value>>,
     /// The documents with a token in their identity, computed on demand.
@@ -166,7 +164,7 @@ impl<'a, 's> Planner<'a, 's> {
     fn upsert(
         &mut self,
         id: &ResourceId,
-        object: &Arc<DesiredObject>,
+        object: &Arc<Edit>,
     ) -> Result<Option<Decision>, ReadError> {
         if let Some(removed) = self.policy.removed_folder(self.tree.files)
             && (object.applier().is_none() || is_edit(object))
@@ -258,7 +256,7 @@ impl<'a, 's> Planner<'a, 's> {
         &mut self,
         id: &ResourceId,
         document: &Document,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<Decision, ReadError> {
         if document.digest == Digest::from(object.content_digest()) {
             return Ok(Decision::NoChange);
@@ -316,7 +314,7 @@ impl<'a, 's> Planner<'a, 's> {
         if self.policy.serialize_namespace == Some(false) {
             value = without_namespace(value);
         }
-        let edit = Edit {
+        let edit = DocumentEdit {
             id: id.clone(),
             wanted: value,
         };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use kustomize::fidelity::{divergences, has_reference};
 use model::fields::{copies_other_fields, copy_fields, diff_by_name};
-use model::{DesiredObject, FieldPath, ReadError};
+use model::{Edit, FieldPath, ReadError};
 
 use super::fields::RenderedFolder;
 use super::outcome::Outcome;
@@ -17,10 +17,7 @@ impl RenderedFolder<'_> {
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn foreign_fields(
-        &mut self,
-        object: &DesiredObject,
-    ) -> Result<Option<Vec<FieldPath>>, ReadError> {
+    pub fn foreign_fields(&mut self, object: &Edit) -> Result<Option<Vec<FieldPath>>, ReadError> {
         let Some(rendered) = self.value(object.id())? else {
             return Ok(None);
         };
@@ -67,15 +64,14 @@ pub(super) fn prepare_replay(
         return Ok(());
     }
     for object in &mut outcome.decided.upserts {
-        let mut checked = DesiredObject::clone(object)
-            .without_creator()
-            .with_replaced(Vec::new());
+        let mut checked = object.map_object(model::DesiredObject::without_creator);
+        checked.prove(|_| true);
         if checked.applier().is_some()
             && folder
                 .foreign_fields(&checked)?
                 .is_none_or(|it| it.is_empty())
         {
-            checked = checked.with_applier(None);
+            checked = checked.map_object(|live| live.with_applier(None));
         }
         *object = Arc::new(checked);
     }

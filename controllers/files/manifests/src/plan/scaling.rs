@@ -7,7 +7,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{Author, DesiredObject, FieldPath, Namespace, ResourceId, ServedType, TypeId};
+use model::{Author, DesiredObject, Edit, FieldPath, Namespace, ResourceId, ServedType, TypeId};
 use serde_json::Value;
 
 use super::desired_changes::{DesiredChange, named};
@@ -26,12 +26,12 @@ pub fn accept_scaling_by(author: &Author, intents: &mut [Intent]) {
     }
     for object in intents.iter_mut().flat_map(Intent::objects_mut) {
         if object.has_unowned_replicas() && is_scaled(object) {
-            *object = Arc::new(object.scaled_by_hand());
+            *object = Arc::new(object.map_object(|live| live.scaled_by_hand()));
         }
     }
 }
 
-fn is_scaled(object: &DesiredObject) -> bool {
+fn is_scaled(object: &Edit) -> bool {
     object
         .changed_fields()
         .is_some_and(|fields| fields.contains(&replicas()))
@@ -77,7 +77,7 @@ pub fn with_manual_scaling(
             .as_ref()
             .is_ok_and(|all| !all.iter().any(|one| scales(one, object)))
         {
-            *object = Arc::new(object.scaled_by_hand());
+            *object = Arc::new(object.map_object(|live| live.scaled_by_hand()));
             has_changed = true;
         }
     }

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use model::{DesiredObject, LAST_APPLIED_ANNOTATIONS};
+use model::{Edit, LAST_APPLIED_ANNOTATIONS};
 use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
@@ -17,7 +17,7 @@ pub(super) struct Token {
 }
 
 /// Returns the value that a document should have whose plaintext is known.
-pub(super) fn wanted_open(held: &Value, object: &DesiredObject, defaults: &Defaults) -> Value {
+pub(super) fn wanted_open(held: &Value, object: &Edit, defaults: &Defaults) -> Value {
     let mut value = wanted(held, object, defaults);
     keep_string_data(held, &mut value);
     value
@@ -25,7 +25,7 @@ pub(super) fn wanted_open(held: &Value, object: &DesiredObject, defaults: &Defau
 
 /// Returns the desired value of a document that no available key decrypts: the object's content, with the document's
 /// version, metadata and form. It contains no ciphertext.
-pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Defaults) -> Value {
+pub(super) fn wanted_closed(held: &Value, object: &Edit, defaults: &Defaults) -> Value {
     let readable = clear_part(held).unwrap_or_default();
     let mut clear = wanted_whole(&readable, object, defaults);
     if object.changed_fields().is_some() && readable["metadata"] == held["metadata"] {
@@ -49,11 +49,7 @@ pub(super) fn wanted_closed(held: &Value, object: &DesiredObject, defaults: &Def
 }
 
 /// Gives `value` the document's kept fields, apart from metadata, which is not encrypted.
-pub(super) fn keep_content(
-    value: &mut Map<String, Value>,
-    document: &Value,
-    object: &DesiredObject,
-) {
+pub(super) fn keep_content(value: &mut Map<String, Value>, document: &Value, object: &Edit) {
     let mut whole = Value::Object(std::mem::take(value));
     let metadata = whole["metadata"].clone();
     keep(document, &mut whole, object);
@@ -64,7 +60,7 @@ pub(super) fn keep_content(
 }
 
 /// Whether a field that the document must keep is encrypted.
-pub(super) fn keeps_ciphertext(held: &Value, object: &DesiredObject) -> bool {
+pub(super) fn keeps_ciphertext(held: &Value, object: &Edit) -> bool {
     let kept = |document: &Value| {
         let mut value = Value::Object(object.value());
         keep(document, &mut value, object);
@@ -78,7 +74,7 @@ pub(super) fn keeps_ciphertext(held: &Value, object: &DesiredObject) -> bool {
 pub(super) fn inherit_metadata(
     value: &mut Map<String, Value>,
     plain: &Value,
-    object: &DesiredObject,
+    object: &Edit,
     defaults: &Defaults,
 ) {
     let Value::Object(mut kept) = wanted(plain, object, defaults)["metadata"].take() else {

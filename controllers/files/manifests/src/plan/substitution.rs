@@ -1,6 +1,6 @@
 //! Planner steps for `${…}` tokens that the applier substitutes.
 
-use model::{Actor, DesiredObject, Location, ReadError, Refusal, RefusalCode, ResourceId};
+use model::{Actor, Edit, Location, ReadError, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
 use super::applied::is_edit;
@@ -44,7 +44,7 @@ impl Planner<'_, '_> {
     pub(super) fn matches_its_template(
         &mut self,
         id: &ResourceId,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<bool, ReadError> {
         if !self.policy.kustomize.keep_substitutions {
             return Ok(false);

@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::fields::{Replaced, copies_other_fields, copy_fields, masked_values};
-use model::{DesiredObject, FieldPath, Location, ReadError, ResourceId};
+use model::edit::OldValue;
+use model::fields::{copies_other_fields, copy_fields, masked_values};
+use model::{Edit, FieldPath, Location, ReadError, ResourceId};
 use serde_json::Value;
 
 use super::deployed::differ;
@@ -30,8 +31,8 @@ impl RenderedFolder<'_> {
     ///
     /// # Errors
     /// Fails if file content cannot be read.
-    pub fn supplied_fields(&mut self, object: &DesiredObject) -> Result<Vec<FieldPath>, ReadError> {
-        if object.replaced().is_empty() {
+    pub fn supplied_fields(&mut self, object: &Edit) -> Result<Vec<FieldPath>, ReadError> {
+        if object.unproven().next().is_none() {
             return Ok(Vec::new());
         }
         let rendered = self.in_served_version(object)?;
@@ -54,29 +55,30 @@ impl RenderedFolder<'_> {
         }
     }
 
-    fn in_served_version(&mut self, object: &DesiredObject) -> Result<Option<Value>, ReadError> {
+    fn in_served_version(&mut self, object: &Edit) -> Result<Option<Value>, ReadError> {
         let version = object.served().api_version();
         let rendered = self.value(object.id())?;
         Ok(rendered.filter(|rendered| rendered["apiVersion"] == *version))
     }
 
-    fn unexplained(&self, rendered: &Value, object: &DesiredObject) -> Vec<FieldPath> {
-        if object.replaced().is_empty() {
+    fn unexplained(&self, rendered: &Value, object: &Edit) -> Vec<FieldPath> {
+        if object.unproven().next().is_none() {
             return Vec::new();
         }
-        let [before, after] = [&object.before_edit(), object].map(|state| State {
+        let [before, after] = [&object.as_applied(), &**object].map(|state| State {
             literal: self.literal(rendered, state),
             with_tokens: self.matching(rendered, state),
         });
         let live = Value::Object(object.value());
-        let is_supplied = |Replaced { field, value }: &&Replaced| {
+        let is_supplied = |old: &&OldValue| {
+            let field = &old.field;
             let in_git = field.get(rendered);
             let differs = |state: &Value| differ(field, rendered, state);
             let is_secret =
                 object.is_sensitive() && !field.overlaps(&FieldPath::of_keys(&["metadata"]));
             if is_secret || in_git.is_some_and(sensitive::is_ciphertext) {
                 false
-            } else if value.is_none() {
+            } else if !old.is_applied() {
                 differs(&after.literal)
             } else if field.get(&live).is_none() {
                 match (in_git, field.get(&before.literal)) {
@@ -89,13 +91,13 @@ impl RenderedFolder<'_> {
                     || before.substituted(field) != after.substituted(field)
             }
         };
-        let supplied = object.replaced().iter().filter(is_supplied);
+        let supplied = object.unproven().filter(is_supplied);
         supplied.map(|one| one.field.clone()).collect()
     }
 
     /// Returns the changed fields that cannot be written without copying a value that only the applier has, or
     /// overwriting a token.
-    fn dependent_fields(&self, rendered: &Value, object: &DesiredObject) -> Vec<FieldPath> {
+    fn dependent_fields(&self, rendered: &Value, object: &Edit) -> Vec<FieldPath> {
         let (Some(changed), Some(_)) = (object.changed_fields(), object.applier()) else {
             return Vec::new();
         };
@@ -200,8 +202,9 @@ pub(super) fn take_out(
         let DesiredChange::Upsert(object) = change else {
             continue;
         };
-        let is_whole =
-            object.changed_fields().is_none() && object.replaced().is_empty() && undone.is_none();
+        let is_whole = object.changed_fields().is_none()
+            && object.unproven().next().is_none()
+            && undone.is_none();
         if is_whole || object.other_applier().is_some() || folder.has_environments(id) {
             continue;
         }
@@ -241,10 +244,10 @@ pub(super) fn take_out(
             supplied.extend(written.extract_if(.., |it| is_back(it)));
         }
         supplied.retain(|field| {
-            let mut replaced = object.replaced().iter();
-            !replaced.any(|one| {
-                one.field == *field && one.value.is_some() && one.value.as_ref() == field.get(&live)
-            }) || is_back(field)
+            let is_undone = object
+                .old_value(field)
+                .is_some_and(|old| Some(old) == field.get(&live));
+            !is_undone || is_back(field)
         });
         supplied.retain(|field| is_back(field) || !of_applier.contains(&(field.clone(), true)));
         supplied.sort();

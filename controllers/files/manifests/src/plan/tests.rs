@@ -2,9 +2,8 @@ use std::sync::Arc;
 
 use model::sanitize::sanitize;
 use model::{
-    Collection, DesiredObject, FilesInMemory, FolderPath, IssueKind, LiveObject, Namespace,
-    ObjectName, RefusalCode, RefusalScope, RepoPath, ResourceId, Scope, Selector, ServedType,
-    TypeId,
+    Collection, Edit, FilesInMemory, FolderPath, IssueKind, LiveObject, Namespace, ObjectName,
+    RefusalCode, RefusalScope, RepoPath, ResourceId, Scope, Selector, ServedType, TypeId,
 };
 use serde_json::{Value, json};
 
@@ -57,7 +56,7 @@ pub(super) fn plan(
 }
 
 /// Sanitises a live object.
-pub(super) fn object(value: Value) -> Arc<DesiredObject> {
+pub(super) fn object(value: Value) -> Arc<Edit> {
     let kind = value["kind"].as_str().unwrap();
     let served = types()
         .into_iter()
@@ -67,10 +66,10 @@ pub(super) fn object(value: Value) -> Arc<DesiredObject> {
         served: Arc::new(served),
         value: value.as_object().unwrap().clone(),
     };
-    Arc::new(sanitize(&live).unwrap())
+    Arc::new(sanitize(&live).unwrap().into())
 }
 
-pub(super) fn config_map(name: &str, data: Value) -> Arc<DesiredObject> {
+pub(super) fn config_map(name: &str, data: Value) -> Arc<Edit> {
     object(json!({
         "apiVersion": "v1", "kind": "ConfigMap", "data": data,
         "metadata": {"name": name, "namespace": "team-a", "uid": "u", "resourceVersion": "1"},
@@ -175,7 +174,7 @@ fn applied(files: &FilesInMemory, intents: &[Intent], policy: &Policy) -> (Outco
     (outcome, after)
 }
 
-pub(super) fn upsert(object: &Arc<DesiredObject>) -> Intent {
+pub(super) fn upsert(object: &Arc<Edit>) -> Intent {
     Intent::Upsert(object.clone())
 }
 
@@ -678,7 +677,7 @@ fn an_object_of_another_applier_is_neither_written_nor_swept() {
     let (outcome, after) = applied(
         &files,
         &[snapshot(Arc::new(
-            (*owned("other")).clone().of_other_applier(),
+            owned("other").map_object(model::DesiredObject::of_other_applier),
         ))],
         &policy,
     );

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use model::capture::{Bar, unknown_editor};
-use model::{DesiredObject, FolderPath, RepoPath, ResourceId};
+use model::{Edit, FolderPath, RepoPath, ResourceId};
 
 use super::applied::{edited_fields, is_edit};
 use super::omission::Omission;
@@ -23,11 +23,7 @@ impl Planner<'_, '_> {
     }
 
     /// Leaves out an object that must not get a new document, and reports an edit of it.
-    pub(super) fn leave_out_barred(
-        &mut self,
-        id: &ResourceId,
-        object: &DesiredObject,
-    ) -> Option<Decision> {
+    pub(super) fn leave_out_barred(&mut self, id: &ResourceId, object: &Edit) -> Option<Decision> {
         if self.folder.contains(id) {
             return None;
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{DesiredObject, ResourceId};
+use model::{Edit, ResourceId};
 
 use super::desired_changes::{self, DesiredChange};
 use super::{Intent, Outcome};
@@ -14,7 +14,7 @@ pub fn in_other_versions(
     folder: &Folder,
     intents: &[Intent],
     outcome: &Outcome,
-) -> Vec<(Arc<DesiredObject>, String)> {
+) -> Vec<(Arc<Edit>, String)> {
     if outcome.refusals().next().is_none() {
         return Vec::new();
     }

@@ -12,7 +12,9 @@ use kustomize::order::keep_order;
 use model::sanitize::{
     SERVER_OWNED_METADATA, is_aggregated_role, is_bookkeeping_annotation, is_bookkeeping_label,
 };
-use model::{DesiredObject, FileTree, FilledField, Filler, RepoPath, ServedType, WithheldField};
+use model::{
+    DesiredObject, Edit, FileTree, FilledField, Filler, RepoPath, ServedType, WithheldField,
+};
 use serde_json::{Map, Value};
 
 use super::added_metadata::{is_marked, keep_unapplied};
@@ -27,7 +29,7 @@ use kustomize::Rendered;
 use kustomize::fidelity::{keep_rendered, keep_tokens};
 
 /// Returns the value that the document should have. Its `apiVersion` is the document's own.
-pub(crate) fn wanted(document: &Value, desired: &DesiredObject, defaults: &Defaults) -> Value {
+pub(crate) fn wanted(document: &Value, desired: &Edit, defaults: &Defaults) -> Value {
     let whole = wanted_whole(document, desired, defaults);
     if desired.changed_fields().is_none() || !document.is_object() {
         return whole;
@@ -115,7 +117,7 @@ pub fn wanted_whole(document: &Value, desired: &DesiredObject, defaults: &Defaul
 pub(crate) fn comparable(
     document: &Document,
     held: &Value,
-    desired: &DesiredObject,
+    desired: &Edit,
     policy: &Policy,
 ) -> Value {
     let open_text = document.open_text.as_ref();
@@ -141,7 +143,7 @@ pub(crate) fn comparable(
 pub(crate) fn comparable_built(
     rendered: &Rendered,
     held: &Value,
-    desired: &DesiredObject,
+    desired: &Edit,
     policy: &Policy,
 ) -> Value {
     let mut value = wanted(held, desired, &policy.defaults);
@@ -156,7 +158,7 @@ pub(crate) fn comparable_built(
 pub(crate) fn comparable_in(
     (tree, folder): (FileTree<'_>, AcceptedFolder<'_>),
     (rendered, held): (&Rendered, &Value),
-    desired: &DesiredObject,
+    desired: &Edit,
     policy: &Policy,
 ) -> Value {
     let mut value = comparable_built(rendered, held, desired, policy);

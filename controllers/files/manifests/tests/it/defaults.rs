@@ -88,7 +88,7 @@ fn planned(text: &str, objects: &[Value]) -> Outcome {
         .add_crd(&live("CustomResourceDefinition", "widgets.example.com"));
     let intents: Vec<Intent> = objects
         .iter()
-        .map(|object| Intent::Upsert(desired(object)))
+        .map(|object| Intent::whole(desired(object)))
         .collect();
     plan(&files(text), &intents, &policy, Mode::Apply)
 }
@@ -151,7 +151,7 @@ fn the_fixtures_differ_when_defaults_are_disabled() {
             [&served(&object)].into_iter().collect::<TypeCatalog>(),
         );
         policy.defaults = manifests::plan::Defaults::default();
-        let intents = [Intent::Upsert(desired(&object))];
+        let intents = [Intent::whole(desired(&object))];
         let outcome = plan(&files(&text), &intents, &policy, Mode::Apply);
         assert!(bare.contains(kind) || !outcome.is_empty(), "{kind}");
     }
@@ -724,7 +724,7 @@ fn a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
     policy.defaults.add_schema(&served.type_id, "v1", &schema);
     let outcome = plan(
         &files(text),
-        &[Intent::Upsert(desired(&object))],
+        &[Intent::whole(desired(&object))],
         &policy,
         Mode::Apply,
     );

@@ -24,7 +24,9 @@ fn applied_with(spec: Value) -> TestRepo {
 fn change(repo: &mut TestRepo, before: &str, after: &str) -> Outcome {
     let builds = &repo.policy.sharing.as_ref().unwrap().builds;
     let owner = builds.first().map(|build| build.owner.clone());
-    repo.apply(&event(edit(repo, before, after).with_applier(owner)))
+    repo.apply(&event(
+        edit(repo, before, after).map_object(|live| live.with_applier(owner)),
+    ))
 }
 
 fn patch(name: &str, operation: Value) -> Value {

@@ -140,7 +140,7 @@ proptest! {
         let text = texts.join("---\n");
         let files = FilesInMemory::from_iter([(path, text.as_bytes())]);
         let objects: Vec<_> = wanted.iter().enumerate().map(|(name, case)| object(name, case)).collect();
-        let intents: Vec<Intent> = objects.iter().cloned().map(Intent::Upsert).collect();
+        let intents: Vec<Intent> = objects.iter().cloned().map(Intent::whole).collect();
         let mut explained = plan(&files, &intents, Mode::Explain);
         let explanations = std::mem::take(&mut explained.explanations);
         prop_assert_eq!(&explained, &plan(&files, &intents, Mode::Apply));

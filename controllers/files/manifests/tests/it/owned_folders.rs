@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use manifests::plan::Omission;
 use manifests::{Decision, Intent, PruneMode};
-use model::ApplierBuild;
 use model::capture::Bar;
-use model::fields::as_edit;
+use model::{ApplierBuild, Edit};
+
 use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, Sharing, TypeId};
 
 use crate::support::{TestRepo, decision, id};
@@ -53,12 +53,12 @@ fn captured(repo: &TestRepo, yaml: &str) -> DesiredObject {
         .unwrap()
 }
 
-pub(crate) fn edit(repo: &TestRepo, before: &str, after: &str) -> DesiredObject {
-    as_edit(&captured(repo, before), &captured(repo, after))
+pub(crate) fn edit(repo: &TestRepo, before: &str, after: &str) -> Edit {
+    Edit::between(&captured(repo, before), &captured(repo, after))
 }
 
-pub(crate) fn event(object: DesiredObject) -> [Intent; 1] {
-    [Intent::Upsert(Arc::new(object))]
+pub(crate) fn event(object: impl Into<Edit>) -> [Intent; 1] {
+    [Intent::Upsert(Arc::new(object.into()))]
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn an_older_object_is_left_out_and_only_its_edit_is_reported() {
         )
     };
     for (object, reports) in [
-        (captured(&repo, &old(2)), 0),
+        (captured(&repo, &old(2)).into(), 0),
         (edit(&repo, &old(2), &old(3)), 1),
     ] {
         let (outcome, why) = (repo.apply(&event(object)), Omission::NoDocument(Bar::Older));

@@ -189,7 +189,7 @@ proptest! {
     ) {
         let before = folder(&present, files);
         let mut seen = std::collections::BTreeSet::new();
-        let mut intents: Vec<Intent> = wanted.iter().filter(|value| seen.insert(id(value))).map(|value| Intent::Upsert(object(value))).collect();
+        let mut intents: Vec<Intent> = wanted.iter().filter(|value| seen.insert(id(value))).map(|value| Intent::whole(object(value))).collect();
         intents.extend(removed.iter().map(|value| Intent::Remove { id: id(value) }));
         if sweep {
             let collection = Collection { type_id: TypeId::new("", "configmaps"), scope: Scope::AllNamespaces, selector: Selector::everything() };
@@ -214,7 +214,7 @@ proptest! {
         // Every desired object is present, and only removed documents lost their comments.
         for value in &wanted {
             if seen.contains(&id(value)) && wanted.iter().find(|other| id(other) == id(value)) == Some(value) {
-                let found = plan(&after, &[Intent::Upsert(object(value))], &policy(), Mode::Apply);
+                let found = plan(&after, &[Intent::whole(object(value))], &policy(), Mode::Apply);
                 prop_assert_eq!(&found.decisions[0].decision, &Decision::NoChange);
             }
         }

@@ -1,7 +1,5 @@
 //! Replica counts for which the API server recorded no field manager.
 
-use std::sync::Arc;
-
 use manifests::plan::{accept_scaling_by, with_manual_scaling};
 use manifests::{Intent, Mode};
 use model::{Author, FieldPath, Identity};
@@ -31,8 +29,8 @@ fn a_count_is_written_only_if_no_autoscaler_targets_the_workload() {
         let outcome = repo.plan(&intents, Mode::Apply);
         assert!(outcome.is_empty());
         let of = |target| {
-            Ok(vec![Arc::unwrap_or_clone(
-                repo.desired(&autoscaler(target)),
+            Ok(vec![model::DesiredObject::clone(
+                &repo.desired(&autoscaler(target)),
             )])
         };
         let again = |listed: Result<_, String>| {

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use manifests::plan::{Omission, RenderedFolder};
 use manifests::{Decision, Folder, Intent, Mode, Outcome};
-use model::fields::{Ownership, Replaced, as_edit};
+use model::fields::Ownership;
 use model::sanitize::sanitize;
-use model::{DesiredObject, FieldPath, FolderPath, Refusal, RefusalCode, Sharing};
+use model::{DesiredObject, Edit, FieldPath, FolderPath, Refusal, RefusalCode, Sharing};
 use serde_json::{Map, Value, json};
 use sops::NewIdentity;
 
@@ -93,18 +93,18 @@ fn applied(repo: &TestRepo, yaml: &str) -> DesiredObject {
 }
 
 /// Returns a user's edit of an applied object, as a watch delivers it.
-fn edit(repo: &TestRepo, before: &str, after: &str) -> DesiredObject {
-    as_edit(&applied(repo, before), &applied(repo, after))
+fn edit(repo: &TestRepo, before: &str, after: &str) -> Edit {
+    Edit::between(&applied(repo, before), &applied(repo, after))
 }
 
 /// Commits an object. Returns the outcome and the changed lines.
-fn write(repo: &mut TestRepo, object: DesiredObject) -> (Outcome, Vec<String>) {
+fn write(repo: &mut TestRepo, object: impl Into<Edit>) -> (Outcome, Vec<String>) {
     let before = repo.clone();
-    let outcome = repo.apply(&[Intent::Upsert(Arc::new(object))]);
+    let outcome = repo.apply(&[Intent::Upsert(Arc::new(object.into()))]);
     (outcome, changed_lines(&before, repo))
 }
 
-fn refused(repo: &mut TestRepo, object: DesiredObject) -> Refusal {
+fn refused(repo: &mut TestRepo, object: impl Into<Edit>) -> Refusal {
     let (outcome, lines) = write(repo, object);
     assert_eq!(lines, [""; 0]);
     let Decision::Refused(refusal) = decision(&outcome) else {
@@ -138,7 +138,7 @@ fn an_applied_object_without_a_document_is_left_out_and_its_edit_refused() {
                     why: Omission::OtherApplier(_)
                 }
             ));
-            let created = object.restricted_to(Some(vec![FieldPath::default()]));
+            let created = Edit::of(&object, Some(vec![FieldPath::default()]));
             for object in [edit(&repo, &before, &after), created] {
                 let refusal = refused(&mut repo, object);
                 assert_eq!(refusal.code, RefusalCode::AppliedElsewhere);
@@ -151,7 +151,8 @@ fn an_applied_object_without_a_document_is_left_out_and_its_edit_refused() {
 #[test]
 fn an_edit_of_another_appliers_object_is_refused_although_it_has_a_document() {
     let mut repo = shared(&map("k: a"));
-    let object = edit(&repo, &map("k: a"), &map("k: b")).of_other_applier();
+    let object =
+        edit(&repo, &map("k: a"), &map("k: b")).map_object(DesiredObject::of_other_applier);
     assert_eq!(
         refused(&mut repo, object).code,
         RefusalCode::AppliedElsewhere
@@ -178,7 +179,10 @@ fn scaling_an_object_without_a_document_is_no_edit() {
     let object = sanitize(&live)
         .unwrap()
         .with_ownership(&Ownership::of(&live.value));
-    let scaled = object.restricted_to(Some(vec![FieldPath::of_keys(&["spec", "replicas"])]));
+    let scaled = Edit::of(
+        &object,
+        Some(vec![FieldPath::of_keys(&["spec", "replicas"])]),
+    );
     assert!(matches!(
         decision(&write(&mut repo, scaled).0),
         Decision::LeftOut { .. }
@@ -369,7 +373,7 @@ fn an_edit_of_a_substituted_value_is_refused_whether_tokens_are_kept_or_not() {
 #[test]
 fn a_token_is_not_overwritten_although_the_replaced_value_is_unknown() {
     let mut repo = shared(&map("host: ${DOMAIN}"));
-    let object = edit(&repo, &map("host: a"), &map("host: b")).with_replaced(Vec::new());
+    let object = edit(&repo, &map("host: a"), &map("host: b")).with_old_values(Vec::new());
     assert_eq!(
         refused(&mut repo, object).code,
         RefusalCode::SuppliedByApplier
@@ -402,11 +406,10 @@ fn a_list_with_a_kept_token_takes_edits_of_its_other_elements_only() {
 fn a_field_that_is_known_to_be_supplied_stays_refused_until_git_has_the_live_value() {
     let field = FieldPath::of_keys(&["data", "k"]);
     let repo = shared(&map("k: git"));
-    let known = Replaced {
-        field: field.clone(),
-        value: None,
-    };
-    let object = edit(&repo, &map("k: first"), &map("k: second")).with_replaced(vec![known]);
+
+    let object = edit(&repo, &map("k: first"), &map("k: second"))
+        .with_old_values(Vec::new())
+        .not_from_git([field.clone()]);
     let other = map("k: git").replace("name: a", "name: b");
     for (document, expected) in [
         (map("k: git"), vec![field]),
@@ -427,8 +430,7 @@ fn a_field_that_is_known_to_be_supplied_stays_refused_until_git_has_the_live_val
 fn an_edit_that_ends_with_the_appliers_value_is_neither_written_nor_refused() {
     let mut repo = shared(&map("k: git"));
     let there = edit(&repo, &map("k: patched"), &map("k: mine"));
-    let back =
-        edit(&repo, &map("k: mine"), &map("k: patched")).with_replaced(there.replaced().to_vec());
+    let back = there.join(&edit(&repo, &map("k: mine"), &map("k: patched")));
     assert_eq!(decision(&write(&mut repo, back).0), &Decision::NoChange);
 }
 
@@ -539,16 +541,18 @@ fn an_applied_directory_outlives_its_last_document() {
 fn a_substituted_value_reaches_git_neither_under_a_new_name_nor_with_a_recreated_object() {
     let mut repo = substituting(shared(&map("old: ${PASSWORD}")));
     let renamed = edit(&repo, &map("old: hunter2"), &map("new: hunter2"));
-    let in_snapshot = renamed.restricted_to(Some(vec![FieldPath::of_keys(&["data", "new"])]));
-    for object in [renamed, in_snapshot.with_replaced(Vec::new())] {
+    let in_snapshot = Edit::of(&renamed, Some(vec![FieldPath::of_keys(&["data", "new"])]));
+    for object in [renamed, in_snapshot.with_old_values(Vec::new())] {
         assert_eq!(
             refused(&mut repo, object).code,
             RefusalCode::SuppliedByApplier
         );
     }
     let mut repo = substituting(shared(&map("plain: a")));
-    let recreated =
-        applied(&repo, &map("patched: hunter2")).restricted_to(Some(vec![FieldPath::default()]));
+    let recreated = Edit::of(
+        &applied(&repo, &map("patched: hunter2")),
+        Some(vec![FieldPath::default()]),
+    );
     assert_eq!(
         refused(&mut repo, recreated).code,
         RefusalCode::SuppliedByApplier
@@ -588,7 +592,7 @@ fn an_injected_secret_is_not_written_under_another_key() {
             RefusalCode::SuppliedByApplier
         );
         let recreated = applied(&repo, &map("pass: hunter2"));
-        let recreated = recreated.restricted_to(Some(vec![FieldPath::default()]));
+        let recreated = Edit::of(&recreated, Some(vec![FieldPath::default()]));
         assert_eq!(
             refused(&mut repo, recreated).code,
             RefusalCode::SuppliedByApplier
@@ -603,9 +607,7 @@ fn a_patched_item_that_is_removed_and_added_again_is_not_written() {
     for after in [&before, &moved] {
         for mut repo in both(&before.replace("hunter2", "1")) {
             let removal = edit(&repo, &before, WEB);
-            let object = edit(&repo, WEB, after)
-                .following(&removal)
-                .with_replaced(removal.replaced().to_vec());
+            let object = removal.join(&edit(&repo, WEB, after));
             let (outcome, lines) = write(&mut repo, object);
             assert_eq!(lines, [""; 0]);
             assert_eq!(outcome.supplied.len(), 1);

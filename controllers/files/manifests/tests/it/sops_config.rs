@@ -32,7 +32,7 @@ fn secret(name: &str) -> Intent {
         served: Arc::new(served()),
         value: value.as_object().unwrap().clone(),
     };
-    Intent::Upsert(Arc::new(sanitize(&live).unwrap()))
+    Intent::whole(sanitize(&live).unwrap())
 }
 
 /// A repository that is written by one target after another.

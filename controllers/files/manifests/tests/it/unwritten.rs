@@ -286,7 +286,7 @@ fn an_undone_edit_of_the_default_account_is_omitted() {
         let (mut folder, tree) = (Folder::new(repo.policy.folder.clone()), repo.files.tree());
         let mut outcome =
             manifests::plan(&mut folder, tree, &intents, &repo.policy, Mode::Apply, None).unwrap();
-        let live = (*repo.desired(live)).clone();
+        let live = model::DesiredObject::clone(&repo.desired(live));
         report_reset_accounts(
             (&folder, tree),
             &intents,

@@ -5,28 +5,25 @@ use super::reduce::Reducer;
 use super::{BY_HAND, Work, failed, refused};
 use crate::autoscalers::replicas;
 use crate::doubts::refusal;
-use model::{DesiredObject, FieldPath, IssueKind, RefusalCode};
+use model::{Edit, FieldPath, IssueKind, RefusalCode};
 
 impl Reducer<'_, '_> {
     /// Adds an edit of some fields, or of an object of which it is not known who wrote what.
     pub(super) fn add_edit(
         &mut self,
-        object: &DesiredObject,
+        object: &Edit,
         fields: Option<Vec<FieldPath>>,
         work: &mut Work<'_>,
     ) {
         // The deployed values show what supplied a field, so an earlier refusal does not count.
-        let known = object
-            .replaced()
-            .iter()
-            .filter(|replaced| replaced.value.is_some());
-        let mut edit = object.clone().with_replaced(known.cloned().collect());
+        let mut edit = object.clone();
+        edit.prove(|old| !old.is_applied());
         let is_whole = fields.is_none();
         let mut fields = fields.unwrap_or_else(|| vec![FieldPath::default()]);
 
         if fields.contains(&replicas()) {
             match self.may_write_count(object, work) {
-                true => edit = edit.scaled_by_hand(),
+                true => edit = edit.map_object(|live| live.scaled_by_hand()),
                 false => fields.retain(|field| *field != replicas()),
             }
         }
@@ -51,7 +48,7 @@ impl Reducer<'_, '_> {
 
     fn refuse_text_if_unknown(
         &mut self,
-        edit: &DesiredObject,
+        edit: &Edit,
         fields: &mut Vec<FieldPath>,
         work: &mut Work<'_>,
     ) {
@@ -74,9 +71,7 @@ impl Reducer<'_, '_> {
             fields.extract_if(.., |field| !(is_checked && has_no_text(edit, field))),
         );
         texts.retain(|field| {
-            edit.replaced()
-                .iter()
-                .any(|replaced| replaced.field.overlaps(field))
+            edit.unproven().any(|old| old.field.overlaps(field))
                 || !self.is_in_git(edit, field, work)
         });
         if texts.is_empty() {
@@ -91,7 +86,7 @@ impl Reducer<'_, '_> {
     }
 }
 
-fn refuse_rewritten(edit: &DesiredObject, fields: &mut Vec<FieldPath>, work: &mut Work<'_>) {
+fn refuse_rewritten(edit: &Edit, fields: &mut Vec<FieldPath>, work: &mut Work<'_>) {
     let (release, live) = (&work.group.release, edit.value_with_withheld());
     let Some((field, rewriter)) = fields
         .iter()

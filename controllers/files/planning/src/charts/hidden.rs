@@ -3,7 +3,7 @@
 
 use helm::{DeployedValues, Failure};
 use manifests::text_check::{TextCheck, all_text, scalars};
-use model::{DesiredObject, FieldPath};
+use model::{DesiredObject, Edit, FieldPath};
 use serde_json::Value;
 
 use super::select::Group;
@@ -111,7 +111,7 @@ impl Group {
 }
 
 /// Returns whether an edit has replaced a field with a number or a boolean.
-pub(super) fn has_no_text(edit: &DesiredObject, field: &FieldPath) -> bool {
+pub(super) fn has_no_text(edit: &Edit, field: &FieldPath) -> bool {
     !edit.adds(field)
         && matches!(
             field.get(&edit.value_with_withheld()),

@@ -7,7 +7,7 @@ use helm::Program;
 use helm::carrier::{Settings, installed_as, is_other_environment};
 use manifests::Policy;
 use model::{
-    ApplierOwner, CommitId, DesiredObject, FileTree, IssueKind, ReadError, Refusal, RefusalCode,
+    ApplierOwner, DesiredObject, Edit, FileTree, IssueKind, ReadError, Refusal, RefusalCode,
     ResourceId,
 };
 
@@ -41,10 +41,6 @@ pub struct Live<'a> {
     pub reported: BTreeSet<ResourceId>,
     /// The applier of each deleted object.
     pub deleted: BTreeMap<ResourceId, ApplierOwner>,
-    /// For each edit from the watch history, the commits of others that may be newer.
-    pub recovered: BTreeMap<ResourceId, Vec<(CommitId, Option<CommitId>)>>,
-    /// For edits from the journal, the commits of others that had not been fetched when they were accepted.
-    pub unfetched: Vec<(CommitId, Option<CommitId>)>,
     /// Why earlier edits wait, by [`release_key`]. Later ones must not overtake them.
     pub waiting: BTreeMap<String, Refusal>,
     /// Whether other edits wait for this plan, and its own could wait instead.
@@ -61,15 +57,14 @@ impl<'a> Live<'a> {
             listed: &[],
             reported: BTreeSet::new(),
             deleted: BTreeMap::new(),
-            recovered: BTreeMap::new(),
-            unfetched: Vec::new(),
+
             waiting: BTreeMap::new(),
             is_in_the_way: Box::new(|| false),
             is_submitted: false,
         }
     }
 
-    pub(super) fn may_differ(&self, object: &DesiredObject, policy: &Policy) -> bool {
+    pub(super) fn may_differ(&self, object: &Edit, policy: &Policy) -> bool {
         self.reported.contains(object.id()) || may_be_edited(object, policy)
     }
 }

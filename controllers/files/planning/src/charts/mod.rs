@@ -2,8 +2,9 @@
 //!
 //! `select` takes that output out of the intents, and `reduce` finds what editors changed in it. The values are written
 //! last, release by release, on top of the plan's other edits. `hidden` keeps out the values that Git does not give.
-//! `versions` and `earlier` read and render the last commits. `live` and `removal` are for the operator.
+//! `versions` and `earlier` read and render the last commits, for `conflicts`. `live` and `removal` are for the operator.
 
+mod conflicts;
 mod earlier;
 mod edit;
 mod hidden;
@@ -24,9 +25,7 @@ use manifests::kustomize::overlay::Overlay;
 use manifests::plan::ObjectDecision;
 use manifests::text_check::{TextCheck, passwords};
 use manifests::{Decision, FileContent, FileEdit, Mode, Outcome, Policy};
-use model::{
-    DesiredObject, IssueKind, Location, ReadError, Refusal, RefusalCode, RepoPath, ResourceId,
-};
+use model::{Edit, IssueKind, Location, ReadError, Refusal, RefusalCode, RepoPath, ResourceId};
 use serde_json::Value;
 
 use self::versions::Versions;
@@ -74,7 +73,9 @@ struct Work<'a> {
     group: &'a Group,
     check: TextCheck,
     report: HelmReport,
-    edits: Vec<DesiredObject>,
+    edits: Vec<Edit>,
+    /// The texts that get the lines of an edit and of a commit.
+    merged: Vec<(ResourceId, model::FieldPath, String)>,
     /// The deployed manifests, if they are known.
     applied: Vec<Value>,
     refusals: Vec<Refusal>,
@@ -269,6 +270,7 @@ impl<'a> Work<'a> {
             check,
             report,
             edits: Vec::new(),
+            merged: Vec::new(),
             applied: Vec::new(),
             refusals: Vec::new(),
             landed: Vec::new(),
@@ -282,13 +284,7 @@ impl<'a> Work<'a> {
         earlier: &Earlier<'_>,
         outcome: &mut Outcome,
     ) -> Result<Written, Stop> {
-        if let Some(live) = earlier.live {
-            let reports = earlier.yield_to_git(live, program, self)?.into_iter();
-            outcome
-                .differences
-                .omitted
-                .extend(reports.filter_map(|it| Some((it.object.clone()?, it))));
-        }
+        earlier.resolve_conflicts(program, self, &mut outcome.differences)?;
         match self.edits.is_empty() {
             true => Ok(Written::default()),
             false => self.search(program, earlier),
@@ -343,7 +339,7 @@ impl<'a> Work<'a> {
             values: target.values.clone(),
             writable: target.writable,
             marked: target.marked.clone(),
-            edits: self.edits.clone(),
+            edits: self.merged_edits(),
             applied: self.applied.clone(),
             earlier: earlier.deployed(program, &self.applied)?,
             checks_unchanged: is_unknown && earlier.live.is_some(),

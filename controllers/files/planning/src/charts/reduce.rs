@@ -9,7 +9,7 @@ use manifests::Policy;
 use manifests::plan::{Differences, as_stored, wanted_whole};
 use model::capture::{Origin, unknown_editor};
 use model::fields::{Ownership, diff, may_replace};
-use model::{Author, DesiredObject, FieldPath, Refusal, RefusalCode};
+use model::{Author, DesiredObject, Edit, FieldPath, Refusal, RefusalCode};
 use serde_json::{Value, json};
 
 use super::{BY_HAND, Work, failed};
@@ -25,7 +25,7 @@ pub(super) struct Reducer<'a, 'p> {
 }
 
 /// Whether an object may have an edit, as far as it shows without a manifest.
-pub(super) fn may_be_edited(object: &DesiredObject, policy: &Policy) -> bool {
+pub(super) fn may_be_edited(object: &Edit, policy: &Policy) -> bool {
     if let Some(fields) = object.changed_fields() {
         return !fields.is_empty();
     }
@@ -198,12 +198,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
 
     /// Takes out the removals that the newest revision explains or, if they have waited, any.
     /// Client-side, Helm also removes what only an editor owns.
-    fn leave_out_rollback(
-        &mut self,
-        object: &DesiredObject,
-        fields: &mut Vec<FieldPath>,
-        work: &Work<'_>,
-    ) {
+    fn leave_out_rollback(&mut self, object: &Edit, fields: &mut Vec<FieldPath>, work: &Work<'_>) {
         let (group, value) = (work.group, object.value_with_withheld());
         let Some(Deployed::Known { current, older }) = &group.installed.deployed else {
             return;
@@ -231,10 +226,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .into_iter()
             .chain([current])
             .chain(older);
-        let is_late = self
-            .planner
-            .live
-            .is_some_and(|live| live.recovered.contains_key(object.id()));
+        let is_late = object.timing.is_late();
         let states = Vec::from_iter(revisions.take(if is_late { usize::MAX } else { 2 }).map(
             |text| {
                 let own = manifests(text)
@@ -340,7 +332,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
     /// Returns the fields that differ from a manifest and that only editors own.
     fn edited_fields(
         &mut self,
-        object: &DesiredObject,
+        object: &Edit,
         owners: &Ownership,
         manifest: Option<&Manifest>,
         work: &Work<'_>,

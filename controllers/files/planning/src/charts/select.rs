@@ -10,7 +10,9 @@ use helm::{Failure, Program, ReleaseName};
 use manifests::plan::{ObjectDecision, Omission, RenderedFolder};
 use manifests::{Decision, Intent, Policy};
 use model::capture::Bar;
-use model::{ApplierOwner, DesiredObject, FileTree, IssueKind, ReadError, Refusal, ResourceId};
+use model::{
+    ApplierOwner, DesiredObject, Edit, FileTree, IssueKind, ReadError, Refusal, ResourceId,
+};
 
 use super::reduce::may_be_edited;
 use super::{Live, failed, refused};
@@ -32,7 +34,7 @@ pub(crate) struct ChartOutput {
 pub(super) struct Group {
     pub(super) release: Release,
     pub(super) name: ReleaseName,
-    pub(super) objects: Vec<Arc<DesiredObject>>,
+    pub(super) objects: Vec<Arc<Edit>>,
     pub(super) installed: helm::Installed,
     /// Its earlier versions in Git, once they are needed.
     pub(super) versions: std::cell::OnceCell<Vec<super::versions::Version>>,
@@ -70,7 +72,7 @@ pub(crate) fn take_out(
         return Ok(output);
     };
     let live = planner.live;
-    let mut latest = latest(intents.to_mut(), live);
+    let mut latest = latest(intents.to_mut(), live, policy);
     latest.retain(|id, _| !policy.capture.exclude.excludes_object(id));
     let mut policy = policy.clone();
     if live.is_none() {
@@ -173,10 +175,10 @@ pub(crate) fn take_out(
 }
 
 /// The last intent of each object. A removal has no object.
-type Latest = BTreeMap<ResourceId, Option<Arc<DesiredObject>>>;
+type Latest = BTreeMap<ResourceId, Option<Arc<Edit>>>;
 
-fn latest(intents: &mut [Intent], live: Option<&Live<'_>>) -> Latest {
-    let entry = |it: &Arc<DesiredObject>| (it.id().clone(), Some(Arc::clone(it)));
+fn latest(intents: &mut [Intent], live: Option<&Live<'_>>, policy: &Policy) -> Latest {
+    let entry = |it: &Arc<Edit>| (it.id().clone(), Some(Arc::clone(it)));
     let mut latest = Latest::new();
     for intent in intents {
         latest.extend(intent.objects_mut().iter().map(entry));
@@ -188,7 +190,11 @@ fn latest(intents: &mut [Intent], live: Option<&Live<'_>>) -> Latest {
             _ => {}
         }
     }
-    latest.extend(live.iter().flat_map(|it| it.listed).map(entry));
+    for object in live.iter().flat_map(|live| live.listed) {
+        let edit = Edit::from(Arc::clone(object));
+        let edit = edit.excluding(&policy.capture.exclude).unwrap_or(edit);
+        latest.insert(object.id().clone(), Some(Arc::new(edit)));
+    }
     latest
 }
 
@@ -239,12 +245,7 @@ pub fn is_helms(owner: &ApplierOwner) -> bool {
 }
 
 impl Selector<'_> {
-    fn object(
-        &mut self,
-        object: &DesiredObject,
-        has_document: bool,
-        is_foreign: bool,
-    ) -> Selection {
+    fn object(&mut self, object: &Edit, has_document: bool, is_foreign: bool) -> Selection {
         let is_installed = is_installed(object);
         let is_reported = self
             .live

@@ -5,10 +5,11 @@ use helm::{Chart, ChartSource, RenderRequest};
 use manifests::folder::built_in_types;
 use manifests::{Folder, Intent, TypeCatalog};
 use model::fields::Ownership;
-use model::{FileTree, FilesInMemory, FolderPath, LiveObject, Sensitivity};
+use model::{Edit, FileTree, FilesInMemory, FolderPath, LiveObject, Sensitivity};
 use serde_json::json;
 
 use super::*;
+use crate::conflicts::{Committer, Range, Step};
 use crate::tests::Answers;
 
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\nspec:\n  values:\n    replicas: 2\n";
@@ -65,12 +66,12 @@ impl Program for Echo {
 }
 
 /// Returns the listed Deployment with five replicas, which this manager has set.
-fn scaled_by(manager: &str) -> Arc<DesiredObject> {
+fn scaled_by(manager: &str) -> Arc<Edit> {
     scaled_with_owner(manager, "f:replicas")
 }
 
 /// Returns that Deployment, of whose spec the manager owns only this field.
-fn scaled_with_owner(manager: &str, field: &str) -> Arc<DesiredObject> {
+fn scaled_with_owner(manager: &str, field: &str) -> Arc<Edit> {
     let mut value = deployment(&json!({"replicas": 5}));
     value["metadata"]["managedFields"] = json!([
         {"manager": "helm", "fieldsV1": {"f:metadata": {"f:annotations": {}}}},
@@ -80,7 +81,7 @@ fn scaled_with_owner(manager: &str, field: &str) -> Arc<DesiredObject> {
 }
 
 /// Returns a listed object of the release.
-fn installed(mut value: Value) -> Arc<DesiredObject> {
+fn installed(mut value: Value) -> Arc<Edit> {
     value["metadata"]["annotations"] =
         json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     let served = built_in_types(&Sensitivity::default())
@@ -93,7 +94,8 @@ fn installed(mut value: Value) -> Arc<DesiredObject> {
     Arc::new(
         model::sanitize::sanitize(&live)
             .unwrap()
-            .with_ownership(&Ownership::of(&live.value)),
+            .with_ownership(&Ownership::of(&live.value))
+            .into(),
     )
 }
 
@@ -278,14 +280,14 @@ impl Commits for Before {
 #[test]
 fn an_earlier_commit_explains_the_replaced_value_also_in_a_replay() {
     let field = model::FieldPath::of_keys(&["spec", "replicas"]);
-    let replaced = model::fields::Replaced {
+    let replaced = model::edit::OldValue {
         field: field.clone(),
-        value: Some(3.into()),
+        old: model::edit::Old::Applied(3.into()),
     };
     let edit = Intent::Upsert(
         scaled_by("kubectl")
             .only(vec![field])
-            .with_replaced(vec![replaced])
+            .with_old_values(vec![replaced])
             .into(),
     );
     let replay = Intent::Replay(manifests::DecidedActions::capturing(std::slice::from_ref(
@@ -452,6 +454,18 @@ fn a_snapshot_does_not_undo_a_force_push() {
 struct Repaired;
 
 impl Commits for Repaired {
+    fn since(&self, _: &model::Timing) -> Range {
+        let step = |(from, to)| Step {
+            from: Some(commit(from)),
+            to: Some(commit(to)),
+            made_by: Committer::Other,
+        };
+        Range {
+            steps: [("2", "3"), ("1", "2")].map(step).into(),
+            has_gap: false,
+        }
+    }
+
     fn tip(&self) -> Option<model::CommitId> {
         Some(commit("3"))
     }
@@ -471,12 +485,10 @@ fn commit(digit: &str) -> model::CommitId {
 
 #[test]
 fn a_replayed_edit_does_not_yield_to_broken_yaml_and_its_repair() {
-    let edit = scaled_by("kubectl").only(vec![model::FieldPath::of_keys(&["spec", "replicas"])]);
-    let mut live = Live::new(&Repaired);
-    live.unfetched = vec![
-        (commit("3"), Some(commit("2"))),
-        (commit("2"), Some(commit("1"))),
-    ];
+    let mut edit =
+        scaled_by("kubectl").only(vec![model::FieldPath::of_keys(&["spec", "replicas"])]);
+    edit.timing = model::Timing::late(Some(commit("1")));
+    let live = Live::new(&Repaired);
     assert_eq!(
         outcome_with(RELEASE, Intent::Upsert(edit.into()), None, Some(&live)),
         (1, None, true)

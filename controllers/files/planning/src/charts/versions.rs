@@ -7,6 +7,7 @@ use model::CommitId;
 use model::files::{FileTree, Files};
 
 use super::select::Group;
+use crate::conflicts::{Range, Step};
 
 /// How many commits are searched.
 pub const MAX_COMMITS: usize = 99;
@@ -19,6 +20,14 @@ pub trait Commits {
     fn parent(&self, commit: &CommitId) -> Option<CommitId>;
     /// Calls back with the files of a commit, if it can be read.
     fn read(&self, commit: &CommitId, visit: &mut dyn FnMut(FileTree<'_>));
+    /// Returns the commits of others since the base of an edit.
+    fn since(&self, _timing: &model::Timing) -> Range {
+        Range::default()
+    }
+    /// Returns the last closes and corrections of pull requests.
+    fn overruled(&self) -> Vec<Step> {
+        Vec::new()
+    }
     /// Returns whether the operator has made a commit.
     fn is_ours(&self, _commit: &CommitId) -> bool {
         false
@@ -31,6 +40,8 @@ pub(super) struct Version {
     pub(super) release: Release,
     /// Whether the next version is ours, or is not committed yet.
     pub(super) is_replaced_by_us: bool,
+    /// The commit of the next version.
+    pub(super) replaced_in: Option<CommitId>,
 }
 
 /// Reads releases from earlier commits.
@@ -95,11 +106,15 @@ impl Versions<'_> {
                     && (!release.has_inputs_of(newer)
                         || changes.iter().any(|change| is_in_chart(&change.path)))
                 {
-                    let is_replaced_by_us = child.is_none_or(|(child, _)| commits.is_ours(&child));
+                    let replaced_in = child.map(|(child, _)| child);
+                    let is_replaced_by_us = replaced_in
+                        .as_ref()
+                        .is_none_or(|child| commits.is_ours(child));
                     found.push(Version {
                         commit: commit.clone(),
                         release,
                         is_replaced_by_us,
+                        replaced_in,
                     });
                 }
             });

@@ -42,6 +42,9 @@ pub struct Findings {
     pub reappliable: Vec<ResourceId>,
     /// Whether the snapshot was compared with an older commit.
     pub was_stale: bool,
+    /// Whether the branch still has that commit.
+    #[serde(default)]
+    pub is_base_on_branch: bool,
     /// All leftovers in the snapshot's collection.
     pub leftovers: Vec<Leftover>,
     /// The snapshot's applied objects that have no document or belong to another applier.

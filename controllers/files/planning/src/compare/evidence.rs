@@ -149,6 +149,14 @@ impl Differences {
         }
     }
 
+    pub(super) fn edits(&self) -> Vec<FieldPath> {
+        let edits = self
+            .fields
+            .iter()
+            .filter(|(_, evidence)| *evidence == Evidence::Edit);
+        edits.map(|(field, _)| field.clone()).collect()
+    }
+
     pub(super) fn are_all_edits(&self) -> bool {
         self.fields.iter().all(|(_, it)| *it == Evidence::Edit)
     }
@@ -184,7 +192,7 @@ impl Differences {
             reasons.extend(reason);
         }
         let doubt = reasons.into_iter().min().map(|reason| Doubt {
-            object: Arc::new(object.restricted_to(Some(doubted))),
+            object: Arc::new(model::Edit::of(object, Some(doubted))),
             reason,
         });
         (edits, doubt)

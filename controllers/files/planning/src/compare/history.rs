@@ -1,7 +1,7 @@
 //! What applying a commit removes from the cluster.
 
 use manifests::plan::RenderedFolder;
-use model::{Change, Delivery, DesiredObject, FieldPath, ReadError, ResourceId, Writer};
+use model::{Change, Delivery, Edit, FieldPath, ReadError, ResourceId, Writer};
 use serde_json::Value;
 
 /// Returns whether applying the folder has the effect of a removal, or of a write that may be Argo CD's.
@@ -30,7 +30,7 @@ pub fn explains_removal(
 }
 
 /// Returns whether a write gave each changed field its rendered value, or restored the rendered order of its items.
-pub(crate) fn sets_rendered(object: &DesiredObject, live: &Value, rendered: &Value) -> bool {
+pub(crate) fn sets_rendered(object: &Edit, live: &Value, rendered: &Value) -> bool {
     object
         .changed_fields()
         .unwrap_or_default()

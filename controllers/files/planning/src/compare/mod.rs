@@ -12,11 +12,13 @@ mod snapshot;
 mod tests;
 mod tip;
 mod unapplied;
+mod working_copy;
 
 pub use base::{Findings, SnapshotBase};
 pub(crate) use history::{explains, sets_rendered};
 pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
-pub use snapshot::{Difference, InCommit, Reduction, distrust_lists};
+pub use snapshot::{Difference, Reduction, distrust_lists};
+pub(crate) use tip::Overwritten;
 pub(crate) use tip::keep_edits;
-pub use tip::{History, VisitCommit};
+pub use working_copy::History;

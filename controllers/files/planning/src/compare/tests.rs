@@ -10,7 +10,7 @@ use model::{
 };
 use serde_json::{Value, json};
 
-use super::{History, Reduction, SnapshotBase, VisitCommit};
+use super::{History, Reduction, SnapshotBase};
 use crate::{Input, Planner};
 
 const ARGO_CD: &str = "argocd-controller";
@@ -36,8 +36,12 @@ fn commit(data: &Value) -> FilesInMemory {
 }
 
 impl History for FilesInMemory {
-    fn search(&self, visit: &mut VisitCommit<'_>) -> Result<(), ReadError> {
-        visit(self.tree()).map(drop)
+    fn recent(&self) -> Vec<model::CommitId> {
+        vec![model::CommitId::new("1".repeat(40)).unwrap()]
+    }
+
+    fn read(&self, _: &model::CommitId, visit: &mut dyn FnMut(model::FileTree<'_>)) {
+        visit(self.tree());
     }
 }
 
@@ -150,7 +154,8 @@ impl Case {
         let current = RenderedFolder::read(&mut new, tip.tree(), &self.policy)
             .unwrap()
             .unwrap();
-        let mut reduction = Reduction::of(&self.snapshot, &self.base, current, earlier).unwrap();
+        let mut reduction =
+            Reduction::of(&self.snapshot, &self.base, current, earlier, None).unwrap();
         refine(&mut reduction);
         let planner = Planner {
             doubts: reduction.take_doubts(),
@@ -171,7 +176,7 @@ impl Case {
             history,
             ..Planner::new(&mut folder, tip.tree())
         };
-        let upsert = Intent::Upsert(Arc::clone(&self.snapshot.objects[0]));
+        let upsert = Intent::whole(Arc::clone(&self.snapshot.objects[0]));
         planned(&planner.plan(&[upsert], &self.policy).unwrap().outcome)
     }
 }
@@ -273,7 +278,12 @@ fn a_command_holds_back_a_last_applied_value_only_if_a_commit_had_it() {
             )
         };
         assert_eq!(pull(value), (None, Some(RefusalCode::GitMayBeAhead)));
-        assert_eq!(pull("other"), (Some(json!({"a": value})), None));
+        // The field that the tip has added stays in any case.
+        let written = json!({"a": value, "b": "git"});
+        assert_eq!(
+            pull("other"),
+            (Some(written), Some(RefusalCode::GitMayBeAhead))
+        );
     }
 }
 
@@ -327,11 +337,15 @@ fn a_commit_wins_over_an_edit_that_only_a_snapshot_shows() {
         ("base", "live", (None, None)),
         ("live", "theirs", (None, None)),
     ] {
-        let [base, before, tip] = ["base", before, after].map(|it| commit(&json!({"a": it})));
+        let [base, tip] = ["base", after].map(|it| commit(&json!({"a": it})));
         let planned = case.resync_with(&base, &tip, |reduction| {
-            let change =
-                [&before, &tip].map(|commit| case.read(commit, |it| reduction.unseen_edits_in(it)));
-            reduction.yield_to(&[change]);
+            for (object, edit) in reduction.contested_edits() {
+                let (values, edit) = (vec!["base", before, after], &edit);
+                reduction.keep_git(
+                    object,
+                    &crate::conflicts::tests::Commits { values, edit }.resolve(),
+                );
+            }
         });
         assert_eq!(planned, expected);
     }

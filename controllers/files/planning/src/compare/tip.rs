@@ -1,34 +1,37 @@
 //! Reduces live objects for a preview or a command, which know no commit that the cluster matched.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
-use manifests::{Folder, Intent, Policy};
-use model::{DesiredObject, FieldPath, FileTree, ReadError};
+use manifests::{Intent, Policy};
+use model::edit::OldValue;
+use model::{CommitId, DesiredObject, Edit, FieldPath, ReadError, ResourceId};
 
 use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidden_edits};
+use super::working_copy::{self, History};
 use crate::autoscalers::replicas;
+use crate::conflicts::Verdict;
 use crate::{Doubt, Input, Planner};
 
-/// Looks at the files of one commit, and says whether to go on.
-pub type VisitCommit<'a> = dyn FnMut(FileTree<'_>) -> Result<ControlFlow<()>, ReadError> + 'a;
+/// Objects, each with a commit.
+pub(crate) type Overwritten = BTreeSet<(ResourceId, CommitId)>;
 
-/// The commits of a working copy.
-pub trait History {
-    /// Visits the recent commits of the folder. May block.
-    ///
-    /// # Errors
-    /// Fails if `visit` does.
-    fn search(&self, visit: &mut VisitCommit<'_>) -> Result<(), ReadError>;
+/// What [`keep_edits`] has found beside the edits.
+#[derive(Default)]
+pub(crate) struct Kept {
+    pub(crate) doubts: Vec<Doubt>,
+    /// The commits whose values an edit replaces.
+    pub(crate) overwritten: Overwritten,
 }
 
 struct Compared<'a> {
-    object: &'a mut Arc<DesiredObject>,
+    object: &'a mut Arc<Edit>,
     differences: Differences,
-    /// The edits that equal kubectl's last-applied manifest.
-    last_applied: Vec<FieldPath>,
+    /// The fields that are as `kubectl apply` left them.
+    applied: Vec<FieldPath>,
+    /// What the edits replaced.
+    old: Vec<OldValue>,
 }
 
 /// Restricts each object that has its field managers to the fields that editors changed. An object without such fields
@@ -37,7 +40,7 @@ pub(crate) fn keep_edits(
     planner: &mut Planner<'_>,
     intents: &mut [Intent],
     policy: &Policy,
-) -> Result<Vec<Doubt>, ReadError> {
+) -> Result<Kept, ReadError> {
     let mut policy = policy.clone();
     let namespaces = intents
         .iter_mut()
@@ -45,7 +48,7 @@ pub(crate) fn keep_edits(
         .filter_map(|it| it.id().namespace.clone());
     policy.source_namespaces.extend(namespaces.map(Some));
     let Some(mut tip) = RenderedFolder::read(planner.folder, planner.tree, &policy)? else {
-        return Ok(Vec::new());
+        return Ok(Kept::default());
     };
     let has_no_applier = policy.sharing.as_ref().is_none_or(|it| it.has_no_applier);
     let mut all = Vec::new();
@@ -76,7 +79,7 @@ pub(crate) fn keep_edits(
             if policy.is_working_copy {
                 differences.add_overridden(&tip, object);
             }
-            let last_applied = last_applied(&differences, object);
+            let applied = applied_by_kubectl(&differences, object);
             differences.revise(&MAY_BE_OLD, &Evidence::Edit, |_| {
                 !(is_snapshot && has_no_applier)
             });
@@ -107,31 +110,39 @@ pub(crate) fn keep_edits(
                 all.push(Compared {
                     object,
                     differences,
-                    last_applied,
+                    applied,
+                    old: Vec::new(),
                 });
             }
         }
     }
+    let mut kept = Kept::default();
     if let Some(history) = planner.history {
-        hold_back_old_values(&mut all, history, &policy)?;
+        kept.overwritten = resolve_conflicts(&mut all, &mut tip, history)?;
     }
-    let mut doubts = Vec::new();
+
     for Compared {
         object,
         differences,
+        old,
         ..
     } in all
     {
+        let has_texts = old
+            .iter()
+            .filter_map(OldValue::value)
+            .any(|value| value.as_str().is_some_and(|text| text.contains('\n')));
         if !differences.are_all_edits()
+            || has_texts
             || object.ownership().has_applier()
             || tip.deployed(object).is_some()
         {
             let (edits, doubt) = differences.split(object);
-            *object = Arc::new(object.restricted_to(Some(edits)));
-            doubts.extend(doubt);
+            *object = Arc::new(object.restricted_to(Some(edits)).with_old_values(old));
+            kept.doubts.extend(doubt);
         }
     }
-    Ok(doubts)
+    Ok(kept)
 }
 
 fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<(), ReadError> {
@@ -154,70 +165,85 @@ fn protect_expired(intent: &mut Intent, tip: &mut RenderedFolder<'_>) -> Result<
     Ok(())
 }
 
-/// Returns the readable values that kubectl last applied and, if there are any, the fields that its manifest lacked.
-fn last_applied(differences: &Differences, object: &DesiredObject) -> Vec<FieldPath> {
-    let owners = std::cell::LazyCell::new(|| object.ownership());
-    // A server-side apply leaves only its manager, which `kubectl scale` has too.
-    let is_applied = |field: &FieldPath, it: &Evidence| {
-        *it == MAY_BE_OLD
-            || (*it == Evidence::Edit
-                && *field != replicas()
-                && owners.managers(field) == ["kubectl"])
-    };
-    if differences.is_opaque
-        || !differences
-            .fields
-            .iter()
-            .any(|(field, it)| is_applied(field, it))
-    {
+/// Returns the values that kubectl last applied, and the fields that its manifest may have lacked.
+fn applied_by_kubectl(differences: &Differences, object: &DesiredObject) -> Vec<FieldPath> {
+    if differences.fields.is_empty() {
         return Vec::new();
     }
+    let owners = object.ownership();
     let manifest = owners.last_applied();
-    let fields = differences.fields.iter();
-    let fields = fields.filter(|(field, it)| {
-        is_applied(field, it) || (*it == MISSING && field.get(&manifest).is_none())
-    });
-    fields.map(|(field, _)| field.clone()).collect()
+    let is_created = owners
+        .managers(&FieldPath::default())
+        .contains(&"kubectl-create");
+    let is_kubectls = owners.has_kubectl_apply() || !manifest.is_null() || is_created;
+    if differences.is_opaque {
+        return Vec::from_iter((is_kubectls && !owners.has_applier()).then(FieldPath::default));
+    }
+
+    // `kubectl scale` has the manager of a server-side apply.
+    let is_applied = |(field, evidence): &&(FieldPath, Evidence)| match evidence {
+        Evidence::Edit => match owners.managers(field)[..] {
+            ["kubectl"] => *field != replicas(),
+            ["kubectl-create"] => !owners.has_applier(),
+            _ => false,
+        },
+        _ if *evidence == MISSING => {
+            is_kubectls && !owners.has_applier() && field.get(&manifest).is_none()
+        }
+        _ => *evidence == MAY_BE_OLD,
+    };
+    differences
+        .fields
+        .iter()
+        .filter(is_applied)
+        .map(|(field, _)| field.clone())
+        .collect()
 }
 
-/// Holds back the last-applied values that a commit had, together with what that commit lacked too.
-fn hold_back_old_values(
+/// Keeps what only Git has changed. Returns the commits that lose a conflict.
+fn resolve_conflicts(
     all: &mut [Compared<'_>],
+    tip: &mut RenderedFolder<'_>,
     history: &dyn History,
-    policy: &Policy,
-) -> Result<(), ReadError> {
-    let mut open = Vec::from_iter(all.iter_mut().filter(|it| !it.last_applied.is_empty()));
-    if open.is_empty() {
-        return Ok(());
-    }
-    let mut folder = Folder::new(policy.folder.clone());
-    history.search(&mut |tree| {
-        let Some(mut earlier) = RenderedFolder::read(&mut folder, tree, policy)? else {
-            return Ok(ControlFlow::Continue(()));
-        };
-        for one in &mut open {
-            let Some(document) = earlier.value(one.object.id())? else {
-                continue;
-            };
-            let live = earlier.matching(&document, one.object);
-            let had = Vec::from_iter(
-                one.last_applied
-                    .iter()
-                    .filter(|it| it.get(&document) == it.get(&live)),
-            );
-            if had.iter().any(|it| it.get(&one.differences.live).is_some()) {
-                one.differences
-                    .revise(&Evidence::Edit, &MAY_BE_OLD, |it| had.contains(&it));
-                if had.len() == one.last_applied.len() {
-                    one.last_applied.clear();
+) -> Result<Overwritten, ReadError> {
+    let edit_of = |one: &Compared<'_>| {
+        let edit = Edit::of(one.object, Some(one.differences.edits()));
+        (
+            edit.with_applied_by_kubectl(one.applied.clone()),
+            one.object.ownership().last_applied(),
+        )
+    };
+    let mut open = Vec::from_iter(
+        all.iter_mut()
+            .filter(|one| !one.differences.edits().is_empty()),
+    );
+    let mut edits = Vec::from_iter(open.iter().map(|one| edit_of(one)));
+    let resolutions = working_copy::resolve(&mut edits, tip, history)?;
+
+    let is_shallow = std::cell::LazyCell::new(|| history.is_shallow());
+    let mut overwritten = BTreeSet::new();
+    for ((one, (edit, _)), resolution) in open.iter_mut().zip(edits).zip(resolutions) {
+        for (field, verdict) in resolution.verdicts() {
+            let evidence = match verdict {
+                Verdict::Unchanged(Some(_)) if edit.applier().is_some() => &Evidence::Automatic,
+                Verdict::Unchanged(Some(_)) | Verdict::EarlierCommit => &MAY_BE_OLD,
+                // The commit that was applied may be missing.
+                Verdict::Written(_)
+                    if field.parent().is_some() && one.applied.contains(field) && *is_shallow =>
+                {
+                    &MAY_BE_OLD
                 }
-            }
+                _ => continue,
+            };
+            one.differences
+                .revise(&Evidence::Edit, evidence, |path| path.starts_with(field));
         }
-        open.retain(|it| !it.last_applied.is_empty());
-        Ok(if open.is_empty() {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        })
-    })
+        overwritten.extend(
+            resolution
+                .overwritten()
+                .map(|commit| (edit.id().clone(), commit.clone())),
+        );
+        one.old = edit.old_values().to_vec();
+    }
+    Ok(overwritten)
 }

@@ -53,9 +53,10 @@ fn reported(outcome: &Outcome) -> Option<RefusalCode> {
 #[test]
 fn an_autoscaled_workload_gains_no_count_and_the_rest_of_the_edit_lands() {
     let [without, with] = ["minReadySeconds: 1", "replicas: 2"].map(|spec| deployment("web", spec));
-    let edit = [Intent::Upsert(
-        object(&deployment("web", "minReadySeconds: 9\n  replicas: 5")).into(),
-    )];
+    let edit = [Intent::whole(object(&deployment(
+        "web",
+        "minReadySeconds: 9\n  replicas: 5",
+    )))];
     let scaling = || {
         Some(Answers {
             autoscalers: vec![autoscaler()],
@@ -93,7 +94,7 @@ fn a_new_autoscaler_is_written_with_a_warning_if_git_has_a_count() {
     for (spec, warnings) in [("replicas: 2", 1), ("paused: true", 0)] {
         let outcome = plan(
             &[&deployment("web", spec)],
-            &[Intent::Upsert(autoscaler().into())],
+            &[Intent::whole(autoscaler())],
             None,
         );
         assert_eq!(outcome.edits.len(), 1);

@@ -101,7 +101,7 @@ fn upsert(types: &[ServedType], object: &Value) -> Intent {
         served: Arc::new(served.unwrap().clone()),
         value: object.as_object().unwrap().clone(),
     };
-    Intent::Upsert(Arc::new(sanitize(&live).unwrap()))
+    Intent::whole(sanitize(&live).unwrap())
 }
 
 fn secret(name: &str, data: &Value) -> Value {

@@ -67,7 +67,7 @@ fn upsert(object: &str, kind: &str, labels: serde_json::Value, operation: Operat
         served: served(&resource, kind),
         value: value.as_object().unwrap().clone(),
     };
-    let object = Arc::new(sanitize(&live).unwrap());
+    let object = Arc::new(sanitize(&live).unwrap().into());
     delivery(Change::Upsert { object, operation })
 }
 
@@ -80,6 +80,7 @@ fn removal(object: &str) -> Delivery {
         },
         served: served("services", "Service"),
         resource_version: "8".to_owned(),
+        timing: model::Timing::default(),
     })
 }
 

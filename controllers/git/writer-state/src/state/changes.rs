@@ -52,8 +52,6 @@ impl Outcome {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
     last_id: u64,
-    /// The open changes that came from the journal, and the tip that each was accepted on.
-    replayed: BTreeMap<DeliveryNumber, Option<CommitId>>,
     open: BTreeMap<DeliveryNumber, Open>,
     snapshots: BTreeMap<WriteId, Open>,
     reports: Vec<ChangeReport>,
@@ -127,7 +125,6 @@ impl Changes {
             Event::Recovered { deliveries, .. } => {
                 for it in deliveries {
                     self.open(it.number, &it.delivery, it.arrived);
-                    self.replayed.insert(it.number, it.base.clone());
                 }
             }
             Event::Received {
@@ -310,21 +307,6 @@ impl Changes {
         }
     }
 
-    /// Returns the tip that the first change of a draft was accepted on, if a previous process did that.
-    /// Falls back to the applier's last recorded commit if the journal has none.
-    pub(super) fn replayed_on(&self, draft: &Draft) -> Option<CommitId> {
-        let base = self.replayed.get(&draft.numbers.iter().next()?)?.clone();
-        base.or_else(|| {
-            draft
-                .target
-                .coordination
-                .as_ref()?
-                .recorded
-                .base_commit
-                .clone()
-        })
-    }
-
     /// Splits changes into those of these entries' objects, and the others.
     pub(super) fn split(&self, numbers: &Numbers, entries: &[Delivery]) -> (Numbers, Numbers) {
         let objects: BTreeSet<_> = entries.iter().map(Delivery::object_id).collect();
@@ -354,7 +336,6 @@ impl Changes {
         number: DeliveryNumber,
         outcome: &Outcome,
     ) -> Option<&ChangeReport> {
-        self.replayed.remove(&number);
         self.reports
             .push(self.open.remove(&number)?.finish(outcome));
         self.reports.last()

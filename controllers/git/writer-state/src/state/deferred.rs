@@ -20,8 +20,6 @@ const SAVE_DEFERRED: &str =
 #[derive(Debug, Clone, Default)]
 pub(super) struct DeferredEdits {
     targets: BTreeMap<TargetKey, Queue>,
-    /// The window of each pending write, which a newer tip can still refuse.
-    pub(super) windows: BTreeMap<WriteId, Arc<Draft>>,
 }
 
 #[derive(Debug, Clone)]
@@ -57,6 +55,7 @@ impl BranchState {
     pub(super) fn defer(&mut self, draft: &Draft, refused: Outcome, may_wait: bool) {
         let key = draft.target_key();
         let mut edits = draft.clone();
+        edits.mark_late();
         edits.numbers = self.defer_removals(key, &draft.numbers);
         for collection in draft.collections() {
             self.targets.note_lost(key, collection);

@@ -19,6 +19,7 @@ mod permit;
 mod prune_limit;
 mod recovery;
 mod refused;
+mod refused_removals;
 mod removals;
 mod retry;
 mod saves;
@@ -27,6 +28,7 @@ mod shutdown;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod timing;
 mod unpublished;
 mod unwritten;
 mod waiting;
@@ -139,6 +141,7 @@ pub struct BranchState {
     recovery: Recovery,
     saves: saves::Saves,
     removals: Removals,
+    refused_removals: refused_removals::RefusedRemovals,
     deferred: deferred::DeferredEdits,
     waiting: waiting::WaitingEdits,
     changes: changes::Changes,
@@ -190,6 +193,7 @@ impl BranchState {
             recovery: Recovery::default(),
             saves: saves::Saves::default(),
             removals: Removals::default(),
+            refused_removals: refused_removals::RefusedRemovals::default(),
             deferred: deferred::DeferredEdits::default(),
             waiting: waiting::WaitingEdits::default(),
             changes: changes::Changes::default(),
@@ -208,9 +212,10 @@ impl BranchState {
     }
 
     /// Handles one event at the given time and returns the effects to run.
-    pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
+    pub fn step(&mut self, now: Now, mut event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         self.step_time = now;
+        self.time_changes(&mut event);
         self.unpublished.note(&event);
         self.gaps.note(&event);
         self.changes.note(&event);
@@ -263,6 +268,7 @@ impl BranchState {
             target.summarize_unwritten(now);
         }
         self.settle_intake();
+        self.release_refused_removals();
         self.report_settled(&mut effects);
         self.report_dropped(&mut effects);
         self.request_permit_if_due(now, &mut effects);
@@ -290,6 +296,7 @@ impl BranchState {
             cycle,
             self.give_up_at(),
             self.next_retry_at(),
+            self.refused_removals.next_deadline(),
             waiting,
             self.applies_resume_at(),
             self.saves.next_deadline(),
@@ -320,9 +327,12 @@ impl BranchState {
         self.saves.statuses(push_error)
     }
 
-    /// Returns the tip of the branch, as of the last fetch or push.
+    /// Returns the commit that the next one builds on, as of the last fetch or push.
     pub fn known_tip(&self) -> Option<model::CommitId> {
-        self.base.as_ref()?.commit.clone()
+        let base = self.base.as_ref()?;
+        base.commit
+            .clone()
+            .or_else(|| base.parent.as_ref()?.commit.clone())
     }
 
     /// Returns the folder of a target that is configured, or will be once earlier pushes are resolved.
@@ -512,6 +522,7 @@ impl BranchState {
         }
         self.screen_drafts();
         self.defer_later_drafts();
+        self.mark_late_writes(now);
         let request = CycleRequest {
             backlog: Backlog::Same,
             evicted: self.evicted_writes(),

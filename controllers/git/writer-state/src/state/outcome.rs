@@ -311,9 +311,7 @@ impl BranchState {
         match verdict.write {
             Some(mut write) => {
                 write.numbers.clone_from(&draft.numbers);
-                if write.source == WriteSource::Live {
-                    self.deferred.windows.insert(write.id, Arc::clone(draft));
-                }
+                write.window = (write.source == WriteSource::Live).then(|| Arc::clone(draft));
                 self.writes.pending.push_back(Arc::new(write));
             }
             None => {
@@ -356,8 +354,8 @@ impl BranchState {
             if self.targets.get(key).is_none() {
                 effects.extend(reported(key, replay.refusals.clone()));
             }
-            match self.deferred.windows.remove(&before.id) {
-                Some(window) => self.refuse_folder(&window, replay.refusals, has_moved, effects),
+            match &before.window {
+                Some(window) => self.refuse_folder(window, replay.refusals, has_moved, effects),
                 None => self.take_folder(key, FolderState::Refused(replay.refusals), effects),
             }
         } else {
@@ -368,15 +366,17 @@ impl BranchState {
                 prune.is_none_or(|it| it == manifests::PruneMode::Never),
             );
             self.record_replay(now, &before, &replay.refusals);
-            let mut numbers = before.numbers.clone();
-            if let Some(window) = self.deferred.windows.remove(&before.id) {
-                let rest = self.hold_waiting(now, &window, &replay.refusals);
-                numbers.clone_from(&rest.numbers);
-                self.deferred.windows.insert(before.id, rest);
-            }
+            let window = before
+                .window
+                .as_ref()
+                .map(|window| self.hold_waiting(now, window, &replay.refusals));
+            let numbers = window
+                .as_ref()
+                .map_or(&before.numbers, |rest| &rest.numbers)
+                .clone();
             effects.extend(reported(key, replay.refusals));
             if let Some(mut write) = replay.write {
-                write.numbers = numbers;
+                (write.numbers, write.window) = (numbers, window);
                 self.writes.pending[position] = Arc::new(write);
                 return;
             }
@@ -400,10 +400,16 @@ impl BranchState {
         let upserts: BTreeSet<_> = write.actions.upserts.iter().map(|it| it.id()).collect();
         for refusal in refusals {
             if let Some(id) = &refusal.object {
+                let is_deletion = !upserts.contains(id);
+                let kind = match refusal.code.is_conflict() {
+                    true if is_deletion => UnwrittenKind::Deletion,
+                    true => UnwrittenKind::Omitted,
+                    false => UnwrittenKind::Refused,
+                };
                 target.record.insert(Unwritten {
-                    is_deletion: !upserts.contains(id),
+                    is_deletion,
                     author: write.author.clone(),
-                    ..entries::found(now, UnwrittenKind::Refused, refusal.clone())
+                    ..entries::found(now, kind, refusal.clone())
                 });
             }
         }

@@ -279,7 +279,7 @@ impl BranchState {
             let landed = has_landed(&write.numbers);
             if landed {
                 settled.extend(&write.numbers);
-                self.deferred.windows.remove(&write.id);
+
                 self.applies.note_write_settled(write.id, true);
             }
             !landed

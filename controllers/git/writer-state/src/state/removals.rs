@@ -120,7 +120,9 @@ impl BranchState {
             };
             self.close_window(now);
             for number in self.removals.deferred.remove(&key).unwrap_or_default() {
-                if let Some(delivery) = self.removals.by_number.get(&number).cloned() {
+                if let Some(mut delivery) = self.removals.by_number.get(&number).cloned() {
+                    let timing = delivery.change.timing_mut();
+                    timing.delay = timing.delay.max(model::Delay::Late);
                     self.add_to_window(now, config.clone(), Accepted { number, delivery });
                 }
             }

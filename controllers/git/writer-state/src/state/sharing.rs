@@ -8,7 +8,7 @@ use super::changes::Outcome;
 use super::unwritten::entries;
 use super::{BranchState, CycleState, TargetState, WriteId};
 use crate::effect::Occurrence;
-use crate::message::{Accepted, TargetConfig};
+use crate::message::TargetConfig;
 
 impl BranchState {
     /// Does whatever has become possible. Called at the end of every step.
@@ -54,6 +54,7 @@ impl BranchState {
 
     /// Takes the changes and snapshots that have stopped waiting, and all those of a `leaving` target.
     pub(super) fn release_parked(&mut self, now: Now, leaving: Option<&TargetKey>) {
+        self.mark_late_parked();
         let (step, is_stopping) = (self.step_time.monotonic, self.is_stopping());
         for released in self.applies.release_parked(step, leaving, is_stopping) {
             match released {
@@ -79,7 +80,7 @@ impl BranchState {
     }
 
     pub(super) fn take_classified(&mut self, now: Now, change: Classified) {
-        let Accepted { number, delivery } = &change.accepted;
+        let delivery = &change.accepted.delivery;
         let (key, id) = (&delivery.target, delivery.object_id());
         let decision = self.applies.decide(self.step_time.monotonic, &change);
         if let Some(target) = self.targets.get_mut(key) {
@@ -123,7 +124,7 @@ impl BranchState {
         let outcome = withheld
             .as_ref()
             .map_or(Outcome::NotAnEdit, |it| Outcome::refused(&it.refusal));
-        self.settle_one(*number, &outcome);
+        self.settle_unwritten(&change.accepted, &outcome);
         if let Some(target) = self.targets.get_mut(key) {
             // The applier may have reverted a refused edit, or taken its fields over.
             target.recheck(delivery);
@@ -141,7 +142,7 @@ impl BranchState {
 
     /// Writes a change that is not the applier's, or reports that its writer is not known to be an editor.
     fn take_edit(&mut self, now: Now, change: Classified) {
-        let Accepted { number, delivery } = change.accepted.clone();
+        let delivery = change.accepted.delivery.clone();
         if let Some(target) = self.targets.get_mut(&delivery.target)
             && let Some(refusal) = target.refusal_of_writer(&delivery)
         {
@@ -158,7 +159,7 @@ impl BranchState {
                 });
             }
             self.close_window_of(now, &delivery);
-            return self.settle_one(number, &outcome);
+            return self.settle_unwritten(&change.accepted, &outcome);
         }
         if self.write_change(now, change.accepted) {
             // The window that took the change gets this number or a later one, and a flush closes it first.

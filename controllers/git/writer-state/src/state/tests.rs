@@ -120,7 +120,7 @@ fn delivery(to: &str, name: &str, version: u64, by: &str) -> BranchMessage {
         target: target(to),
         collection: collection(),
         change: Change::Upsert {
-            object: object(name, version),
+            object: Arc::new(object(name, version).into()),
             operation: Operation::Update,
         },
         author: author(by),
@@ -507,13 +507,19 @@ fn made(draft: &Draft, kills: u64) -> PendingWrite {
                 Change::Remove { .. } => None,
             })
             .collect(),
-        DraftKind::Resync(snapshot) => snapshot.objects.clone(),
+        DraftKind::Resync(snapshot) => snapshot
+            .objects
+            .iter()
+            .map(|object| Arc::new(Arc::clone(object).into()))
+            .collect(),
     };
     let actions = DecidedActions {
         upserts,
         ..DecidedActions::default()
     };
     PendingWrite {
+        window: None,
+        is_contested: false,
         message_fell_back: false,
         message_input: None,
         overwritten: Vec::new(),

@@ -52,7 +52,7 @@ impl BranchState {
             DraftKind::Window { .. } if draft.target.capture.helm.is_none() => true,
             // Argo CD's marks do not tell. Edits that have waited must not make each other wait again.
             DraftKind::Window { entries, .. } => entries.iter().any(|entry| {
-                entry.recovered.is_none() && !entry.applier().is_some_and(planning::is_helms)
+                !entry.change.timing().is_late() && !entry.applier().is_some_and(planning::is_helms)
             }),
             DraftKind::Resync(_) => false,
         };
@@ -122,13 +122,6 @@ impl BranchState {
             queue
                 .releases
                 .insert(release_key(object), Refusal::clone(refusal));
-            // Like an edit from the watch history, it yields to later commits.
-            if let Some(commit) = self.base.as_ref().and_then(|it| it.commit.clone()) {
-                entry.recovered.get_or_insert(model::Recovered {
-                    since: Some(commit),
-                    at: None,
-                });
-            }
             true
         }));
         let (numbers, others) = self.changes.split(&draft.numbers, &entries);
@@ -154,12 +147,14 @@ impl BranchState {
                 author: author.clone(),
                 entries,
             };
-            queue.drafts.push(Draft {
+            let mut edits = Draft {
                 kind,
                 numbers,
                 bytes,
                 ..Draft::clone(draft)
-            });
+            };
+            edits.mark_late();
+            queue.drafts.push(edits);
         }
         rest.numbers = others;
         Arc::new(rest)
@@ -200,7 +195,7 @@ impl BranchState {
             };
             let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
             queue.drafts.sort_by_key(|it| it.id);
-            for draft in self.with_exclusions(queue.drafts) {
+            for draft in queue.drafts {
                 match config.folder == draft.target.folder {
                     true => self.queue_again(draft),
                     false => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
@@ -229,14 +224,6 @@ impl BranchState {
                 .get(key)
                 .filter(|it| it.config.capture.helm.is_some())
             {
-                let drafts = self
-                    .writes
-                    .drafts
-                    .iter()
-                    .filter(|it| it.target_key() == key);
-                folder
-                    .replayed
-                    .extend(drafts.filter_map(|it| Some((it.id, self.changes.replayed_on(it)?))));
                 let entries = target
                     .record
                     .of_kind(UnwrittenKind::Refused)

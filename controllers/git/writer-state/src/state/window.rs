@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, ResourceId, TargetKey};
+use model::{Author, Change, Delivery, Millis, Now, Operation, ResourceId, TargetKey};
 
 use super::BranchState;
 use super::applies::Admission;
@@ -63,19 +63,12 @@ impl OpenWindow {
                 self.content_bytes -= entry.size();
                 let before = std::mem::replace(entry, delivery).change;
                 settle_operation(before.operation(), &mut entry.change);
-                if let (Change::Upsert { object: first, .. }, Change::Upsert { object, .. }) =
-                    (&before, &mut entry.change)
-                {
-                    let edits_creation = first.changed_fields().is_none()
-                        && object.changed_fields().is_some()
-                        && first.uid() == object.uid();
-                    *object = Arc::new(if edits_creation {
-                        object.on_top_of(first)
-                    } else {
-                        object.following(first)
+                if let Change::Upsert { object, .. } = &mut entry.change {
+                    *object = Arc::new(match &before {
+                        Change::Upsert { object: first, .. } => first.join(object),
+                        Change::Remove { .. } => object.after_deletion(),
                     });
                 }
-                accumulate_fields(&before, &mut entry.change);
             }
         }
     }
@@ -126,7 +119,7 @@ impl OpenWindow {
         else {
             return false;
         };
-        !object.conflicts_with(first).is_empty()
+        !first.discontinued_in(object).is_empty()
     }
 
     pub(super) fn last_change_at(&self) -> Millis {
@@ -145,28 +138,6 @@ fn settle_operation(before: Operation, after: &mut Change) {
             Operation::Create => Operation::Create,
             Operation::Update | Operation::Delete => Operation::Update,
         };
-    }
-}
-
-/// Adds the fields of an earlier change to a later one that is restricted to its own.
-fn accumulate_fields(before: &Change, after: &mut Change) {
-    if let Change::Upsert { object, .. } = after
-        && let Some(later) = object.changed_fields()
-    {
-        let earlier = match before {
-            Change::Upsert { object, .. } => object.changed_fields(),
-            Change::Remove { .. } => None,
-        };
-        let replaced = match before {
-            Change::Upsert { object: first, .. } => [first.replaced(), object.replaced()].concat(),
-            Change::Remove { .. } => Vec::new(),
-        };
-        let fields = earlier.map(|earlier| [earlier, later].concat());
-        // A user's copy of an applied object stays an edit.
-        let fields = fields.or(later
-            .contains(&FieldPath::default())
-            .then(|| later.to_vec()));
-        *object = Arc::new(object.restricted_to(fields).with_replaced(replaced));
     }
 }
 

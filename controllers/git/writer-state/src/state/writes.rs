@@ -85,6 +85,12 @@ pub struct PendingWrite {
     pub message_input: Option<Arc<crate::commit_message::MessageInput>>,
     /// The only actions that may be reapplied to a newer tip.
     pub actions: DecidedActions,
+    /// Its commit window, which a newer tip can still refuse; `None` for a snapshot.
+    #[serde(default)]
+    pub window: Option<Arc<Draft>>,
+    /// Whether it replaces what others have committed only because it was fresh.
+    #[serde(default)]
+    pub is_contested: bool,
     /// The objects whose documents it changed.
     pub objects: Vec<ResourceId>,
     pub source: WriteSource,
@@ -181,6 +187,14 @@ impl WriteQueue {
 impl Draft {
     pub fn target_key(&self) -> &TargetKey {
         &self.target.key
+    }
+
+    /// Returns the changes of a window. A snapshot has none.
+    pub fn entries(&self) -> &[Delivery] {
+        match &self.kind {
+            DraftKind::Window { entries, .. } => entries,
+            DraftKind::Resync(_) => &[],
+        }
     }
 
     /// Returns the number of objects that it holds.
@@ -309,6 +323,13 @@ impl BranchState {
 
     /// Gives accepted changes their outcome, which takes them out of the journal.
     pub(super) fn settle(&mut self, numbers: Numbers, outcome: &Outcome) {
+        let settled = self.finish(numbers, outcome);
+        self.release(settled);
+    }
+
+    /// Reports the outcome of accepted changes, and returns what takes them out of the journal.
+    #[must_use]
+    pub(super) fn finish(&mut self, numbers: Numbers, outcome: &Outcome) -> Settled {
         for number in numbers.iter() {
             self.removals.forget(number);
             self.unpublished.settle(number);
@@ -322,10 +343,10 @@ impl BranchState {
                 self.count_dropped(&target, DropReason::TargetGone, 1);
             }
         }
-        self.release(Settled {
+        Settled {
             numbers,
             how: outcome.settlement(),
-        });
+        }
     }
 
     /// Gives the changes or the snapshot of a write their outcome.
@@ -339,7 +360,7 @@ impl BranchState {
         if let Some(target) = self.targets.get_mut(target) {
             target.last_written = target.last_written.max(Some(write));
         }
-        self.deferred.windows.remove(&write);
+
         self.changes.finish_snapshot(write, outcome);
         self.settle(numbers, outcome);
     }
@@ -349,7 +370,7 @@ impl BranchState {
         settled.into_iter().for_each(|it| self.release(it));
     }
 
-    fn release(&mut self, settled: Settled) {
+    pub(super) fn release(&mut self, settled: Settled) {
         match self.settled.last_mut() {
             _ if settled.numbers.is_empty() => {}
             Some(last) if last.how == settled.how => last.numbers.extend(&settled.numbers),

@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 
 use helm::carrier::Settings;
 use manifests::{DecidedActions, Intent, Outcome, Policy};
-use model::{Change, CommitId, Delivery, FileTree, Operation, TargetKey};
+use model::{Change, CommitId, Delivery, FileTree, Operation, TargetKey, Timing};
+use planning::conflicts::{Committer, Range, Step};
 use planning::{Commits, Helm, HelmReport, Live, Planner, Remover, is_waiting, release_key};
 use repository::Attempt;
 use writer_state::applier::{RemovalAnswer, RemovalQuery};
@@ -53,11 +54,25 @@ impl Charts {
     }
 }
 
+/// The commits of others that the edits of one plan are compared with.
+#[derive(Default)]
+pub(super) struct Moves {
+    since: Vec<(Timing, Range)>,
+    overruled: Vec<Step>,
+}
+
+static NO_MOVES: Moves = Moves {
+    since: Vec::new(),
+    overruled: Vec::new(),
+};
+
 /// The commits of the local store.
 pub struct Past<'a> {
     base: &'a Base,
     committer: Option<model::Signature>,
     missing: RefCell<BTreeSet<CommitId>>,
+    /// Only the Git job can fetch these, so it does before the plan.
+    moves: &'a Moves,
 }
 
 impl<'a> Past<'a> {
@@ -67,6 +82,7 @@ impl<'a> Past<'a> {
             base,
             committer: None,
             missing: RefCell::default(),
+            moves: &NO_MOVES,
         }
     }
 }
@@ -74,6 +90,15 @@ impl<'a> Past<'a> {
 impl Commits for Past<'_> {
     fn is_ours(&self, commit: &CommitId) -> bool {
         self.committer.is_some() && lock(&self.base.reader).committer_of(commit) == self.committer
+    }
+
+    fn since(&self, timing: &Timing) -> Range {
+        let found = self.moves.since.iter().find(|(of, _)| of == timing);
+        found.map(|(_, range)| range.clone()).unwrap_or_default()
+    }
+
+    fn overruled(&self) -> Vec<Step> {
+        self.moves.overruled.clone()
     }
 
     fn tip(&self) -> Option<CommitId> {
@@ -100,6 +125,7 @@ impl Cycle<'_> {
     /// Runs `work`, and once more if it has asked for commits that had to be fetched.
     pub(super) fn with_past<T>(
         &mut self,
+        moves: &Moves,
         mut work: impl FnMut(&mut Self, &Past<'_>) -> Result<T, CycleError>,
     ) -> Result<T, CycleError> {
         let root = self.history().root().cloned();
@@ -113,6 +139,7 @@ impl Cycle<'_> {
             let ours = &cycle.request.committer;
             let past = Past {
                 committer: Some(model::Signature::cleaned(&ours.name, &ours.email)),
+                moves,
                 ..Past::new(&base)
             };
             Ok::<_, CycleError>((work(cycle, &past)?, past.missing.take()))
@@ -129,11 +156,11 @@ impl Cycle<'_> {
 
     /// Collects what a draft, and the state machine, know about chart output.
     pub(super) fn live<'a>(
-        &mut self,
+        &self,
         past: &'a Past<'_>,
         target: &TargetKey,
         draft: Option<&'a Draft>,
-    ) -> Result<Live<'a>, CycleError> {
+    ) -> Live<'a> {
         let mut live = Live::new(past);
         if let Some(folder) = self.request.shared.get(target) {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
@@ -147,20 +174,6 @@ impl Cycle<'_> {
         match draft.map(|it| &it.kind) {
             Some(DraftKind::Resync(snapshot)) => {
                 live.listed = &snapshot.objects;
-                let mut reviews = Vec::new();
-                for review in self.history().overruled() {
-                    if self.history().fetch_if_there(&review.decided)?
-                        && self.history().fetch_if_there(&review.proposed)?
-                    {
-                        reviews.push((review.decided, Some(review.proposed)));
-                    }
-                }
-                let output = live
-                    .listed
-                    .iter()
-                    .filter(|it| !reviews.is_empty() && it.applier().is_some());
-                live.recovered
-                    .extend(output.map(|it| (it.id().clone(), reviews.clone())));
                 // The state machine learns of these only after this cycle.
                 for verdict in self.outcome.verdicts_of(target, &self.request) {
                     let unwritten = verdict.refused.keys().chain(verdict.details.omitted.keys());
@@ -181,51 +194,44 @@ impl Cycle<'_> {
                 );
             }
             Some(DraftKind::Window { entries, .. }) => {
-                let accepted = draft.and_then(|it| {
-                    self.request
-                        .shared
-                        .get(target)?
-                        .replayed
-                        .get(&it.id)
-                        .cloned()
-                });
-                live.unfetched = match accepted.zip(past.tip()) {
-                    Some((base, root)) => self.commits_since(&root, base)?,
-                    None => Vec::new(),
-                };
-                for entry in entries {
-                    let id = entry.object_id().clone();
-
-                    if entry.change.operation() == Operation::Delete {
-                        live.deleted
-                            .extend(entry.applier().map(|it| (id, it.clone())));
-                    } else if let (Some(recovered), Some(root)) = (&entry.recovered, past.tip()) {
-                        let commits = self
-                            .history()
-                            .unmirrored_commits(&root, recovered.since.as_ref())?;
-                        live.recovered
-                            .entry(id)
-                            .or_default()
-                            .extend(commits.unwrap_or_default());
-                    }
-                }
+                let deleted = entries
+                    .iter()
+                    .filter(|entry| entry.change.operation() == Operation::Delete);
+                live.deleted.extend(deleted.filter_map(|entry| {
+                    Some((entry.object_id().clone(), entry.applier()?.clone()))
+                }));
             }
             None => {}
         }
-        Ok(live)
+        live
     }
 
-    /// Returns what others have pushed since `base`. A rewritten branch counts as one commit on top of it.
-    fn commits_since(
-        &mut self,
-        root: &CommitId,
-        base: CommitId,
-    ) -> Result<Vec<super::history::Step>, CycleError> {
-        if let Some(commits) = self.history().unmirrored_commits(root, Some(&base))? {
-            return Ok(commits);
+    /// Finds what others have pushed since the edits of a plan were made, and what reviewers have decided for a snapshot.
+    pub(super) fn moves_for(&mut self, intents: &[Intent]) -> Result<Moves, CycleError> {
+        let (mut moves, mut history) = (Moves::default(), self.history());
+        for edit in DecidedActions::capturing(intents).upserts {
+            if moves.since.iter().all(|(timing, _)| *timing != edit.timing) {
+                moves
+                    .since
+                    .push((edit.timing.clone(), history.range_since(&edit.timing)?));
+            }
         }
-        let before = self.history().fetch_if_there(&base)?.then_some(base);
-        Ok(vec![(root.clone(), before)])
+
+        let has_snapshot = intents
+            .iter()
+            .any(|intent| matches!(intent, Intent::Sweep { .. }));
+        for review in history.overruled().into_iter().filter(|_| has_snapshot) {
+            if history.fetch_if_there(&review.decided)?
+                && history.fetch_if_there(&review.proposed)?
+            {
+                moves.overruled.push(Step {
+                    from: Some(review.proposed),
+                    to: Some(review.decided),
+                    made_by: Committer::Other,
+                });
+            }
+        }
+        Ok(moves)
     }
 
     /// Remembers the releases whose edits wait.
@@ -279,7 +285,7 @@ impl Cycle<'_> {
             return Ok(None);
         };
         let mut remover = |cycle: &mut Self, since| {
-            cycle.with_past(|cycle, past| {
+            cycle.with_past(&NO_MOVES, |cycle, past| {
                 let (files, live) = (
                     past.base.files(&policy.folder).unwrap_or_default(),
                     Live::new(past),

@@ -11,13 +11,13 @@ use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
 use writer_state::applier::Findings;
 
+use super::conflicts::leave_out_excluded;
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::keep::Planned;
 use super::message::Worded;
 use super::order::Cycle;
 use super::projection::CommitError;
-use super::recovered::{changed_by_others, skip_conflicts};
 use super::shared::{SharedEdits, SnapshotReducer};
 use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
@@ -60,13 +60,13 @@ impl Cycle<'_> {
         Ok(has_moved)
     }
 
-    fn decide_one(&mut self, draft: &Draft) -> Result<DraftResult, CycleError> {
-        let target = self.planned_for(draft);
+    fn decide_one(&mut self, draft: &Arc<Draft>) -> Result<DraftResult, CycleError> {
+        let target = Arc::clone(self.current_config(&draft.target));
         if target.suspended {
             return Ok(DraftResult::Suspended);
         }
         let policy = self.git.policy(&target, target.prune, &draft.types());
-        let kept = changed_by_others(&mut self.history(), draft, &policy)?;
+
         let snapshot = match self.attempt()?.snapshot(&target.folder) {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
@@ -81,9 +81,14 @@ impl Cycle<'_> {
         };
         let (mut intents, mut findings, doubts) = match reduced {
             Some((intent, findings, doubts)) => (vec![intent], findings, doubts),
-            None => (intents(draft, &kept), Findings::default(), Vec::new()),
+            None => (intents(draft), Findings::default(), Vec::new()),
         };
-        let conflicts = skip_conflicts(&mut self.history(), draft, &policy, &mut intents)?;
+        let excluded = leave_out_excluded(&mut intents, &target.capture.exclude);
+        let conflicts = self.resolve_conflicts(
+            (&target, &policy, &snapshot.files),
+            Some(draft),
+            &mut intents,
+        )?;
         let unmerged = self.refuse_unmerged(&policy, &mut intents)?;
         let division = self.divide(&target, &snapshot.files, &mut intents)?;
         manifests::plan::accept_scaling_by(&draft.author(), &mut intents);
@@ -107,9 +112,10 @@ impl Cycle<'_> {
                 .unapplied
                 .retain(|id| !outcome.differences.agreeing.contains(id));
         }
-        let mut details = super::details::details(draft, &mut outcome, &kept);
+        let unseen = conflicts.overwritten_by(&outcome);
+        let mut details = super::details::details(draft, &mut outcome, &conflicts.kept, &excluded);
         let mut retained = retained(&outcome);
-        details.omitted.extend(conflicts);
+        details.omitted.extend(conflicts.reports);
         match draft.kind {
             DraftKind::Window { .. } => division.report(&mut details),
             DraftKind::Resync(_) => division.hand_over(&mut details),
@@ -118,7 +124,7 @@ impl Cycle<'_> {
             .values_files
             .extend(values.iter().flat_map(|it| it.objects.iter().cloned()));
         withheld.report(&mut details, &mut retained);
-        retained.extend(kept);
+        retained.extend(conflicts.kept);
         retained.extend(findings.unswept.iter().cloned());
         let mut refused = refused(&outcome);
         refused.extend(unmerged);
@@ -141,6 +147,10 @@ impl Cycle<'_> {
         let planned = Planned::alone(&outcome, &policy);
         let key = (draft.id, Arc::clone(&target));
         let mut overwritten = self.overwritten_by(draft, &target, &snapshot.files, &outcome);
+        super::overwrite::merge(&mut overwritten, unseen);
+        let is_contested = !draft.is_late()
+            && target.coordination.is_some()
+            && (conflicts.is_contested || !overwritten.is_empty());
         let proposals = self
             .find_overwritten_proposals(draft, &target, &policy, files, &outcome)
             .unwrap_or_default();
@@ -152,7 +162,7 @@ impl Cycle<'_> {
         )?;
         super::overwrite::merge(&mut overwritten, proposals);
         let secrets = std::mem::take(&mut outcome.differences.secrets);
-        let made = self.make_write(draft, target, outcome, overwritten, worded);
+        let made = self.make_write(draft, target, outcome, (overwritten, is_contested), worded);
         if let (Ok(Some(_)), Some(planned)) = (&made, planned) {
             self.note_kept(key.0, &key.1, &snapshot.files, planned);
         }
@@ -205,25 +215,22 @@ impl Cycle<'_> {
 
     /// Returns the target's current settings, unless the name now belongs to a different target: a draft must never be
     /// written into a folder that it was not meant for.
-    fn planned_for(&self, draft: &Draft) -> Arc<TargetConfig> {
+    pub(super) fn current_config<'t>(
+        &'t self,
+        earlier: &'t Arc<TargetConfig>,
+    ) -> &'t Arc<TargetConfig> {
         let same = |target: &&Arc<TargetConfig>| {
-            target.key == draft.target.key && target.folder == draft.target.folder
+            target.key == earlier.key && target.folder == earlier.folder
         };
-        Arc::clone(
-            self.request
-                .targets
-                .iter()
-                .find(same)
-                .unwrap_or(&draft.target),
-        )
+        self.request.targets.iter().find(same).unwrap_or(earlier)
     }
 
     fn make_write(
         &mut self,
-        draft: &Draft,
+        draft: &Arc<Draft>,
         target: Arc<TargetConfig>,
         outcome: Outcome,
-        overwritten: Vec<OverwrittenCommit>,
+        (overwritten, is_contested): (Vec<OverwrittenCommit>, bool),
         (message, message_input): Worded,
     ) -> Result<Option<PendingWrite>, (CommitError, FolderPath)> {
         let objects = changed(&outcome);
@@ -250,6 +257,9 @@ impl Cycle<'_> {
             numbers: super::charts::sent_numbers(&draft.numbers, &outcome),
             message_input,
             actions: outcome.decided,
+            window: (draft.source() == writer_state::state::WriteSource::Live)
+                .then(|| Arc::clone(draft)),
+            is_contested,
             objects,
             source: draft.source(),
             collections: draft.collections(),
@@ -371,22 +381,21 @@ fn refuse_folder(error: &StoreError, folder: &FolderPath) -> Result<DraftResult,
     }
 }
 
-/// Returns what to plan for a draft, leaving out the changes of the `kept` objects.
-fn intents(draft: &Draft, kept: &BTreeSet<ResourceId>) -> Vec<Intent> {
+/// Returns what to plan for a draft.
+fn intents(draft: &Draft) -> Vec<Intent> {
     match &draft.kind {
         DraftKind::Window { entries, .. } => entries
             .iter()
-            .filter(|entry| !kept.contains(entry.object_id()))
             .map(|entry| match &entry.change {
                 Change::Upsert { object, .. } => Intent::Upsert(Arc::clone(object)),
                 Change::Remove { id, .. } => Intent::Remove { id: id.clone() },
             })
             .collect(),
-        DraftKind::Resync(snapshot) => vec![Intent::Sweep {
-            collection: snapshot.collection.clone(),
-            objects: snapshot.objects.clone(),
-            protected: snapshot.protected.clone(),
-        }],
+        DraftKind::Resync(snapshot) => vec![Intent::sweep(
+            snapshot.collection.clone(),
+            snapshot.objects.iter().cloned(),
+            snapshot.protected.clone(),
+        )],
     }
 }
 

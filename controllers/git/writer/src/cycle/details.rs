@@ -14,11 +14,12 @@ use crate::state::{Draft, WriteSource, kept_document};
 /// The step record contains the digests, and a short secret could be guessed from one without a key.
 static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-/// Takes the differences out of a plan. `kept` are the recovered deletions that were not planned.
+/// Takes the differences out of a plan. The deletions that are `kept` and the `excluded` changes were not planned.
 pub(super) fn details(
     draft: &Draft,
     outcome: &mut Outcome,
     kept: &BTreeSet<ResourceId>,
+    excluded: &BTreeSet<ResourceId>,
 ) -> Details {
     let differences = std::mem::take(&mut outcome.differences);
     // The commit message and the refused fields are derived from these later.
@@ -40,15 +41,19 @@ pub(super) fn details(
     {
         (digests.git, digests.live) = (KEY.hash_one(digests.git), KEY.hash_one(digests.live));
     }
-    for id in kept
+    details
+        .omitted
+        .extend(kept_documents(kept, draft.target.prune));
+    for id in excluded
         .iter()
-        .filter(|_| draft.target.prune != manifests::PruneMode::Never)
+        .filter(|_| draft.source() == WriteSource::Live)
     {
-        let cause = "somebody else may have changed the document after the deletion";
-        details.omitted.insert(
-            id.clone(),
-            kept_document(RefusalCode::DocumentChanged, id, cause),
-        );
+        let cause = Cause {
+            reason: "Excluded".to_owned(),
+            message: "the GitTarget has excluded it since the change was made".to_owned(),
+            remedy: "change spec.exclude and repeat the edit, if it is wanted".to_owned(),
+        };
+        details.left_out.insert(id.clone(), cause);
     }
     for one in outcome
         .decisions
@@ -98,4 +103,21 @@ pub(super) fn mask(
         .values_mut()
         .chain(details.omitted.values_mut())
         .for_each(|refusal| secrets.mask_refusal(refusal));
+}
+
+/// Returns the reports about the deletions that a commit of somebody else has stopped.
+pub(super) fn kept_documents(
+    kept: &BTreeSet<ResourceId>,
+    prune: manifests::PruneMode,
+) -> impl Iterator<Item = (ResourceId, model::Refusal)> {
+    let cause = "somebody else may have changed the document after the deletion";
+    let reported = kept
+        .iter()
+        .filter(move |_| prune != manifests::PruneMode::Never);
+    reported.map(move |id| {
+        (
+            id.clone(),
+            kept_document(RefusalCode::DocumentChanged, id, cause),
+        )
+    })
 }

@@ -135,6 +135,7 @@ pub struct GitContext {
     pub(super) folders: Folders,
     /// The same for applied commits of shared folders.
     pub(super) earlier_folders: Folders,
+    pub(super) changed_objects: super::history::ChangedObjects,
     /// Earliest time to retry a failed store renewal.
     pub(super) renew_after: Option<Instant>,
     /// Records pushes; `None` disables recording.
@@ -239,6 +240,7 @@ impl GitContext {
             projection: None,
             folders: Folders::default(),
             earlier_folders: Folders::default(),
+            changed_objects: super::history::ChangedObjects::default(),
             renew_after: None,
             ledger: None,
             fence: None,

@@ -136,7 +136,10 @@ impl Cycle<'_> {
         let policy = self
             .git
             .policy(&write.target, write.target.prune, &write.types);
-        if !kept.defaults.is(&policy.defaults) {
+        if !kept.defaults.is(&policy.defaults)
+            || self.is_outdated(write)
+            || self.has_foreign_change(write, &policy)?
+        {
             return Ok(None);
         }
         let known = match earlier.base_commit.take() {

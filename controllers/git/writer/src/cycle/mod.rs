@@ -7,6 +7,7 @@
 mod agreement;
 mod batch;
 mod charts;
+mod conflicts;
 mod cycle_error;
 mod decide;
 mod details;
@@ -23,7 +24,7 @@ mod projection;
 mod prune_limit;
 mod publish;
 mod pull_request;
-mod recovered;
+
 mod refusal;
 mod saves;
 mod shared;

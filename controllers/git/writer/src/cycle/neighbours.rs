@@ -156,9 +156,9 @@ impl Cycle<'_> {
         &mut self,
         target: &TargetConfig,
         files: &Files,
-        objects: impl Iterator<Item = &'o Arc<DesiredObject>>,
+        objects: impl Iterator<Item = &'o Arc<model::Edit>>,
     ) -> Result<BTreeMap<ResourceId, Tie>, CycleError> {
-        let objects = Vec::from_iter(objects.map(Arc::as_ref));
+        let objects = Vec::from_iter(objects.map(|edit| &**edit.object()));
         if objects.is_empty() {
             return Ok(BTreeMap::new());
         }

@@ -203,11 +203,13 @@ impl Cycle<'_> {
         let is_configured = |key: &TargetKey| targets.iter().any(|target| target.key == *key);
         self.git.inspection.retain_targets(is_configured);
         self.git.inspection.baselines.retain(is_configured);
-        self.git.earlier_folders.keep(|path| {
+        let is_shared = |path: &model::FolderPath| {
             targets
                 .iter()
                 .any(|target| target.folder == *path && target.coordination.is_some())
-        });
+        };
+        self.git.earlier_folders.keep(is_shared);
+        self.git.changed_objects.keep(is_shared);
         self.git.folders.keep(|path| {
             targets.iter().any(|target| target.folder == *path)
                 || pending.iter().any(|write| write.target.folder == *path)

@@ -45,8 +45,9 @@ impl Cycle<'_> {
         ) else {
             return self.plan_once(task, intents, None, None);
         };
-        let planned = self.with_past(|cycle, past| {
-            let live = cycle.live(past, task.target, task.draft)?;
+        let moves = self.moves_for(intents)?;
+        let planned = self.with_past(&moves, |cycle, past| {
+            let live = cycle.live(past, task.target, task.draft);
             cycle.plan_once(task, intents, Some(&mut charts), Some(&live))
         })?;
         self.note_releases(task.target, intents, &planned.0);

@@ -8,6 +8,7 @@ use model::RefusalCode::{Autoscaled, AutoscalersUnknown, PasswordWithheld, Subst
 use model::{Author, CommitId, Now, Refusal, RefusalScope};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
+use super::conflicts::leave_out_excluded;
 use super::cycle_error::{folder_refusal, from_store, store_error, unsigned};
 use super::git_context::{MadeBy, Projection};
 use super::keep::{Earlier, Planned};
@@ -59,7 +60,9 @@ impl Cycle<'_> {
                 && projection.writes == wanted
                 && (is_ours || projection.made_by == maker)
         };
-        if current.is_some_and(is_current) {
+        if current.is_some_and(is_current)
+            && !self.pending.iter().any(|write| self.is_outdated(write))
+        {
             return Ok(());
         }
         let attempt = Attempt::new(self.git.opened_store()?, root.as_ref())
@@ -100,6 +103,7 @@ impl Cycle<'_> {
 
     /// Reapplies the decided actions of one write with full validation, and plans nothing else.
     fn replay(&mut self, write: &PendingWrite) -> Result<Option<PendingWrite>, CycleError> {
+        let write = &self.with_current_exclusions(write);
         let policy = self
             .git
             .policy(&write.target, self.prune_for(write), &write.types);
@@ -107,7 +111,14 @@ impl Cycle<'_> {
             Ok(snapshot) => snapshot,
             Err(error) => return self.replay_nowhere(write, &error),
         };
-        let intents = [Intent::Replay(write.actions.clone())];
+        let mut intents = vec![Intent::Replay(write.actions.clone())];
+        leave_out_excluded(&mut intents, &write.target.capture.exclude);
+        let conflicts = self.resolve_conflicts(
+            (&write.target, &policy, &snapshot.files),
+            write.window.as_deref(),
+            &mut intents,
+        )?;
+
         let task = super::plan::Task {
             files: &snapshot.files,
             doubts: &[],
@@ -117,7 +128,7 @@ impl Cycle<'_> {
             draft: None,
         };
         let (outcome, values) = self.plan(task, &intents)?;
-        let refusals = if outcome.folder.is_accepted() {
+        let mut refusals: Vec<_> = if outcome.folder.is_accepted() {
             let left_out = outcome
                 .decisions
                 .iter()
@@ -127,7 +138,7 @@ impl Cycle<'_> {
                 matches!(
                     omission.code,
                     SubstitutedSecret | PasswordWithheld | Autoscaled | AutoscalersUnknown
-                )
+                ) || omission.code.is_conflict()
             });
             outcome
                 .refusals()
@@ -138,6 +149,14 @@ impl Cycle<'_> {
         } else {
             outcome.folder.issues().to_vec()
         };
+        if outcome.folder.is_accepted() {
+            let kept = super::details::kept_documents(&conflicts.kept, policy.prune);
+            for (_, mut report) in conflicts.reports.clone().into_iter().chain(kept) {
+                outcome.differences.secrets.mask_refusal(&mut report);
+                refusals.push(report);
+            }
+        }
+
         let write = &self.reworded(write, (&outcome, &snapshot.files, &policy, &values))?;
         let commit = match self.commit_plan(
             write.id,
@@ -153,10 +172,20 @@ impl Cycle<'_> {
         if let Some(planned) = Planned::alone(&outcome, &policy) {
             self.note_kept(write.id, &write.target, &snapshot.files, planned);
         }
+        // What Git keeps is not overwritten any more.
         let mut overwritten = write.overwritten.clone();
+        overwritten.retain(|_| !refusals.iter().any(|refusal| refusal.code.is_conflict()));
+        super::overwrite::merge(&mut overwritten, conflicts.overwritten_by(&outcome));
         let more = self.find_overwritten(&write.target, &snapshot.files, &outcome);
         super::overwrite::merge(&mut overwritten, more);
+        let is_fresh = write
+            .window
+            .as_ref()
+            .is_some_and(|window| !window.is_late());
         let made = commit.map(|commit| PendingWrite {
+            is_contested: is_fresh
+                && write.target.coordination.is_some()
+                && (conflicts.is_contested || !overwritten.is_empty()),
             overwritten,
             objects: super::decide::changed(&outcome),
             numbers: super::charts::sent_numbers(&write.numbers, &outcome),
@@ -170,6 +199,15 @@ impl Cycle<'_> {
             refusals,
         });
         Ok(made)
+    }
+
+    fn with_current_exclusions(&self, write: &PendingWrite) -> PendingWrite {
+        let (mut write, current) = (write.clone(), &self.current_config(&write.target).capture);
+        if write.target.capture.exclude != current.exclude {
+            let capture = &mut Arc::make_mut(&mut write.target).capture;
+            Arc::make_mut(capture).exclude.clone_from(&current.exclude);
+        }
+        write
     }
 
     /// Refuses a write whose folder path is occupied by something else on the tip. The branch continues.
@@ -204,10 +242,13 @@ impl Cycle<'_> {
             Some(result) if folder_refused => *result = DraftResult::FolderRefused(replay.refusals),
             Some(DraftResult::Classified(verdict)) => {
                 verdict.write = replay.write;
-                let of_objects = replay.refusals.into_iter();
-                verdict
-                    .refused
-                    .extend(of_objects.filter_map(|one| Some((one.object.clone()?, one))));
+                for refusal in replay.refusals {
+                    let reports = match refusal.code.is_conflict() {
+                        true => &mut verdict.details.omitted,
+                        false => &mut verdict.refused,
+                    };
+                    reports.extend(refusal.object.clone().map(|id| (id, refusal)));
+                }
             }
             Some(DraftResult::FolderRefused(_) | DraftResult::Suspended) => {}
             None => self.note_again(replay),

@@ -130,8 +130,15 @@ impl Cluster {
                 object.applied_at.get_or_insert(second);
             });
         }
+        let is_client_side = self.tool == Tool::Kubectl;
         self.write(name, |object| {
             let before = object.clone();
+            // kubectl removes what its last manifest had, whoever else has set it.
+            let is_dropped =
+                |key: &String| before.last_applied.contains_key(key) && !data.contains_key(key);
+            object
+                .edited
+                .retain(|key| !(is_client_side && is_dropped(key)));
             object
                 .edited
                 .retain(|key| data.get(key).is_none_or(|value| before.data[key] == *value));

@@ -6,9 +6,11 @@ use std::sync::{Arc, Mutex};
 use model::Uid;
 use writer::cycle::{Ledger, LedgerClosed};
 use writer::journal::{
-    EncodedRecord, Entry, Journal, JournalError, Owner, RecordId, Recovered, Sent, Store, Update,
+    EncodedRecord, Entry, FileStore, Journal, JournalError, Owner, RecordId, Recovered, Sent,
+    Store, Update,
 };
 
+use crate::host::scratch;
 use crate::target::identity;
 
 /// The records that outlive a process. Clones share them.
@@ -20,6 +22,18 @@ pub(crate) struct Disk(Arc<Mutex<BTreeMap<RecordId, EncodedRecord>>>);
 pub(crate) struct OpenJournal(Arc<Mutex<Journal>>);
 
 impl Disk {
+    /// Takes the records of a journal file.
+    pub(crate) fn with_file(bytes: &[u8]) -> Self {
+        let directory = scratch();
+        let path = directory.path().join("journal");
+        std::fs::write(&path, bytes).unwrap();
+
+        // A journal writes its records again, under their real ids, when it starts.
+        let records = FileStore::new(&path).load(&mut Vec::new()).unwrap();
+        let records = (0..).map(RecordId::Sent).zip(records);
+        Self(Arc::new(Mutex::new(records.collect())))
+    }
+
     pub(crate) fn open(&self) -> (OpenJournal, Recovered) {
         let owner = Owner {
             uid: Uid::new("branch").unwrap(),

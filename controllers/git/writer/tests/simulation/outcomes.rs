@@ -1,4 +1,4 @@
-//! Checks each step: a change gets its one outcome in the step in which it leaves the journal.
+//! Checks each step: a change gets one outcome, at the latest in the step in which it leaves the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,8 @@ pub(crate) struct Outcomes {
     pub(crate) open: BTreeMap<DeliveryNumber, (ResourceId, String)>,
     /// The ids of the reports that had an outcome.
     ended: BTreeSet<u64>,
+    /// The changes that have their outcome and are still in the journal.
+    lingering: Vec<(ResourceId, String)>,
 }
 
 impl Outcomes {
@@ -22,19 +24,16 @@ impl Outcomes {
             .insert(number, (delivery.object_id().clone(), version));
     }
 
-    pub(crate) fn check(&mut self, effects: &[Effect], reports: &[ChangeReport]) {
-        let mut settled = Vec::new();
-        for effect in effects {
-            let Effect::Settle(all) = effect else {
-                continue;
-            };
-            for number in all.iter().flat_map(|settled| settled.numbers.iter()) {
-                let change = self.open.remove(&number);
-                settled.push(change.unwrap_or_else(|| panic!("{number:?} is settled twice")));
-            }
-        }
+    /// Returns the changes that have no outcome yet.
+    pub(crate) fn undecided(&self) -> impl Iterator<Item = DeliveryNumber> {
+        let open = self
+            .open
+            .iter()
+            .filter(|(_, change)| !self.lingering.contains(change));
+        open.map(|(number, _)| *number)
+    }
 
-        let mut ended = Vec::new();
+    pub(crate) fn check(&mut self, effects: &[Effect], reports: &[ChangeReport]) {
         for report in reports {
             assert!(
                 !self.ended.contains(&report.id),
@@ -45,12 +44,22 @@ impl Outcomes {
             }
             self.ended.insert(report.id);
             if let ChangeSubject::Object(id, _) = &report.subject {
-                ended.push((id.clone(), report.resource_version.clone()));
+                self.lingering
+                    .push((id.clone(), report.resource_version.clone()));
             }
         }
 
-        settled.sort();
-        ended.sort();
-        assert_eq!(settled, ended);
+        for effect in effects {
+            let Effect::Settle(all) = effect else {
+                continue;
+            };
+            for number in all.iter().flat_map(|settled| settled.numbers.iter()) {
+                let change = self.open.remove(&number);
+                let change = change.unwrap_or_else(|| panic!("{number:?} is settled twice"));
+                let at = self.lingering.iter().position(|ended| *ended == change);
+                self.lingering
+                    .remove(at.unwrap_or_else(|| panic!("{change:?} has no outcome")));
+            }
+        }
     }
 }

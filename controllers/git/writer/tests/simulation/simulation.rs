@@ -77,6 +77,7 @@ pub(crate) struct Simulation {
     pub(crate) applies: Vec<ApplyReason>,
     /// Whether this run may refuse pushes for so long that an apply skips its flush.
     pub(crate) has_outages: bool,
+    is_suspended: bool,
 }
 
 pub(crate) fn author(name: &str) -> Author {
@@ -161,6 +162,7 @@ impl Simulation {
             to_flush: BTreeSet::new(),
             applies: Vec::new(),
             has_outages: false,
+            is_suspended: false,
             setup,
         };
         for name in objects.keys() {
@@ -267,6 +269,12 @@ impl Simulation {
         self.configure();
     }
 
+    /// Suspends or resumes the target.
+    pub(crate) fn suspend(&mut self, is_suspended: bool) {
+        self.is_suspended = is_suspended;
+        self.configure();
+    }
+
     /// Sends the target's current settings.
     pub(crate) fn configure(&mut self) {
         let applier = Applier::parse("Kustomization/flux-system/apps").unwrap();
@@ -278,7 +286,8 @@ impl Simulation {
             catch_up_after: Some(60_000),
             recorded: self.status.clone(),
         };
-        let config = target::config(&self.capture, coordination);
+        let mut config = target::config(&self.capture, coordination);
+        config.suspended = self.is_suspended;
         self.send(BranchMessage::ConfigureTarget(Box::new(config)));
     }
 
@@ -307,7 +316,7 @@ impl Simulation {
                 Some(ApplyPhase::Flushing | ApplyPhase::Preparing { .. })
             )
         {
-            self.to_flush = self.process.outcomes.open.keys().copied().collect();
+            self.to_flush = self.process.outcomes.undecided().collect();
         }
     }
 
@@ -387,6 +396,7 @@ impl Simulation {
         self.status.observed = view.applied_commit;
         self.status.repair_pending = self.view().repair_pending;
         self.status.leftovers = view.leftovers;
+        self.status.refused_fields = view.refused_fields;
         self.status.unlisted = view.unlisted;
     }
 
@@ -416,10 +426,12 @@ impl Simulation {
                 attempt: Some(attempt),
             })
         {
-            let unflushed = self
-                .to_flush
-                .iter()
-                .find(|number| self.process.outcomes.open.contains_key(number));
+            let unflushed = self.to_flush.iter().find(|number| {
+                self.process
+                    .outcomes
+                    .undecided()
+                    .any(|open| open == **number)
+            });
             let unflushed = unflushed.filter(|_| !self.view().repair_pending || !self.has_outages);
             assert_eq!(unflushed, None, "an apply before its flush");
             self.applies.push(reason);

@@ -26,6 +26,7 @@ pub(crate) fn delivery(
             id: object.id().clone(),
             served: Arc::clone(object.served()),
             resource_version: object.resource_version().to_owned(),
+            timing: model::Timing::default(),
         };
         (change, classify_removal(&object), object.applier().cloned())
     } else {

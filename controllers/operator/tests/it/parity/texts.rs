@@ -101,7 +101,7 @@ fn upsert(scenario: &mut Scenario, mut value: Value) -> Option<Intent> {
     };
     let object = sanitize(&live).ok()?;
     scenario.live.insert(object.id().clone(), value);
-    Some(Intent::Upsert(Arc::new(object)))
+    Some(Intent::whole(Arc::new(object)))
 }
 
 /// Returns the type of a document, and registers it as a custom type if it is unknown.

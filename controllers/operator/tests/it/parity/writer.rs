@@ -238,6 +238,7 @@ async fn send_intent(
                 id: id.clone(),
                 served: Arc::new(scenario.served(&id.type_id).clone()),
                 resource_version: "9".to_owned(),
+                timing: model::Timing::default(),
             };
             branch.offer(deliver(id, change)).await.unwrap();
         }
@@ -250,7 +251,10 @@ async fn send_intent(
                 target,
                 collection: collection.clone(),
                 served: Arc::new(scenario.served(&collection.type_id).clone()),
-                objects: objects.clone(),
+                objects: objects
+                    .iter()
+                    .map(|edit| Arc::clone(edit.object()))
+                    .collect(),
                 protected: protected.clone(),
                 resource_version: "9".to_owned(),
                 gap: None,

@@ -160,7 +160,7 @@ fn pull_keeps_a_commit_that_kubectl_has_not_applied() {
     shop.admin
         .run_with_input(&["apply", "--validate=false", "-f", "-"], &blue)
         .unwrap();
-    for color in ["blue", "green"] {
+    for color in ["blue", "green\n  size: large"] {
         shop.repository
             .write(FILE, blue.replace("blue", color))
             .unwrap();
@@ -169,13 +169,28 @@ fn pull_keeps_a_commit_that_kubectl_has_not_applied() {
     shop.kubectl("label configmap web tier=front");
     let (_, remarks) = shop.cli.run("pull apps", 0);
     assert!(
-        remarks.contains("Git is ahead: ConfigMap shop/web (.data.color)"),
+        remarks.contains("Git is ahead: ConfigMap shop/web (.data.color, .data.size)"),
         "{remarks}"
     );
     assert_eq!(shop.cli.run("diff apps", 1).0, "");
     let text = shop.read(FILE);
     assert!(
-        text.contains("green") && text.contains("tier: front"),
+        text.contains("green") && text.contains("size: large") && text.contains("tier: front"),
         "{text}"
     );
+
+    // Now the only difference is a field that the unapplied commit adds.
+    shop.commit();
+    shop.admin
+        .run_with_input(&["apply", "--validate=false", "-f", "-"], &text)
+        .unwrap();
+    shop.repository
+        .write(
+            FILE,
+            text.replace("size: large", "size: large\n  shape: round"),
+        )
+        .unwrap();
+    shop.commit();
+    shop.cli.run("pull apps", 0);
+    assert!(shop.read(FILE).contains("shape: round"));
 }

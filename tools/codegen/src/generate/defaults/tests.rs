@@ -38,7 +38,7 @@ pub(super) fn planned(
                 served: Arc::new(served.clone()),
                 value: object.as_object().unwrap().clone(),
             };
-            Intent::Upsert(Arc::new(sanitize(&live).unwrap()))
+            Intent::whole(Arc::new(sanitize(&live).unwrap()))
         })
         .collect();
     let mut folder = Folder::new(policy.folder.clone());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{DesiredObject, IssueKind, ReadError, Refusal};
+use model::{Edit, IssueKind, ReadError, Refusal};
 use serde_json::Value;
 
 use super::super::intent::Intent;
@@ -19,7 +19,7 @@ use kustomize::supplier::{Supply, SupplyKind, supplier};
 
 /// Explains the refusal of an object that a build renders.
 pub(super) fn explain_made(
-    (object, refusal): (&Arc<DesiredObject>, &Refusal),
+    (object, refusal): (&Arc<Edit>, &Refusal),
     made: &Made,
     folder: AcceptedFolder<'_>,
     ground: PlanContext<'_>,
@@ -116,7 +116,7 @@ fn kind_of(supply: Option<&Supply>) -> SupplierKind {
 
 /// Writes all live values into the one file that supplies them, and asks whether the object lands then.
 fn input_fix(
-    object: &Arc<DesiredObject>,
+    object: &Arc<Edit>,
     gaps: &[Gap<'_>],
     supplies: &[Option<Supply>],
     fixes: &mut Fixes<'_>,

@@ -231,7 +231,7 @@ impl<'a> Fixes<'a> {
             let Ok(sensitivity) = Sensitivity::parse([resource.as_str()]) else {
                 return Ok(None);
             };
-            let mut sensitive = DesiredObject::clone(object);
+            let mut sensitive = model::Edit::clone(object);
             sensitive.classify(&sensitivity);
             let intent = Intent::Upsert(Arc::new(sensitive));
             let action = format!("declare {resource} sensitive with {name}");

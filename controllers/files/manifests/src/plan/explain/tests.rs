@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use model::{DesiredObject, FilesInMemory, RefusalCode, Sensitivity};
+use model::{Edit, FilesInMemory, RefusalCode, Sensitivity};
 use serde_json::json;
 
 use super::super::tests::{
@@ -70,7 +70,7 @@ fn summary(files: &FilesInMemory, explanation: &Explanation) -> Summary {
 }
 
 /// Explains the only refusal. Asserts that the plan equals the preview and that the fix resolves the refusal.
-fn explained(files: &FilesInMemory, desired: &Arc<DesiredObject>, policy: &Policy) -> Summary {
+fn explained(files: &FilesInMemory, desired: &Arc<Edit>, policy: &Policy) -> Summary {
     let desired_changes = [upsert(desired)];
     let mut outcome = plan(files, &desired_changes, policy, Mode::Explain);
     let explanations = std::mem::take(&mut outcome.explanations);

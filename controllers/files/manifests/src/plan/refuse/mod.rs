@@ -6,7 +6,7 @@ mod omitted;
 use std::collections::BTreeSet;
 
 use model::{
-    Actor, ApplierOwner, DesiredObject, FolderPath, IssueKind, Location, Namespace, Refusal,
+    Actor, ApplierOwner, DesiredObject, Edit, FolderPath, IssueKind, Location, Namespace, Refusal,
     RefusalCode, RefusalScope, RepoPath, ResourceId,
 };
 
@@ -139,7 +139,7 @@ pub(crate) fn new_token(id: &ResourceId, at: Location, field: &FieldPath) -> Ref
 }
 
 /// A user changed an object that its applier does not take from a document of the folder.
-pub(crate) fn applied_elsewhere(object: &DesiredObject, owner: &ApplierOwner) -> Refusal {
+pub(crate) fn applied_elsewhere(object: &Edit, owner: &ApplierOwner) -> Refusal {
     let id = object.id();
     let cause = match object.other_applier() {
         Some(_) => "which does not apply this folder",

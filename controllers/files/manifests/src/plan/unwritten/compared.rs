@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::fields::{cut_secrets, diff_by_name, masked_values};
-use model::{DesiredObject, FieldPath, Refusal};
+use model::{Edit, FieldPath, Refusal};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ const MAX_FIELDS: usize = 10;
 /// The recorder for one object.
 pub(in crate::plan) struct Comparison<'a> {
     differences: &'a mut Differences,
-    object: &'a DesiredObject,
+    object: &'a Edit,
     is_shared: bool,
     /// Whether the keys of list items may be secret.
     pub(in crate::plan) is_secret: bool,
@@ -29,7 +29,7 @@ pub(in crate::plan) struct Comparison<'a> {
 impl Differences {
     pub(in crate::plan) fn of<'a>(
         &'a mut self,
-        object: &'a DesiredObject,
+        object: &'a Edit,
         policy: &Policy,
     ) -> Comparison<'a> {
         Comparison {
@@ -42,7 +42,7 @@ impl Differences {
 }
 
 impl OpaqueDigests {
-    pub(super) fn of(object: &DesiredObject, git: &impl Serialize, live: &impl Serialize) -> Self {
+    pub(super) fn of(object: &Edit, git: &impl Serialize, live: &impl Serialize) -> Self {
         Self {
             git: Digest::of(git).short(),
             apply: Digest::of(&object.applied_at()).short(),
@@ -149,8 +149,7 @@ impl Comparison<'_> {
         let [literal, masked] = [literal, masked].map(|it| as_stored(it, self.object.served()));
         let is_masked = |field: &&FieldPath| {
             let live = field.get(&literal);
-            let mut replaced = self.object.replaced().iter();
-            let is_undone = replaced.any(|it| it.field == **field && it.value.as_ref() == live);
+            let is_undone = live.is_some() && self.object.old_value(field) == live;
             let mut both = live.zip(field.get(&masked)).into_iter();
             !is_undone && both.any(|(live, masked)| masked.is_string() && live != masked)
         };

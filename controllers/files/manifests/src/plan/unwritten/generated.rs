@@ -52,7 +52,7 @@ pub fn report_reset_accounts(
             if held != wanted {
                 outcome
                     .differences
-                    .of(live, policy)
+                    .of(&live.clone().into(), policy)
                     .differs(&held, &wanted, false);
                 let refusal = refuse::reset_account(id, folder.location(id));
                 outcome.differences.omitted.insert(id.clone(), refusal);

@@ -17,6 +17,8 @@ pub(super) use omitted::{complete, finalizers, lacks_finalizers};
 /// The differences that a plan found, and those that it cannot find.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Differences {
+    /// The commits whose values an edit replaces, although its author has not seen them.
+    pub overwritten: BTreeSet<(ResourceId, model::CommitId)>,
     /// The fields in which an object differs from its document, written or not, in their display form.
     pub fields: BTreeMap<ResourceId, Vec<String>>,
     /// The fields that the edit of a plain document would change, with their values.

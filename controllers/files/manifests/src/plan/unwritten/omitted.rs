@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use model::{DesiredObject, FieldPath, FileEntry, FileTree, ReadError};
+use model::{Edit, FieldPath, FileEntry, FileTree, ReadError};
 use serde_json::Value;
 
 use super::{Differences, OpaqueDigests, OpaqueValues};
@@ -61,7 +61,7 @@ pub(in crate::plan) fn complete(
 /// Names the differing fields of an object that was decided without a comparison, as far as they can be read.
 fn compare_readable(
     differences: &mut Differences,
-    object: &DesiredObject,
+    object: &Edit,
     folder: &mut RenderedFolder<'_>,
 ) -> Result<(), ReadError> {
     if let Some(held) = folder.value(object.id())? {
@@ -80,7 +80,7 @@ fn compare_readable(
 /// Records a left-out object as omitted if a user made or edited it, and as opaque if only a change can show that.
 fn left_out(
     differences: &mut Differences,
-    object: &DesiredObject,
+    object: &Edit,
     why: &Omission,
     tree: FileTree<'_>,
     folder: &mut RenderedFolder<'_>,
@@ -128,7 +128,7 @@ fn left_out(
 }
 
 /// Whether an applier wrote the object, or it has the marks of a chart or a build.
-fn is_deployed(object: &DesiredObject, live: &Value) -> bool {
+fn is_deployed(object: &Edit, live: &Value) -> bool {
     let [labels, annotations] = ["labels", "annotations"].map(|map| &live["metadata"][map]);
     object.applier().is_some()
         || object.applied_at().is_some()
@@ -141,7 +141,7 @@ fn is_deployed(object: &DesiredObject, live: &Value) -> bool {
 
 fn first_finalizer(
     differences: &mut Differences,
-    object: &DesiredObject,
+    object: &Edit,
     folder: &mut RenderedFolder<'_>,
 ) -> Result<(), ReadError> {
     let is_changed = |fields: &[FieldPath]| fields.iter().any(|it| it.overlaps(&finalizers()));
@@ -164,6 +164,6 @@ pub(in crate::plan) fn finalizers() -> FieldPath {
 }
 
 /// Whether a user set a finalizer for which the document has no list.
-pub(in crate::plan) fn lacks_finalizers(held: &Value, object: &DesiredObject) -> bool {
+pub(in crate::plan) fn lacks_finalizers(held: &Value, object: &model::DesiredObject) -> bool {
     !object.user_finalizers().is_empty() && !held["metadata"]["finalizers"].is_array()
 }

@@ -235,7 +235,9 @@ fn an_object_of_another_applier_is_left_out_of_a_build() {
         unreachable!("not an upsert");
     };
     let outcome = repo.apply(&[manifests::Intent::Upsert(
-        (*object).clone().of_other_applier().into(),
+        object
+            .map_object(model::DesiredObject::of_other_applier)
+            .into(),
     )]);
     assert!(matches!(
         outcome.decisions[0].decision,

@@ -47,7 +47,9 @@ fn apply_in(repo: &mut TestRepo, cluster: &[&str], intent: Intent) -> Outcome {
     )
     .unwrap();
     let policy = with_live_generations(&folder, &repo.policy, &first, &mut |served, _, name| {
-        let objects = cluster.iter().map(|yaml| (*repo.desired(yaml)).clone());
+        let objects = cluster
+            .iter()
+            .map(|yaml| model::DesiredObject::clone(&repo.desired(yaml)));
         let asked = objects.filter(|it| {
             it.served().kind == served.kind && name.is_none_or(|name| it.id().name.as_str() == name)
         });

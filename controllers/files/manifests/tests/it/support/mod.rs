@@ -12,9 +12,8 @@ use manifests::{
 };
 use model::sanitize::sanitize;
 use model::{
-    Collection, DesiredObject, FileEntry, FilesInMemory, FolderPath, LeftOut, LiveObject,
-    Namespace, ObjectName, Refusal, RepoPath, ResourceId, Scope, Selector, Sensitivity, ServedType,
-    TypeId,
+    Collection, FileEntry, FilesInMemory, FolderPath, LeftOut, LiveObject, Namespace, ObjectName,
+    Refusal, RepoPath, ResourceId, Scope, Selector, Sensitivity, ServedType, TypeId,
 };
 use sops::{FingerprintKey, NewIdentity};
 
@@ -123,8 +122,8 @@ impl TestRepo {
         }
     }
 
-    pub(crate) fn desired(&self, yaml: &str) -> Arc<DesiredObject> {
-        Arc::new(sanitize(&self.live(yaml)).unwrap())
+    pub(crate) fn desired(&self, yaml: &str) -> Arc<model::Edit> {
+        Arc::new(sanitize(&self.live(yaml)).unwrap().into())
     }
 
     pub(crate) fn left_out(&self, yaml: &str) -> LeftOut {

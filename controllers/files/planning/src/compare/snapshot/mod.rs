@@ -3,8 +3,9 @@
 //! No field is removed. While the branch is not at the commit that the cluster last matched, the
 //! live objects are compared with that commit, so that commits which are not applied yet stay as they are.
 
-mod other_commits;
+mod conflicts;
 mod overruled;
+mod texts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,32 +14,36 @@ use manifests::Intent;
 use manifests::plan::{RenderedFolder, as_stored};
 use model::applier::Unlisted;
 
-use model::fields::{Ownership, Replaced, diff};
-use model::{ApplierOwner, DesiredObject, FieldPath, Leftover, ReadError, ResourceId, Snapshot};
+use model::fields::{Ownership, diff};
+use model::{
+    ApplierOwner, CommitId, DesiredObject, Edit, FieldPath, Leftover, ReadError, ResourceId,
+    Snapshot, Timing,
+};
 use serde_json::{Map, Value};
 
 use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidden_edits};
 use super::unapplied::unapplied_objects;
 use super::{Findings, SnapshotBase};
 use crate::Doubt;
-pub use other_commits::InCommit;
-use other_commits::Text;
+
 pub use overruled::Difference;
+use texts::Text;
 
 /// What to write of a snapshot.
 pub struct Reduction<'s> {
     snapshot: &'s Snapshot,
     /// One for each of its objects.
     writes: BTreeMap<ResourceId, Write>,
-    /// The edited objects as the base commit has them, if the branch is elsewhere.
+    /// The edited objects as the base commit has them, or else the tip.
     at_base: BTreeMap<ResourceId, Value>,
     /// Objects that are not live and whose documents stay.
     unapplied: Vec<ResourceId>,
     /// Objects of the base commit that are not live, although no user was seen to delete them.
     absent: Vec<ResourceId>,
     doubts: Vec<Doubt>,
-    /// Objects and fields that would be written, although no user was seen to set them.
-    unseen: Vec<(&'s DesiredObject, FieldPath)>,
+    timing: Timing,
+    /// Whether the folder has no applier.
+    is_applied_by_hand: bool,
     texts: Vec<Text>,
     finds_leftovers: bool,
     findings: Findings,
@@ -47,6 +52,7 @@ pub struct Reduction<'s> {
 
 impl<'s> Reduction<'s> {
     /// Compares a snapshot with the folder. `earlier` is the folder at the base commit, if the branch is elsewhere.
+    /// `root` is the branch's tip, after which a commit may be newer than the snapshot.
     ///
     /// # Errors
     /// Fails if file content cannot be read.
@@ -55,7 +61,13 @@ impl<'s> Reduction<'s> {
         base: &'a SnapshotBase,
         tip: RenderedFolder<'a>,
         earlier: Option<RenderedFolder<'a>>,
+        root: Option<CommitId>,
     ) -> Result<Self, ReadError> {
+        let is_applied_by_hand = tip
+            .policy()
+            .sharing
+            .as_ref()
+            .is_some_and(|sharing| sharing.has_no_applier);
         let mut comparison = Comparison {
             tip,
             earlier,
@@ -64,9 +76,8 @@ impl<'s> Reduction<'s> {
             left_out: Vec::new(),
             new_leftovers: Vec::new(),
             doubts: Vec::new(),
-            unseen: Vec::new(),
         };
-        let (mut writes, mut unseen) = (BTreeMap::new(), Vec::new());
+        let mut writes = BTreeMap::new();
         let mut findings = Findings::default();
         let (mut at_base, mut texts) = (BTreeMap::new(), Vec::new());
         if let Some(earlier) = &mut comparison.earlier {
@@ -77,17 +88,22 @@ impl<'s> Reduction<'s> {
             if base.unlisted != Unlisted::default() {
                 comparison.hold_back(object, &mut write, &mut findings)?;
             }
-            if let (Write::Fields(fields), Some(earlier)) = (&write, &mut comparison.earlier)
+            if let Write::Fields(fields) | Write::Restore(fields) = &write
                 && !fields.is_empty()
-                && let Some(document) = earlier.value(object.id())?
             {
-                at_base.insert(object.id().clone(), document);
+                at_base.extend(
+                    comparison
+                        .last_matched(object)?
+                        .map(|document| (object.id().clone(), document)),
+                );
             }
+            findings
+                .refused_fields
+                .extend(comparison.lasting_marks(object));
             if let Write::Fields(fields) = &write {
                 texts.extend(Text::among(fields, object, &mut comparison.tip)?);
             }
             writes.insert(object.id().clone(), write);
-            unseen.extend(comparison.unseen.drain(..).map(|field| (&**object, field)));
         }
         let edited = base.edited.iter().map(|(id, _)| id);
         let kept: BTreeSet<_> = edited.chain(&snapshot.protected).collect();
@@ -120,7 +136,8 @@ impl<'s> Reduction<'s> {
             absent,
             doubts: comparison.doubts,
             texts,
-            unseen,
+            timing: Timing::late(root),
+            is_applied_by_hand,
             finds_leftovers: base.finds_leftovers,
             new_leftovers: comparison.new_leftovers,
             findings: Findings {
@@ -163,7 +180,7 @@ impl<'s> Reduction<'s> {
     fn skip(&mut self, id: &ResourceId, field: &FieldPath) {
         match self.writes.get_mut(id) {
             Some(Write::Fields(fields) | Write::Restore(fields)) => {
-                fields.retain(|written| written != field);
+                fields.retain(|written| written != field && field.parent().is_some());
             }
             Some(write) => *write = Write::Nothing,
             None => {}
@@ -191,7 +208,7 @@ impl<'s> Reduction<'s> {
     /// Returns the intent to plan.
     pub fn finish(mut self) -> (Intent, Findings) {
         let mut objects = Vec::new();
-        let mut protected = self.unapplied;
+        let mut protected = std::mem::take(&mut self.unapplied);
         protected.extend(
             self.snapshot
                 .protected
@@ -200,22 +217,9 @@ impl<'s> Reduction<'s> {
                 .cloned(),
         );
         for object in &self.snapshot.objects {
-            match self.writes.remove(object.id()) {
-                Some(Write::Fields(fields)) if !fields.is_empty() => {
-                    let at_base = self.at_base.remove(object.id()).unwrap_or_default();
-                    objects.push(Arc::new(
-                        object.restricted_to(Some(fields)).with_texts_of(&at_base),
-                    ));
-                }
-                Some(Write::Whole) => objects.push(Arc::new(object.restricted_to(None))),
-                Some(Write::Restore(fields)) if !fields.is_empty() => {
-                    objects.push(Arc::new(
-                        object.restricted_to(Some(fields)).without_creator(),
-                    ));
-                }
-                Some(Write::Nothing | Write::Fields(_) | Write::Restore(_)) | None => {
-                    protected.push(object.id().clone());
-                }
+            match self.edit_of(object) {
+                Some(edit) => objects.push(Arc::new(edit)),
+                None => protected.push(object.id().clone()),
             }
         }
         let intent = Intent::Sweep {
@@ -236,8 +240,6 @@ struct Comparison<'a> {
     left_out: Vec<(ResourceId, ApplierOwner)>,
     new_leftovers: Vec<(ResourceId, FieldPath)>,
     doubts: Vec<Doubt>,
-    /// Those of the last object.
-    unseen: Vec<FieldPath>,
 }
 
 /// What to write of a live object.
@@ -327,15 +329,9 @@ impl Comparison<'_> {
             self.doubts.extend(doubt.filter(|_| at_tip.is_some()));
             fields = edits;
         } else if object.applier().is_none() && !was_leftover(&FieldPath::default()) {
-            if self.earlier.is_some() && is_unseen(&FieldPath::default()) {
-                self.unseen.push(FieldPath::default());
-            }
             return Ok(Write::Whole);
         }
-        if self.earlier.is_some() && !is_opaque {
-            self.unseen
-                .extend(fields.iter().filter(|it| is_unseen(it)).cloned());
-        }
+
         // An edit that was seen may have restored a value of the base commit.
         if let Some(at_tip) = at_tip
             .as_ref()
@@ -386,7 +382,7 @@ impl Comparison<'_> {
         };
         left.retain(|field| was_leftover(field) || is_removed(field));
         fields.retain(|field| !left.iter().any(|left| left.overlaps(field)));
-        self.unseen.retain(|field| fields.contains(field));
+
         self.leftovers
             .extend(left.iter().map(|field| leftover(id, field, &owners)));
         let new = left.iter().filter(|field| !was_leftover(field));
@@ -398,6 +394,53 @@ impl Comparison<'_> {
                 Write::Fields([fields, hidden_edits(&self.tip, &at_tip, object)].concat())
             }
         })
+    }
+
+    /// Returns an object as the base commit has it. An encrypted document that is newer counts as it is at the tip.
+    fn last_matched(&mut self, object: &DesiredObject) -> Result<Option<Value>, ReadError> {
+        let at_base = self
+            .earlier
+            .as_mut()
+            .map(|earlier| earlier.value(object.id()))
+            .transpose()?;
+        let document = match at_base.flatten() {
+            Some(document) => Some(document),
+            None => {
+                let is_encrypted =
+                    |document: &Value| object.is_sensitive() || document.get("sops").is_some();
+                let is_tip = self.earlier.is_none();
+                self.tip
+                    .value(object.id())?
+                    .filter(|document| is_tip || is_encrypted(document))
+            }
+        };
+        Ok(document.map(|document| as_stored(&document, object.served())))
+    }
+
+    /// Returns the refused fields of a document that its applier has not written again. Nothing else shows that a value
+    /// which an editor removes and sets again is not Git's.
+    fn lasting_marks(&self, object: &DesiredObject) -> Vec<Leftover> {
+        if self.base.refused.is_empty()
+            || object.applier().is_none()
+            || object.other_applier().is_some()
+            || !self.tip.contains(object.id())
+        {
+            return Vec::new();
+        }
+        let name = object.id().to_string();
+        let marks = self
+            .base
+            .refused
+            .iter()
+            .filter(|mark| mark.object == name && !mark.field.is_empty());
+        let marks = Vec::from_iter(marks.cloned());
+
+        // One apply restores all that the applier supplies.
+        let owners = std::cell::LazyCell::new(|| object.ownership());
+        let is_applied = marks
+            .iter()
+            .any(|mark| owners.applier_lists_text(&mark.field));
+        if is_applied { Vec::new() } else { marks }
     }
 
     /// Takes out of a write what may be an unlisted leftover or refused field, and lists it as one.
@@ -442,8 +485,7 @@ impl Comparison<'_> {
         if !left.is_empty() || !refused.is_empty() {
             findings.held_back.push(id.clone());
         }
-        self.unseen
-            .retain(|field| !left.contains(field) && !refused.contains(field));
+
         let entry = |field| leftover(id, field, &owners);
         self.leftovers.extend(left.iter().map(entry));
         let unowned = |field| leftover(id, field, &Ownership::default());
@@ -520,17 +562,12 @@ fn leftover(id: &ResourceId, field: &FieldPath, owners: &Ownership) -> Leftover 
 
 /// Has changed lists without merge keys refused. Their last editor owns all of them, also an item in which a patch has
 /// put a substituted secret.
-pub fn distrust_lists(object: &mut Arc<DesiredObject>) {
+pub fn distrust_lists(object: &mut Arc<Edit>) {
     let live = Value::Object(object.value());
     let changed = object.changed_fields().unwrap_or_default().iter();
     let lists = changed.filter(|field| field.get(&live).is_some_and(Value::is_array));
-    let replaced: Vec<_> = lists
-        .map(|field| Replaced {
-            field: field.clone(),
-            value: None,
-        })
-        .collect();
-    if !replaced.is_empty() {
-        *object = Arc::new(DesiredObject::clone(object).with_replaced(replaced));
+    let lists = Vec::from_iter(lists.cloned());
+    if !lists.is_empty() {
+        *object = Arc::new(Edit::clone(object).not_from_git(lists));
     }
 }

@@ -111,6 +111,9 @@ impl Applies {
                 if !writer.is_user() {
                     observed.round_trips.note_appliers_write(&delivery.change);
                 }
+                if writer == Writer::Applier {
+                    observed.clear_marks(&delivery.change);
+                }
             }
             applier.forget_leftovers(delivery, writer, &fields);
             if !writer.is_user() {
@@ -127,6 +130,28 @@ impl Applies {
 }
 
 impl Observed {
+    /// Forgets the refused fields that the applier has written again.
+    fn clear_marks(&mut self, change: &Change) {
+        let (Change::Upsert { object, .. }, false) = (change, self.refused_fields.is_empty())
+        else {
+            return;
+        };
+        if object.other_applier().is_some() || self.left_out.contains_key(object.id()) {
+            return;
+        }
+
+        let (name, written) = (object.id().to_string(), fields_of(change));
+        // What surrounds a written field may still have an editor's values.
+        let is_written = |mark: &str| {
+            written
+                .iter()
+                .any(|field| field.overlaps_text(mark) && field.to_string().len() <= mark.len())
+        };
+        self.refused_fields.retain(|mark| {
+            mark.object != name || mark.field.is_empty() || !is_written(&mark.field)
+        });
+    }
+
     fn note_left_out(&mut self, change: &Change, writer: Writer) {
         match change {
             Change::Remove { id, .. } => {

@@ -152,7 +152,7 @@ struct Applier {
     exposed_until: Millis,
     /// An applied commit that becomes the base once its leftovers are known.
     next_base: Option<NextBase>,
-    /// The base from which a type lost objects or fields in a namespace, until its first snapshot has looked for them.
+    /// The base from which a type lost objects or fields in a namespace, until a snapshot has looked for them.
     passed_bases: BTreeMap<(TargetKey, model::TypeId, Option<model::Namespace>), CommitId>,
     /// Collections whose last snapshot was compared with an older commit.
     owed: BTreeSet<(TargetKey, Collection)>,

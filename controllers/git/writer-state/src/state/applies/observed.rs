@@ -101,6 +101,13 @@ impl Observed {
         }
     }
 
+    /// Lets the base move to a commit that was applied before this process began, since no forced push brought it back.
+    pub(super) fn trust_recorded(&mut self) {
+        for seen in self.appliers.values_mut() {
+            seen.has_moved = true;
+        }
+    }
+
     /// Asks for a read of an object's applier, or of all appliers if it names none.
     pub(super) fn want(&mut self, number: u64, owner: Option<&ApplierOwner>) {
         self.request = number;

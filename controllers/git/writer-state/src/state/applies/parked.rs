@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use model::{
-    Author, CommitId, Delivery, Millis, Operation, ResourceId, Snapshot, TargetKey, Writer,
+    Author, Change, CommitId, Delivery, Millis, Operation, ResourceId, Snapshot, TargetKey, Writer,
 };
 
 use super::observed::{Evidence, Observed};
@@ -147,6 +147,17 @@ impl Applies {
         }
         applier.park(now, Item::Snapshot(snapshot), number, false);
         None
+    }
+
+    /// Returns the changes that wait, each with the time of its arrival.
+    pub(in crate::state) fn parked_changes(
+        &mut self,
+    ) -> impl Iterator<Item = (Millis, &mut Change)> {
+        let parked = self.all_mut().flat_map(|applier| &mut applier.parked);
+        parked.filter_map(|parked| match &mut parked.item {
+            Item::Change(accepted) => Some((parked.arrived, &mut accepted.delivery.change)),
+            Item::Snapshot(_) => None,
+        })
     }
 
     /// Returns everything parked whose writer is known by now. A `leaving` target cannot wait any longer.

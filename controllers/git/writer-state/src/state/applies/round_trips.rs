@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::fields::{Replaced, cut_secrets};
+use model::fields::cut_secrets;
 use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, ResourceId};
 use serde_json::Value;
 use status_store::Unwritten;
@@ -27,9 +27,9 @@ pub(super) struct RoundTrips {
 #[derive(Debug, Clone)]
 struct Trip {
     /// The field, with the applier's value that the edit replaced.
-    edited: Replaced,
+    edited: FieldValue,
     /// The new value, for a sensitive object. Its edits do not have the applier's value.
-    sensitive: Option<Replaced>,
+    sensitive: Option<FieldValue>,
     /// The path to report, which has no sensitive value.
     shown: FieldPath,
     is_removal: bool,
@@ -38,6 +38,19 @@ struct Trip {
     is_reverted: bool,
     /// Since when the applier is at rest with the commit applied.
     applied_since: Option<Millis>,
+}
+
+#[derive(Clone)]
+struct FieldValue {
+    field: FieldPath,
+    value: Option<Value>,
+}
+
+impl std::fmt::Debug for FieldValue {
+    /// Shows the path only, because the value may be secret.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.field.fmt(f)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,23 +86,28 @@ impl RoundTrips {
                 false => it.edited.field.overlaps(field),
             });
             let earlier: Vec<_> = earlier.map(|it| it.edited).collect();
-            let replaced = object
-                .replaced()
-                .iter()
-                .chain(&earlier)
-                .find(|it| it.field == *field);
-            let value = replaced.and_then(|it| it.value.clone());
+            let applied = object
+                .unproven()
+                .find(|old| old.field == *field)
+                .map(|old| old.value());
+            let earlier = || {
+                earlier
+                    .iter()
+                    .find(|edited| edited.field == *field)
+                    .map(|edited| edited.value.as_ref())
+            };
+            let value = applied.or_else(earlier).flatten().cloned();
             let mut shown = field.clone();
             if object.is_sensitive() {
                 cut_secrets(std::slice::from_mut(&mut shown), object.served(), &live);
             }
             trips.push(Trip {
                 shown,
-                edited: Replaced {
+                edited: FieldValue {
                     field: field.clone(),
                     value: value.filter(|old| Some(old) != field.get(&live)),
                 },
-                sensitive: object.is_sensitive().then(|| Replaced {
+                sensitive: object.is_sensitive().then(|| FieldValue {
                     field: field.clone(),
                     value: field.get(&live).cloned(),
                 }),

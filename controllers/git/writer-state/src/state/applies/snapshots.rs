@@ -46,7 +46,8 @@ impl Applies {
             ..SnapshotBase::default()
         };
         let mut passed = applier.passed_bases.iter();
-        let passed = passed.find_map(|(of, commit)| is_listed_in(of, snapshot).then_some(commit));
+        let passed =
+            passed.find_map(|(of, commit)| is_listed_in(of, &key.0, &key.1).then_some(commit));
         if passed.is_some() {
             (base.next, base.finds_leftovers) = (base.next.or(base.commit.clone()), true);
         }
@@ -98,7 +99,6 @@ impl Applies {
             let earlier = earlier.chain(observed.clone().flat_map(Observed::earlier_commits));
             let mut known = BTreeSet::new();
             let folder = SharedFolder {
-                replayed: BTreeMap::new(),
                 waiting: BTreeMap::new(),
                 reported: BTreeSet::new(),
                 applied: applied
@@ -195,10 +195,17 @@ impl Applies {
             let mut was_passed = false;
             if skipped.is_empty() && draft.base.as_ref().is_some_and(|it| it.finds_leftovers) {
                 let passed = &mut applier.passed_bases;
-                let used = passed.extract_if(.., |of, _| is_listed_in(of, snapshot));
+                let used = passed.extract_if(.., |of, _| is_listed_in(of, target, collection));
                 was_passed = used.count() > 0;
             }
             applier.note_compared(collection, draft.base.as_ref(), &verdict.findings);
+            if let Some(observed) = applier
+                .observed
+                .get_mut(target)
+                .filter(|_| verdict.findings.is_base_on_branch)
+            {
+                observed.trust_recorded();
+            }
             // The old base hides an edit that restores one of its values. A running watch has seen such an edit.
             let is_outdated = draft.base.as_ref().is_some_and(|base| {
                 let next = applier.next_base.as_ref().map(|next| &next.commit);
@@ -276,17 +283,36 @@ impl Applier {
     ) {
         // A type that is watched only later is compared with the base of that time.
         if branch.now.monotonic > self.known_since + SNAPSHOT_DELAY {
-            self.passed_bases.clear();
+            self.passed_bases.retain(|of, _| {
+                let mut collections = targets
+                    .get(&of.0)
+                    .into_iter()
+                    .flat_map(|target| target.collections.keys());
+                collections.any(|collection| is_listed_in(of, &of.0, collection))
+            });
         }
         if self.parked.is_empty() {
             self.past_bases
                 .forget_before(branch.now.monotonic.saturating_sub(SNAPSHOT_DELAY));
         }
         let is_known = |next: &mut NextBase| {
-            next.unlisted
-                .retain(|(target, collection)| targets.mirrors(target, collection));
-            next.queries.is_empty()
-                && (next.unlisted.is_empty() || next.give_up_at <= branch.now.monotonic)
+            // The snapshot after a suspension still has to look for what these commits removed.
+            let is_overdue = next.queries.is_empty() && next.give_up_at <= branch.now.monotonic;
+            let passed = next.unlisted.extract_if(.., |(target, collection)| {
+                is_overdue || !targets.mirrors(target, collection)
+            });
+            for ((target, collection), base) in
+                passed.filter_map(|key| Some((key, self.base.clone()?)))
+            {
+                let namespace = match collection.scope {
+                    Scope::Namespace(namespace) => Some(namespace),
+                    Scope::Cluster | Scope::AllNamespaces => None,
+                };
+                self.passed_bases
+                    .entry((target, collection.type_id, namespace))
+                    .or_insert(base);
+            }
+            next.queries.is_empty() && next.unlisted.is_empty()
         };
         if let Some(next) = self.next_base.take_if(is_known) {
             self.base = Some(next.commit);
@@ -398,13 +424,13 @@ impl Applier {
 }
 
 fn is_listed_in(
-    (target, type_id, namespace): &(TargetKey, TypeId, Option<Namespace>),
-    snapshot: &Snapshot,
+    (of, type_id, namespace): &(TargetKey, TypeId, Option<Namespace>),
+    target: &TargetKey,
+    collection: &Collection,
 ) -> bool {
-    let collection = &snapshot.collection;
-    *target == snapshot.target
+    of == target
         && *type_id == collection.type_id
-        && collection.scope.covers(namespace.as_ref())
+        && (collection.scope == Scope::AllNamespaces || collection.scope.covers(namespace.as_ref()))
 }
 
 /// Returns whether an object in its display form is of the collection's type and scope.

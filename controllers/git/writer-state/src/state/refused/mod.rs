@@ -3,14 +3,13 @@
 //! Their edits stay unsettled, and so keep their authors, and snapshots leave them out. Unlike
 //! [`deferred`](super::deferred) edits they wait for a person, and are never sent again as they were.
 
-mod outdated;
 mod parts;
 mod search;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Change, DesiredObject, RefusalCode, ResourceId, Snapshot, TargetKey};
+use model::{Change, DesiredObject, Edit, RefusalCode, ResourceId, Snapshot, TargetKey};
 use status_store::{Unwritten, UnwrittenKind};
 
 use super::changes::{Outcome, replaced};
@@ -19,7 +18,7 @@ use super::{BranchState, Draft, DraftKind, PendingWrite, WriteSource};
 use crate::effect::{DropReason, Effect, Occurrence};
 use crate::journal::{DeliveryNumber, Numbers};
 use crate::message::RecordRequest;
-use parts::{Objects, entries_of, last_values, prepend_found, replace_entry};
+use parts::{Objects, last_values, prepend_found, replace_entry};
 pub(super) use search::Search;
 
 /// How many words of two refusals are compared. The status keeps only the start of a message.
@@ -36,7 +35,7 @@ struct Held {
     /// Oldest first, each with this object alone. Empty if a snapshot found the difference.
     edits: Vec<Draft>,
     /// The refused state; `None` for a deletion.
-    state: Option<Arc<DesiredObject>>,
+    state: Option<Arc<Edit>>,
     stage: Stage,
     /// The changes before this one were tried with their last values.
     tried_before: DeliveryNumber,
@@ -99,7 +98,7 @@ fn numbers_of(edits: &[Draft]) -> Numbers {
     edits.iter().flat_map(|it| it.numbers.iter()).collect()
 }
 
-fn state_after(change: &Change) -> Option<Arc<DesiredObject>> {
+fn state_after(change: &Change) -> Option<Arc<Edit>> {
     match change {
         Change::Upsert { object, .. } => Some(Arc::clone(object)),
         Change::Remove { .. } => None,
@@ -124,10 +123,11 @@ impl BranchState {
                 entries::push_refused(Some(id), words),
             );
             let writes = self.writes_of(key, id);
-            let edits = self.edits_in(&writes, id);
+            let mut edits = self.edits_in(&writes, id);
+            edits.iter_mut().for_each(Draft::mark_late);
             let numbers = numbers_of(&edits);
             let found = writes.last().filter(|it| it.source == WriteSource::Resync);
-            let changes = || edits.iter().flat_map(entries_of);
+            let changes = || edits.iter().flat_map(Draft::entries);
             let state = match changes().next_back() {
                 Some(last) => state_after(&last.change),
                 None => refused
@@ -251,6 +251,24 @@ impl BranchState {
         }
     }
 
+    /// Tries the held edits of the objects whose documents others have changed again. Git may keep the refused field now.
+    fn retry_changed(&mut self, outcome: &crate::cycle::CycleOutcome) {
+        for ((key, id), held) in self.held.0.iter_mut().filter(|(_, held)| !held.is_trying()) {
+            let is_changed = outcome
+                .changed_by_others
+                .get(key)
+                .is_some_and(|objects| objects.contains(id));
+            if is_changed
+                && held
+                    .edits
+                    .iter()
+                    .any(|edit| edit.target.coordination.is_some())
+            {
+                (held.stage, self.ls_remote_wanted) = (Stage::Due, true);
+            }
+        }
+    }
+
     /// Keeps the held objects out of snapshots, and queues their edits ahead of a new one. No cycle may be running.
     pub(super) fn screen_drafts(&mut self) {
         if self.held.0.is_empty() {
@@ -287,7 +305,8 @@ impl BranchState {
 
     fn screen_window(&mut self, window: &mut Draft) {
         let is_held = |place: &Place| self.held.0.get(place).is_some_and(|it| !it.is_trying());
-        let places = entries_of(window)
+        let places = window
+            .entries()
             .iter()
             .map(|it| ((it.target.clone(), it.object_id().clone()), it));
         for (place, new) in Vec::from_iter(
@@ -304,7 +323,7 @@ impl BranchState {
             if held.stage == Stage::Restored && new.recovered.is_none() {
                 (held.stage, held.state, held.entry.author) =
                     (Stage::Aside, state_after(&new.change), new.author);
-                held.edits.iter_mut().for_each(outdated::yield_to_downtime);
+
                 let entry = held.entry.clone();
                 self.note_held(&numbers, &entry);
                 self.saves
@@ -318,7 +337,7 @@ impl BranchState {
             let mut edits = self.try_again(&place);
             if let Some(last) = edits.pop() {
                 window.numbers.extend(&last.numbers);
-                entries_of(&last)
+                last.entries()
                     .iter()
                     .for_each(|it| replace_entry(window, it.clone()));
             }
@@ -346,7 +365,10 @@ impl BranchState {
                     .insert(entries::lost_with_journal(&held.entry));
             }
             if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
-                (held.stage, held.state) = (Stage::Aside, live.cloned());
+                (held.stage, held.state) = (
+                    Stage::Aside,
+                    live.map(|live| Arc::new(Arc::clone(live).into())),
+                );
             }
             // An applier may have reverted the edits. Elsewhere, another state is an edit that no watch saw.
             let is_same = held.has_state(live) || (is_shared && !held.edits.is_empty());
@@ -384,14 +406,15 @@ impl BranchState {
         }
         self.changes
             .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced);
-        self.with_exclusions(edits)
+        edits
     }
 
     /// Takes a window that needs no commit, and returns the changes to settle. An edit that undoes part of a retried one
     /// stays in the journal with that, or a restart would bring the value back.
     pub(super) fn keep_undoing(&mut self, draft: &Draft) -> Numbers {
         let (key, mut numbers) = (draft.target_key(), draft.numbers.clone());
-        for entry in entries_of(draft)
+        for entry in draft
+            .entries()
             .iter()
             .filter(|_| draft.target.coordination.is_some())
         {
@@ -400,7 +423,7 @@ impl BranchState {
                 .0
                 .contains_key(&(key.clone(), entry.object_id().clone()))
                 && let Some(earlier) = self.writes_of(key, entry.object_id()).pop()
-                && let Some(window) = self.deferred.windows.get_mut(&earlier.id)
+                && earlier.window.is_some()
                 && let Some(write) = self
                     .writes
                     .pending
@@ -409,8 +432,11 @@ impl BranchState {
             {
                 let own;
                 (own, numbers) = self.changes.split(&numbers, std::slice::from_ref(entry));
-                Arc::make_mut(window).numbers.extend(&own);
-                Arc::make_mut(write).numbers.extend(&own);
+                let write = Arc::make_mut(write);
+                write.numbers.extend(&own);
+                if let Some(window) = &mut write.window {
+                    Arc::make_mut(window).numbers.extend(&own);
+                }
             }
         }
         numbers

@@ -3,19 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{Author, Change, Delivery, DesiredObject, Operation, ResourceId, TargetKey};
+use model::{Author, Change, Delivery, Edit, Operation, ResourceId, TargetKey};
 
 use crate::journal::Numbers;
 use crate::state::{BranchState, Draft, DraftKind, PendingWrite, WriteId, WriteSource};
 
 pub(super) type Objects = BTreeSet<ResourceId>;
-
-pub(super) fn entries_of(draft: &Draft) -> &[Delivery] {
-    match &draft.kind {
-        DraftKind::Window { entries, .. } => entries,
-        DraftKind::Resync(_) => &[],
-    }
-}
 
 /// Replaces the entry of the same object.
 pub(super) fn replace_entry(draft: &mut Draft, entry: Delivery) {
@@ -29,11 +22,11 @@ pub(super) fn replace_entry(draft: &mut Draft, entry: Delivery) {
 }
 
 /// Puts the state that a snapshot found before the edits of a mirror, which would commit it under their authors.
-pub(super) fn prepend_found(edits: &mut Vec<Draft>, found: &Arc<DesiredObject>) {
+pub(super) fn prepend_found(edits: &mut Vec<Draft>, found: &Arc<Edit>) {
     let Some(first) = edits.first().filter(|it| it.target.coordination.is_none()) else {
         return;
     };
-    let entries = entries_of(first).iter().map(|it| Delivery {
+    let entries = first.entries().iter().map(|it| Delivery {
         change: Change::Upsert {
             object: Arc::clone(found),
             operation: Operation::Update,
@@ -56,13 +49,11 @@ pub(super) fn prepend_found(edits: &mut Vec<Draft>, found: &Arc<DesiredObject>) 
 
 impl BranchState {
     /// Returns the objects of a write, with those that only an earlier write has left unchanged. Some come twice.
-    pub(super) fn objects_of<'a>(
-        &'a self,
-        write: &'a PendingWrite,
-    ) -> impl Iterator<Item = &'a ResourceId> {
-        let window = self.deferred.windows.get(&write.id).into_iter();
-        window
-            .flat_map(|it| entries_of(it))
+    pub(super) fn objects_of(write: &PendingWrite) -> impl Iterator<Item = &ResourceId> {
+        write
+            .window
+            .iter()
+            .flat_map(|window| window.entries())
             .map(Delivery::object_id)
             .chain(&write.objects)
     }
@@ -75,16 +66,14 @@ impl BranchState {
             .iter()
             .filter(|it| it.target.key == *key);
         writes
-            .filter(|write| self.objects_of(write).any(|it| it == id))
+            .filter(|write| Self::objects_of(write).any(|it| it == id))
             .cloned()
             .collect()
     }
 
     /// Returns a draft for each edit of an object in these writes.
     pub(super) fn edits_in(&self, writes: &[Arc<PendingWrite>], id: &ResourceId) -> Vec<Draft> {
-        let windows = writes
-            .iter()
-            .filter_map(|it| self.deferred.windows.get(&it.id));
+        let windows = writes.iter().filter_map(|write| write.window.as_ref());
         let edits = windows.map(|window| self.window_part(window, |it| it == id));
         let mut edits = Vec::from_iter(edits.filter(|it| !it.is_empty()));
         let snapshot = writes.first().filter(|it| it.source == WriteSource::Resync);
@@ -98,7 +87,8 @@ impl BranchState {
 
     pub(super) fn window_part(&self, window: &Draft, keeps: impl Fn(&ResourceId) -> bool) -> Draft {
         let entries = Vec::from_iter(
-            entries_of(window)
+            window
+                .entries()
                 .iter()
                 .filter(|it| keeps(it.object_id()))
                 .cloned(),
@@ -128,8 +118,9 @@ impl BranchState {
         part.objects.retain(&keeps);
         part.actions.upserts.retain(|it| keeps(it.id()));
         part.actions.removals.retain(|it| keeps(&it.id));
-        if let Some(window) = self.deferred.windows.get(&write.id) {
-            part.numbers = self.window_part(window, keeps).numbers;
+        if let Some(window) = &mut part.window {
+            *window = Arc::new(self.window_part(window, keeps));
+            part.numbers.clone_from(&window.numbers);
         }
         part
     }
@@ -140,18 +131,14 @@ impl BranchState {
         if let Ok(at) = self.writes.pending.binary_search_by_key(&write, |it| it.id) {
             self.writes.pending[at] = Arc::new(self.write_part(&self.writes.pending[at], keeps));
         }
-        if let Some(window) = self.deferred.windows.get(&write) {
-            let rest = Arc::new(self.window_part(window, keeps));
-            self.deferred.windows.insert(write, rest);
-        }
     }
 }
 
 /// Reduces the edits of one object to the last value of each field. Also returns the changes of which nothing is left:
 /// they leave the journal with the next edit, which may have inherited from them.
 pub(super) fn last_values(edits: &[Draft]) -> (Vec<Draft>, Numbers) {
-    let entries = Vec::from_iter(edits.iter().flat_map(entries_of));
-    let left = model::capture::last_values(&Vec::from_iter(entries.iter().map(|it| &it.change)));
+    let entries = Vec::from_iter(edits.iter().flat_map(Draft::entries));
+    let left = model::edit::last_values(&Vec::from_iter(entries.iter().map(|it| &it.change)));
     let (mut drafts, mut numbers, mut replaced) =
         (Vec::new(), Numbers::default(), Numbers::default());
     for ((edit, entry), change) in edits.iter().zip(entries).zip(left) {

@@ -104,7 +104,7 @@ impl BranchState {
             (Vec::new(), Vec::new(), Numbers::default(), None);
         match &trial {
             Trial::Part(write, objects)
-                if self.objects_of(write).all(|it| objects.contains(it)) =>
+                if Self::objects_of(write).all(|it| objects.contains(it)) =>
             {
                 pending.push(Arc::clone(write));
             }
@@ -116,14 +116,16 @@ impl BranchState {
             Trial::LastValues(key, id) => {
                 let edits;
                 (edits, replaced) = last_values(&self.edits_in(&self.writes_of(key, id), id));
-                for edit in self.with_exclusions(edits) {
+                for edit in edits {
                     let id = self.writes.new_id();
-                    save = self
-                        .deferred
-                        .windows
-                        .get(&edit.id)
-                        .filter(|it| it.len() == 1)
-                        .map(|it| (it.id, id));
+                    let mut windows = self
+                        .writes
+                        .pending
+                        .iter()
+                        .filter_map(|write| write.window.as_ref());
+                    save = windows
+                        .any(|window| window.id == edit.id && window.len() == 1)
+                        .then_some((edit.id, id));
                     drafts.push(Arc::new(Draft { id, ..edit }));
                 }
             }
@@ -144,7 +146,7 @@ impl BranchState {
         outcome: CycleOutcome,
         effects: &mut Vec<Effect>,
     ) {
-        self.yield_held(&outcome);
+        self.retry_changed(&outcome);
         if let Some(running) = self.search.running.take() {
             return self.end_trial(now, running, outcome, effects);
         }
@@ -211,8 +213,7 @@ impl BranchState {
         let (mut seen, mut parts, mut corrected) = (BTreeSet::new(), Vec::new(), None);
         for (at, write) in self.writes.pending.iter().enumerate() {
             let key = &write.target.key;
-            let new: Objects = self
-                .objects_of(write)
+            let new: Objects = Self::objects_of(write)
                 .filter(|id| seen.insert((key, *id)))
                 .cloned()
                 .collect();

@@ -225,7 +225,7 @@ proptest! {
         }
         prop_assert_eq!(sim.reports.outcomes.len() as u64, sim.accepted.0);
         prop_assert!(sim.reports.last.values().all(|it| it.state != ChangeState::Pending));
-        prop_assert!(sim.state.deferred.windows.is_empty());
+
         for report in &sim.reports.outcomes {
             let ChangeSubject::Object(id, Operation::Update) = &report.subject else { continue };
             let (name, object) = (id.name.as_str(), format!("{} {id}", report.target.name));

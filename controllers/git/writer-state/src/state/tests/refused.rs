@@ -37,7 +37,7 @@ impl Host {
         }
     }
 
-    fn set(&mut self, name: &str, field: &str, value: &str) -> Arc<model::DesiredObject> {
+    fn set(&mut self, name: &str, field: &str, value: &str) -> Arc<model::Edit> {
         self.version += 1;
         let before = self.live.get(name).filter(|_| !self.reverts);
         let mut data = before.map_or(json!({}), |it| it.value()["data"].clone());
@@ -52,8 +52,9 @@ impl Host {
         let fields = self
             .reverts
             .then(|| vec![FieldPath::of_keys(&["data", field])]);
-        let object = Arc::new(sanitize(&live).unwrap().restricted_to(fields));
-        self.live.insert(name.to_owned(), Arc::clone(&object));
+        let object = Arc::new(model::Edit::of(&sanitize(&live).unwrap(), fields));
+        self.live
+            .insert(name.to_owned(), Arc::clone(object.object()));
         object
     }
 
@@ -263,28 +264,6 @@ fn a_refused_object_waits_alone_and_each_field_keeps_its_author() {
         );
         assert!(host.held().is_empty() && host.sim.unsettled.is_empty());
     }
-}
-
-#[test]
-fn a_field_that_is_excluded_afterwards_is_not_sent_again() {
-    let mut host = Host::new(false);
-    host.edit("alice", "x", "a", "token");
-    host.edit("alice", "x", "b", "2");
-    host.edit("bob", "y", "a", "token");
-    host.edit("bob", "z", "b", "1");
-    host.run(1_000);
-    assert_eq!(host.held(), ["x", "y"]);
-    let mut message = config("a");
-    if let BranchMessage::ConfigureTarget(it) = &mut message {
-        let exclude = &mut Arc::make_mut(&mut it.capture).exclude;
-        exclude
-            .add(&[], &[], &["x".to_owned()], &["/data/a".to_owned()])
-            .unwrap();
-    }
-    host.sim.send(message);
-    host.request();
-    host.run(20);
-    assert_eq!(host.log, ["bob z.b=1", "alice x.b=2"]);
 }
 
 #[test]

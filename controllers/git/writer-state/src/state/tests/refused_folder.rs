@@ -11,6 +11,7 @@ pub(super) fn removal(name: &str, by: &str) -> BranchMessage {
             id: object.id().clone(),
             served: Arc::clone(object.served()),
             resource_version: "9".to_owned(),
+            timing: model::Timing::default(),
         };
     }
     message

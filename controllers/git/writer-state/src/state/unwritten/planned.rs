@@ -174,7 +174,11 @@ impl TargetState {
             // A running search is no cause for a Warning.
             if is_news && refusal.issue != Some(model::IssueKind::HelmSearchRunning) {
                 // An apply that restored the field while the snapshot was planned found no entry to check again.
-                if refusal.code == RefusalCode::MissingField {
+                // The same goes for the apply of a commit that an edit has lost to.
+                let has_lost = refusal.code == RefusalCode::DocumentChanged
+                    && planned.change.is_some()
+                    && self.config.coordination.is_some();
+                if refusal.code == RefusalCode::MissingField || has_lost {
                     self.request_snapshot_of(id);
                 }
                 // A failed read of the Secret gets one more try, once the cluster answers a list.

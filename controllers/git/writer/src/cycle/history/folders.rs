@@ -23,6 +23,13 @@ pub(in crate::cycle) enum FolderDiff {
     Objects(BTreeSet<ResourceId>),
 }
 
+/// The two indexes that a folder has.
+#[derive(Clone, Copy)]
+enum Index {
+    Tip,
+    Earlier,
+}
+
 impl History<'_> {
     /// Compares two commits by moving the folder's one index from the older to the newer. `None` has no files.
     pub(in crate::cycle) fn diff(
@@ -30,6 +37,26 @@ impl History<'_> {
         policy: &Policy,
         from: Option<&CommitId>,
         to: &CommitId,
+    ) -> Result<FolderDiff, CycleError> {
+        self.diff_in(policy, from, to, Index::Tip)
+    }
+
+    /// Like [`diff`](Self::diff), and leaves the index of the tip where it is.
+    pub(super) fn diff_earlier(
+        &mut self,
+        policy: &Policy,
+        from: Option<&CommitId>,
+        to: &CommitId,
+    ) -> Result<FolderDiff, CycleError> {
+        self.diff_in(policy, from, to, Index::Earlier)
+    }
+
+    fn diff_in(
+        &mut self,
+        policy: &Policy,
+        from: Option<&CommitId>,
+        to: &CommitId,
+        index: Index,
     ) -> Result<FolderDiff, CycleError> {
         let path = &policy.folder;
         let old = from.map_or(Ok(Some(Files::default())), |from| self.files_at(from, path))?;
@@ -40,7 +67,10 @@ impl History<'_> {
         };
         let changed = Vec::from_iter(new.changes_since(&old).into_iter().map(|it| it.path));
         let contents = self.git.store.as_ref().ok_or_else(store_is_closed)?;
-        let folder = self.git.folders.known(path);
+        let folder = match index {
+            Index::Tip => self.git.folders.known(path),
+            Index::Earlier => self.git.earlier_folders.known(path),
+        };
         let update = |folder: &mut manifests::Folder, files| {
             let read = RenderedFolder::read(folder, FileTree { files, contents }, policy);
             read.map(drop).map_err(|error| from_read(&error))

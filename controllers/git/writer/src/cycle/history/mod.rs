@@ -1,13 +1,17 @@
 //! Reads the history of the branch, fetching what the local store lacks. [`folders`] reads the content of its commits.
 
+mod documents;
 mod folders;
+mod steps;
 
 use std::num::NonZeroU32;
 
 use model::{CommitId, Signature};
 use repository::HistoryEnd;
 
+pub(super) use self::documents::{Changed, Origin};
 pub(super) use self::folders::FolderDiff;
+pub(super) use self::steps::ChangedObjects;
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::{CycleError, FetchReason, Unanswered};
@@ -130,7 +134,7 @@ impl<'a> History<'a> {
         root: CommitId,
         since: Option<&CommitId>,
     ) -> Result<Option<Vec<Step>>, CycleError> {
-        if !self.fetch_history(&root, since)? {
+        if !self.is_near(&root, since)? && !self.fetch_history(&root, since)? {
             return Ok(None);
         }
         let ours = Signature::cleaned(&self.committer.name, &self.committer.email);
@@ -153,7 +157,8 @@ impl<'a> History<'a> {
                 [only] => Some(only.clone()),
                 parents => parents.iter().find(leads_back).cloned(),
             };
-            if header.committer.as_ref() != Some(&ours) {
+            // Our merges bring the changes of others.
+            if header.committer.as_ref() != Some(&ours) || header.parents.len() > 1 {
                 foreign.push((commit, next.clone()));
             }
         }
@@ -169,10 +174,15 @@ impl<'a> History<'a> {
         let Some(mut commits) = self.foreign_commits(root.clone(), since)? else {
             return Ok(None);
         };
-        let range = self.search(root, since, |_| true)?.commits;
         let mut reverts = self.reviewers_commits();
+        if reverts.is_empty() {
+            return Ok(Some(commits));
+        }
+
+        let range = self.search(root, since, |_| true)?.commits;
         reverts.retain(|step| range.contains(&step.0) && !commits.contains(step));
         commits.extend(reverts);
+        commits.sort_by_key(|(commit, _)| range.iter().position(|other| other == commit));
         Ok(Some(commits))
     }
 
@@ -183,7 +193,22 @@ impl<'a> History<'a> {
         let (Some(parent), Some(root)) = (parents.into_iter().next(), self.root().cloned()) else {
             return Ok(None);
         };
-        Ok(self.fetch_history(&root, Some(&parent))?.then_some(parent))
+        let is_stored = self
+            .git
+            .opened_store()?
+            .has(&parent)
+            .map_err(|error| from_store(&error))?;
+        Ok((is_stored || self.fetch_history(&root, Some(&parent))?).then_some(parent))
+    }
+
+    /// Returns whether the first parents in the store lead back to a commit. That costs only as much as it is away.
+    fn is_near(&mut self, root: &CommitId, since: Option<&CommitId>) -> Result<bool, CycleError> {
+        let store = self.git.opened_store()?;
+        let parent = |commit: &CommitId| store.header(commit).ok()?.parents.into_iter().next();
+        let mut commits = std::iter::successors(Some(root.clone()), parent).take(MAX_COMMITS);
+        Ok(since.is_some_and(|since| {
+            store.has(since).unwrap_or(false) && commits.any(|commit| commit == *since)
+        }))
     }
 
     /// Fetches the commits back to `since`, or to the first one. Returns `false` if `since` is not among them.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use manifests::plan::RenderedFolder;
 use manifests::{Outcome, Policy};
-use model::{Change, DesiredObject, Files, ReadError};
+use model::{Change, Edit, Files, ReadError};
 use serde_json::Value;
 
 use super::fields::Fields;
@@ -91,7 +91,7 @@ impl Cycle<'_> {
 /// Returns whether more is written than the user changed, from an object that the applier may have reverted.
 fn is_blind_write(
     draft: &Draft,
-    object: &DesiredObject,
+    object: &Edit,
     outcome: &Outcome,
     parent: &mut RenderedFolder<'_>,
 ) -> Result<bool, ReadError> {
@@ -113,12 +113,12 @@ fn is_blind_write(
     let Some(Change::Upsert { object: edit, .. }) = entry.map(|it| &it.change) else {
         return Ok(true);
     };
-    let replaced = edit.replaced();
+
     // After a revert, the applier owns the list or has removed it.
     Ok(fields.iter().any(|field| {
         field.get(&live).is_some_and(Value::is_array)
             && (field.get(&document).is_none()
-                || replaced.iter().any(|it| it.field.overlaps(field)))
+                || edit.unproven().any(|old| old.field.overlaps(field)))
     }))
 }
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Outcome, Policy, has_token_at};
-use model::fields::Replaced;
-use model::{DesiredObject, ReadError, RefusalCode, ResourceId, TargetKey};
+use model::edit::OldValue;
+use model::{Edit, ReadError, RefusalCode, ResourceId, TargetKey};
 use status_store::Leftover;
 use writer_state::applier::SharedFolder;
 
@@ -24,7 +24,7 @@ const LAST_COMMITS: usize = 8;
 const MAX_READ: usize = 250;
 
 /// The refused objects that an earlier commit may clear.
-type Refused = BTreeMap<ResourceId, DesiredObject>;
+type Refused = BTreeMap<ResourceId, Edit>;
 
 /// The earlier commits and refusals that the edits of one draft are checked against.
 pub(in crate::cycle) struct SharedEdits<'a> {
@@ -67,7 +67,7 @@ impl<'a> SharedEdits<'a> {
     ) -> Result<bool, CycleError> {
         let mut refused: Refused = upserts(intents)
             .filter(|object| may_be_cleared(object, outcome))
-            .map(|object| (object.id().clone(), DesiredObject::clone(object)))
+            .map(|object| (object.id().clone(), Edit::clone(object)))
             .collect();
         if refused.is_empty() {
             return Ok(false);
@@ -137,7 +137,7 @@ impl<'a> SharedEdits<'a> {
     fn has_foreign_values(
         &self,
         history: &mut History<'_>,
-        object: &DesiredObject,
+        object: &Edit,
     ) -> Result<bool, CycleError> {
         let Self { folder, policy } = self;
         let recalled = with_refused_fields(object, &folder.refused_fields);
@@ -197,22 +197,61 @@ impl<'a> SharedEdits<'a> {
                 restored = read.flatten().unwrap_or(restored);
             }
             if !self.has_foreign_values(history, &restored)? {
-                **object = restored.with_applier(None).without_creator();
+                **object = restored.map_object(|live| live.with_applier(None).without_creator());
             }
         }
-        let is_open = |edited: &[&mut DesiredObject]| {
+        self.prove(history, &mut edited)
+    }
+
+    /// Returns the changed fields of each edit whose old values neither the tip nor a recent commit renders.
+    pub(in crate::cycle) fn not_from_git(
+        &self,
+        history: &mut History<'_>,
+        files: &model::Files,
+        edits: &[&Edit],
+    ) -> Result<Vec<Vec<model::FieldPath>>, CycleError> {
+        let marked = |edit: &&Edit| {
+            with_refused_fields(edit, &self.folder.refused_fields)
+                .unwrap_or_else(|| Edit::clone(edit))
+        };
+        let mut edits = Vec::from_iter(edits.iter().map(marked));
+
+        let mut open = Vec::from_iter(
+            edits
+                .iter_mut()
+                .filter(|edit| edit.unproven().next().is_some()),
+        );
+        if !open.is_empty() {
+            history.compare_pending(self.policy, files, None, |mut tip, _| {
+                for edit in &mut open {
+                    if tip.contains(edit.id()) {
+                        let supplied = tip.supplied_fields(edit)?;
+                        edit.prove(|old| !supplied.contains(&old.field));
+                    }
+                }
+                Ok(())
+            })?;
+            self.prove(history, &mut open)?;
+        }
+
+        let unproven = |edit: &Edit| edit.unproven().map(|old| old.field.clone()).collect();
+        Ok(edits.iter().map(unproven).collect())
+    }
+
+    /// Looks for the old values that an applier has set in the commits that it may have applied.
+    fn prove(&self, history: &mut History<'_>, edited: &mut [&mut Edit]) -> Result<(), CycleError> {
+        let Self { folder, policy } = self;
+        let is_open = |edited: &[&mut Edit]| {
             edited
                 .iter()
-                .any(|it| it.replaced().iter().any(|one| one.value.is_some()))
+                .any(|edit| edit.unproven().any(OldValue::is_applied))
         };
         for commit in folder.applied.iter().chain(&folder.earlier) {
-            if is_open(&edited) {
-                history.read_at(commit, policy, |applied| {
-                    keep_supplied(&mut edited, applied)
-                })?;
+            if is_open(edited) {
+                history.read_at(commit, policy, |applied| keep_supplied(edited, applied))?;
             }
         }
-        if is_open(&edited) {
+        if is_open(edited) {
             let mut commits = self.recent_commits(history)?;
             // An edit from the journal may be older than the recorded commit. The planner still refuses what the build overrides.
             if policy
@@ -223,9 +262,7 @@ impl<'a> SharedEdits<'a> {
                 commits.extend(last_commits(history, LAST_COMMITS)?);
             }
             for commit in commits {
-                history.read_at(&commit, policy, |applied| {
-                    keep_supplied(&mut edited, applied)
-                })?;
+                history.read_at(&commit, policy, |applied| keep_supplied(edited, applied))?;
             }
         }
         Ok(())
@@ -267,12 +304,12 @@ fn last_commits(
     Ok(commits)
 }
 
-fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<DesiredObject>> {
+fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<Edit>> {
     intents.iter_mut().flat_map(Intent::objects_mut)
 }
 
 /// The user owns a refused field afterwards, so the next edit or snapshot does not show that it is not Git's.
-fn with_refused_fields(object: &DesiredObject, known: &[Leftover]) -> Option<DesiredObject> {
+fn with_refused_fields(object: &Edit, known: &[Leftover]) -> Option<Edit> {
     let name = object.id().to_string();
     let changed = object.changed_fields().unwrap_or_default().iter();
     let recalled = changed
@@ -281,23 +318,20 @@ fn with_refused_fields(object: &DesiredObject, known: &[Leftover]) -> Option<Des
                 .iter()
                 .any(|it| it.object == name && field.overlaps_text(&it.field))
         })
-        .filter(|field| object.replaced().iter().all(|it| !it.field.overlaps(field)))
-        .map(|field| Replaced {
-            field: field.clone(),
-            value: None,
-        });
-    let replaced: Vec<_> = object.replaced().iter().cloned().chain(recalled).collect();
-    (replaced.len() > object.replaced().len()).then(|| object.clone().with_replaced(replaced))
+        .filter(|field| object.unproven().all(|old| !old.field.overlaps(field)));
+
+    let recalled = Vec::from_iter(recalled.cloned());
+    (!recalled.is_empty()).then(|| object.clone().not_from_git(recalled))
 }
 
-fn refusal_code(object: &DesiredObject, outcome: &Outcome) -> Option<RefusalCode> {
+fn refusal_code(object: &Edit, outcome: &Outcome) -> Option<RefusalCode> {
     let at = outcome
         .decisions
         .binary_search_by(|one| one.id.cmp(object.id()));
     Some(outcome.refusal_of(&outcome.decisions[at.ok()?])?.code)
 }
 
-fn may_be_cleared(object: &DesiredObject, outcome: &Outcome) -> bool {
+fn may_be_cleared(object: &Edit, outcome: &Outcome) -> bool {
     object.other_applier().is_none()
         && matches!(
             refusal_code(object, outcome),
@@ -305,22 +339,20 @@ fn may_be_cleared(object: &DesiredObject, outcome: &Outcome) -> bool {
         )
 }
 
-/// Forgets the replaced values that a commit explains.
+/// Records the old values that a commit renders.
 fn keep_supplied(
-    edited: &mut [&mut DesiredObject],
+    edited: &mut [&mut Edit],
     applied: &mut RenderedFolder<'_>,
 ) -> Result<(), ReadError> {
     for object in edited.iter_mut() {
         if let Some(document) = applied.value(object.id())? {
             let supplied = applied.supplied_fields(object)?;
-            let mut replaced = object.replaced().to_vec();
             // Where the tip has lost a token, a write would have its value.
-            replaced.retain(|one| {
-                one.value.is_none()
-                    || supplied.contains(&one.field)
-                    || has_token_at(&document, &one.field)
+            object.prove(|old| {
+                old.is_applied()
+                    && !supplied.contains(&old.field)
+                    && !has_token_at(&document, &old.field)
             });
-            **object = object.clone().with_replaced(replaced);
         }
     }
     Ok(())

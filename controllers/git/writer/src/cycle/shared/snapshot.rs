@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::{Intent, Policy, PruneMode};
-use model::{DesiredObject, Files, Namespace, Snapshot};
+use model::{Edit, Files, Namespace, Snapshot};
 use planning::Doubt;
 use planning::compare::{Reduction, distrust_lists};
+use planning::conflicts::Range;
 use writer_state::applier::{Findings, SnapshotBase};
 
-use crate::cycle::history::{History, MAX_COMMITS};
+use crate::cycle::history::{Changed, History, MAX_COMMITS, Origin};
 use crate::cycle::{Catalogs, CycleError};
 
 /// Reduces one snapshot to what editors changed.
@@ -42,10 +43,11 @@ impl<'a> SnapshotReducer<'a> {
         files: &Files,
     ) -> Result<Option<(Intent, Findings, Vec<Doubt>)>, CycleError> {
         let (base, policy) = (self.base, self.policy);
+        let root = self.history.root().cloned();
         let compared =
             self.history
                 .compare_pending(policy, files, base.commit.as_ref(), |tip, earlier| {
-                    Reduction::of(snapshot, base, tip, earlier)
+                    Reduction::of(snapshot, base, tip, earlier, root)
                 });
         let Some(mut reduction) = compared? else {
             return Ok(None);
@@ -60,16 +62,19 @@ impl<'a> SnapshotReducer<'a> {
                     .read_at(commit, policy, |folder| reduction.excuse_merged(folder))?;
             }
         }
-        self.yield_to_others(&mut reduction)?;
+        self.resolve_conflicts(&mut reduction, files)?;
         self.yield_to_reviews(&mut reduction, files)?;
         if let Some(applied) = base.next.as_ref().filter(|_| base.finds_leftovers) {
             self.history
                 .read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
         }
         let doubts = reduction.take_doubts();
-        let (mut intent, findings) = reduction.finish();
+        let (mut intent, mut findings) = reduction.finish();
+        if let Some(commit) = base.commit.as_ref().filter(|_| findings.was_stale) {
+            findings.is_base_on_branch = self.history.is_on_branch(commit)?;
+        }
         if policy.sharing.as_ref().is_some_and(|it| it.substitutes) {
-            let is_patched = |object: &&mut Arc<DesiredObject>| {
+            let is_patched = |object: &&mut Arc<Edit>| {
                 object
                     .applier()
                     .is_some_and(|it| !base.verified.contains(it))
@@ -162,35 +167,40 @@ impl<'a> SnapshotReducer<'a> {
         Ok(())
     }
 
-    /// Leaves out the fields that somebody else has changed in Git since the base commit.
-    fn yield_to_others(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
-        let (base, policy) = (self.base, self.policy);
-        let (Some(since), Some(tip), true) = (
-            &base.commit,
-            self.history.tip_after(base.commit.as_ref()),
-            reduction.has_unseen_edits(),
-        ) else {
+    /// Puts the differences to the rule for conflicts. They are late, and their base is the commit that the cluster matched.
+    fn resolve_conflicts(
+        &mut self,
+        reduction: &mut Reduction<'_>,
+        files: &Files,
+    ) -> Result<(), CycleError> {
+        let (policy, edits) = (self.policy, reduction.contested_edits());
+        let mut removals = reduction.contested_removals();
+        removals.retain(|_| policy.prune == PruneMode::Always);
+        let timing = &reduction.timing().clone();
+        let changes = edits.iter().map(|(_, edit)| (edit.id(), Some(edit)));
+        let changes = changes.chain(removals.iter().map(|id| (id, None)));
+        let changes = Vec::from_iter(changes.map(|(id, edit)| Changed { id, edit, timing }));
+        if changes.is_empty() {
             return Ok(());
+        }
+
+        let range = match self.base.commit.as_ref().filter(|_| reduction.is_stale()) {
+            Some(applied) => self.history.range_since_applied(applied)?,
+            None => Range::default(),
         };
-        let mut foreign = self
-            .history
-            .foreign_commits(tip, Some(since))?
-            .unwrap_or_default();
-        foreign.extend(self.history.reviewers_commits());
-        let mut read = |commit| {
+        let resolutions =
             self.history
-                .read_at(&commit, policy, |it| reduction.unseen_edits_in(it))
-        };
-        let (mut changes, mut repaired) = (Vec::new(), None);
-        for (commit, parent) in foreign {
-            // The commits from a folder's break to its repair count as one.
-            let after = read(commit)?.or(repaired.take());
-            match (parent.map(&mut read).transpose()?.flatten(), after) {
-                (Some(before), Some(after)) => changes.push([before, after]),
-                (_, after) => repaired = after,
+                .resolve_conflicts((policy, files), &changes, Origin::Snapshot(&range))?;
+
+        let mut resolutions = resolutions.iter();
+        for ((object, _), resolution) in edits.iter().zip(&mut resolutions) {
+            reduction.keep_git(object, resolution);
+        }
+        for (id, resolution) in removals.iter().zip(resolutions) {
+            if resolution.keeps_git() {
+                reduction.keep_document(id);
             }
         }
-        reduction.yield_to(&changes);
         Ok(())
     }
 }

@@ -148,7 +148,7 @@ fn delivery(kind: &str) -> Delivery {
             selector: Selector::everything(),
         },
         change: Change::Upsert {
-            object: Arc::new(model::sanitize::sanitize(&live).unwrap()),
+            object: Arc::new(model::sanitize::sanitize(&live).unwrap().into()),
             operation: Operation::Update,
         },
         writer: model::Writer::User,

@@ -146,7 +146,7 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
             selector: Selector::everything(),
         },
         change: Change::Upsert {
-            object: Arc::new(sanitize(&live).unwrap()),
+            object: Arc::new(sanitize(&live).unwrap().into()),
             operation: Operation::Update,
         },
         author: Author::Actor(Identity {
@@ -302,6 +302,7 @@ fn a_secret_is_stored_encrypted_and_needs_its_key_to_recover() {
             id: secret.object_id().clone(),
             served: Arc::clone(secret.change.served()),
             resource_version: "8".to_owned(),
+            timing: model::Timing::default(),
         },
         ..secret
     };
@@ -574,7 +575,52 @@ fn assert_read_whole(bytes: &[u8], changes: usize) {
         let entry::Record::Accepted(read) = entry::decode(record, None) else {
             panic!("unreadable: {}", String::from_utf8_lossy(record));
         };
-        let stored: serde_json::Value = serde_json::from_slice(&record[1..]).unwrap();
+        let mut stored: serde_json::Value = serde_json::from_slice(&record[1..]).unwrap();
+        if let Some(object) = stored.pointer_mut("/delivery/change/Upsert/object") {
+            move_old_values(object);
+        }
         assert_eq!(serde_json::json!(read), stored);
+    }
+}
+
+/// Moves what an earlier release kept in `replaced` and `write` to where an edit has it.
+fn move_old_values(object: &mut serde_json::Value) {
+    use serde_json::{Value, json};
+
+    let replaced = object
+        .as_object_mut()
+        .and_then(|object| object.remove("replaced"));
+    let replaced = replaced
+        .as_ref()
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let replaced =
+        replaced.map(|old| json!({"field": old["field"], "old": {"Applied": old["value"]}}));
+
+    let mut take = |key: &str| {
+        let taken = object["write"]
+            .as_object_mut()
+            .and_then(|write| write.remove(key));
+        taken
+            .as_ref()
+            .and_then(Value::as_array)
+            .cloned()
+            .unwrap_or_default()
+    };
+    let texts = take("texts")
+        .into_iter()
+        .map(|text| json!({"field": text["field"], "old": {"Value": text["value"]}}));
+    let added = take("added")
+        .into_iter()
+        .map(|field| json!({"field": field, "old": "Absent"}));
+
+    for (key, items) in [
+        ("old", replaced.chain(texts).chain(added).collect()),
+        ("reorders", take("reorders")),
+    ] {
+        if !items.is_empty() {
+            object[key] = items.into();
+        }
     }
 }

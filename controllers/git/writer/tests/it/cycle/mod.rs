@@ -773,7 +773,7 @@ fn secret(value: &str) -> Change {
         value: object.as_object().unwrap().clone(),
     };
     Change::Upsert {
-        object: Arc::new(sanitize(&live).unwrap()),
+        object: Arc::new(sanitize(&live).unwrap().into()),
         operation: Operation::Update,
     }
 }

@@ -17,7 +17,7 @@ fn labelled(value: &str) -> Change {
         value: object.as_object().unwrap().clone(),
     };
     Change::Upsert {
-        object: Arc::new(sanitize(&live).unwrap()),
+        object: Arc::new(sanitize(&live).unwrap().into()),
         operation: Operation::Update,
     }
 }

@@ -1,18 +1,27 @@
 //! Changes that were read from history, against commits since their checkpoint.
 
-use model::Recovered;
-use writer::state::DraftKind;
+use model::{Delay, Recovered, Timing};
 
 use super::*;
 
 const X: &str = "apps/team-a/configmaps/x.yaml";
 
-fn write(fixture: &mut Fixture, change: Change, recovered: Option<Recovered>) -> usize {
-    let apps = target("apps");
-    let mut draft = draft(1, &apps, change);
-    if let DraftKind::Window { entries, .. } = &mut Arc::make_mut(&mut draft).kind {
-        entries[0].recovered = recovered;
+/// Writes an edit of some fields to a folder that people own, and any other change to a mirror.
+fn write(fixture: &mut Fixture, mut change: Change, recovered: Option<Recovered>) -> usize {
+    let mut apps = target("apps");
+    if matches!(&change, Change::Upsert { object, .. } if object.changed_fields().is_some()) {
+        Arc::make_mut(&mut apps)
+            .coordination
+            .get_or_insert_default();
     }
+    if let Some(recovered) = recovered {
+        *change.timing_mut() = Timing {
+            base: recovered.since,
+            delay: Delay::Recovered,
+        };
+    }
+
+    let draft = draft(1, &apps, change);
     let outcome = fixture.run(request(&[&apps], vec![draft]));
     assert_eq!(outcome.cycle_error, None);
     let DraftResult::Classified(verdict) = &outcome.drafts[0].result else {

@@ -95,7 +95,10 @@ fn an_edit_keeps_the_other_fields_of_a_commit_that_wins_the_race() {
     fixture.server(|server| server.next = Push::Loses(X, theirs));
     let fields = vec![FieldPath::of_keys(&["data", "mine"])];
     let change = Change::Upsert {
-        object: Arc::new(live(&json!({"value": "1", "mine": "a"})).restricted_to(Some(fields))),
+        object: Arc::new(model::Edit::of(
+            &live(&json!({"value": "1", "mine": "a"})),
+            Some(fields),
+        )),
         operation: Operation::Update,
     };
     assert_eq!(
@@ -173,9 +176,10 @@ fn edit_value(
 ) -> Option<String> {
     let apps = shared();
     let [before, after] = [old, new].map(|value| live(&json!({"value": value})));
-    let object = after.restricted_to(Some(vec![FieldPath::of_keys(&["data", "value"])]));
+    let edit =
+        model::Edit::between(&before, &after).only(vec![FieldPath::of_keys(&["data", "value"])]);
     let change = Change::Upsert {
-        object: Arc::new(object.with_replaced(model::fields::replaced_values(&before, &after))),
+        object: Arc::new(edit),
         operation: Operation::Update,
     };
     let mut outcome = fixture.run(CycleRequest {

@@ -39,7 +39,7 @@ impl Catalogs for ConfigMapCluster {
     ) -> Result<Vec<model::DesiredObject>, String> {
         Ok(match upsert("late", "1") {
             Change::Upsert { object, .. } if **object.served() == *served && name.is_none() => {
-                vec![Arc::unwrap_or_clone(object)]
+                vec![model::DesiredObject::clone(&object)]
             }
             _ => Vec::new(),
         })
@@ -213,7 +213,7 @@ pub(crate) fn upsert(name: &str, value: &str) -> Change {
         value: object.as_object().unwrap().clone(),
     };
     Change::Upsert {
-        object: Arc::new(sanitize(&live).unwrap()),
+        object: Arc::new(sanitize(&live).unwrap().into()),
         operation: Operation::Update,
     }
 }
@@ -226,6 +226,7 @@ pub(crate) fn remove(name: &str) -> Change {
         id: object.id().clone(),
         served: served(),
         resource_version: "9".to_owned(),
+        timing: model::Timing::default(),
     }
 }
 

@@ -288,7 +288,7 @@ impl Edit {
                 selector: Selector::everything(),
             },
             change: Change::Upsert {
-                object: Arc::new(sanitize(&live).unwrap()),
+                object: Arc::new(sanitize(&live).unwrap().into()),
                 operation: Operation::Update,
             },
             author: Author::Actor(Identity {

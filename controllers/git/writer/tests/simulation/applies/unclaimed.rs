@@ -634,3 +634,33 @@ fn a_rollback_is_written_although_the_first_snapshot_has_an_old_base() {
         assert_eq!(sim.git.objects(sim.git.tip())["app"], app("1"));
     }
 }
+
+#[test]
+fn after_a_suspension_a_reverted_field_is_a_leftover_and_a_rollback_is_written() {
+    let first = data(&[("image", "1")]);
+    let mut sim = Simulation::shared(&[("app".to_owned(), first)].into(), false, false);
+    sim.cluster.edit("app", "mistake", Some("x".to_owned()));
+    catch_up(&mut sim);
+
+    sim.suspend(true);
+    sim.git.push("app", Some(&data(&[("image", "2")])));
+    sim.settle();
+    sim.cluster.edit("app", "image", Some("1".to_owned()));
+    sim.cluster.events.clear();
+
+    sim.suspend(false);
+    sim.list();
+    for _ in 0..3 {
+        sim.observe_now();
+        sim.end_cycle();
+        if sim.needs_resync() {
+            sim.list();
+        }
+        sim.advance(20_000);
+    }
+    assert_eq!(
+        sim.git.objects(sim.git.tip())["app"],
+        data(&[("image", "1")])
+    );
+    assert_eq!(sim.shared_view().leftovers.len(), 1);
+}

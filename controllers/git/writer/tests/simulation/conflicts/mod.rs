@@ -8,5 +8,6 @@ mod parallel;
 mod random;
 mod recorder;
 mod run;
+mod scenarios;
 mod step;
 mod table;

@@ -40,6 +40,7 @@ pub(super) struct Run {
 impl Run {
     pub(super) fn new(setup: Setup) -> Self {
         let mut recorder = Recorder::default();
+        recorder.record.has_pipeline = setup.has_pipeline;
         if let Some((field, _)) = setup.hidden {
             recorder.record.secrets.push(SECRET.to_owned());
             recorder.record.supplied.insert(key(WEB, field));

@@ -124,13 +124,18 @@ fn rows() -> Vec<Row> {
         Row { before: vec![push(APP, "z=theirs"), Apply], ..row("old is newly deployed", APP, "z=mine", &[], (Some("z=mine"), Nothing), None) },
         Row { before: vec![push(APP, "z=theirs"), Apply], adds: "z: one", ..row("a rollback", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
         Row {
+            // The release is what the first edit tried, and the second must not take it back.
+            edit: vec![edit(APP, "z=tried"), Step::Edit("ben", APP, changes("z=one"))], not_on: &[Way::RefusedCommit, Way::RefusedFolder, Way::WatchHistory, Way::Snapshot, Way::Window, Way::LostRace],
+            ..row("an edit that is taken back", APP, "", &["z=tried"], (Some("z=tried"), Yielded), None)
+        },
+        Row {
             edit: vec![edit(APP, "z=mine-first"), Step::Edit("ben", APP, changes("z=mine"))],
             ..row("after our own edit", APP, "", &["x=theirs"], (Some("x=theirs; z=mine"), Nothing), None)
         },
         Row {
             // The base of a snapshot is the applied commit.
             before: vec![push(APP, "z=theirs"), Notice, Flush], not_on: &[Way::Snapshot],
-            ..row("a commit before the base", APP, "z=mine", &[], (Some("z=mine"), NoRefusal), None)
+            ..row("a commit before the base", APP, "z=mine", &[], (Some("z=mine"), Overwritten), None)
         },
         row("other lines", APP, "text#a=mine", &["text#g=theirs"], (Some("text#a=mine; text#g=theirs"), Nothing), None),
         row("the same line", APP, "text#a=mine", &["text#a=theirs"], (Some("text#a=mine"), Overwritten), Some((Some("text#a=theirs"), Yielded))),
@@ -187,6 +192,8 @@ fn applies(row: &Row, layout: Layout, way: Way) -> bool {
     !row.not_on.contains(&way)
         && (way != Way::UnavailableChart || is_chart_output)
         && !(row.setup.has_pipeline && layout == Layout::Helm)
+        // A snapshot cannot tell this from a release whose upgrade is still to come, and reports it.
+        && (row.name, layout, way) != ("a rollback", Layout::Helm, Way::Snapshot)
 }
 
 /// Returns the steps before the edit, those that make it wait, and those after the commits of others.
@@ -267,9 +274,11 @@ fn check_report(run: &Run, expected: Report, way: Way, earlier_reports: usize) -
         Report::Nothing => reasons.is_empty() && !has_event,
         Report::NoRefusal => reasons.is_empty(),
         Report::Overwritten => reasons.is_empty() && has_event,
-        // An object that outlives its document is also a leftover.
+        // An object that outlives its document is also a leftover, and one with a reverted value is only outdated.
         Report::Yielded if way == Way::Snapshot => {
-            is_refused(&["DocumentChanged", "GitMayBeAhead", "Leftover"]) && !has_event
+            let is_outdated = reasons.is_empty() && run.sim.target_view().uncompared.is_some();
+            (is_outdated || is_refused(&["DocumentChanged", "GitMayBeAhead", "Leftover"]))
+                && !has_event
         }
         Report::Yielded => is_refused(&["DocumentChanged", "GitMayBeAhead"]) && !has_event,
         Report::NotGitsOrUnchanged if reasons.is_empty() => true,

@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::{Edit, OldValue};
+use crate::Change;
 use crate::fields::{FieldPath, copy_fields, diff_by_name};
-use crate::object::text_of;
-use crate::{Change, DesiredObject};
 
 /// Returns what is left of each change, oldest first. The last one is always left.
 pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
     let mut left = vec![None; changes.len()];
     let start = changes.windows(2).rposition(|it| !continues(it[0], it[1]));
     let start = start.map_or(0, |at| at + 1);
+    let mut first_values = first_old_values(&changes[start..]);
+
     // The fields of the later changes, and a state with their last values.
     let (mut fields, mut values) = (Vec::<FieldPath>::new(), Value::Null);
     for at in (start..changes.len()).rev() {
@@ -20,8 +22,9 @@ pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
             left[at] = Some(changes[at].clone());
             continue;
         };
-        let earlier = changes[start..at].iter().filter_map(|it| state(it));
-        let mut reduced = object.with_first_texts(&earlier);
+
+        let mut reduced = Edit::clone(object);
+        reduced.old = std::mem::take(&mut first_values[at - start]);
         if !fields.is_empty() {
             reduced = reduced.leaving(&fields, &values);
         }
@@ -32,7 +35,13 @@ pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
                 operation: *operation,
             });
         }
-        match (object.changed_fields(), earlier.clone().next_back()) {
+        match (
+            object.changed_fields(),
+            changes[start..at]
+                .iter()
+                .rev()
+                .find_map(|change| state(change)),
+        ) {
             (Some(changed), _) => {
                 fields.extend(changed.iter().filter(|it| !object.reorders(it)).cloned());
             }
@@ -51,7 +60,36 @@ pub fn last_values(changes: &[&Change]) -> Vec<Option<Change>> {
     left
 }
 
-fn state(change: &Change) -> Option<&DesiredObject> {
+/// Makes each edit of a field start where its first edit did, because Git gets none of the values in between.
+fn first_old_values(changes: &[&Change]) -> Vec<Vec<OldValue>> {
+    let mut joined: Option<Edit> = None;
+    let first_values = |change: &&Change| {
+        let Some(edit) = state(change).filter(|edit| edit.changed.is_some()) else {
+            joined = state(change).cloned();
+            return Vec::new();
+        };
+
+        let all = joined
+            .take()
+            .map_or_else(|| edit.clone(), |first| first.join(edit));
+        let own = edit.changed_fields().unwrap_or_default();
+        let is_own = |old: &&OldValue| {
+            own.iter().any(|field| {
+                old.field == *field || (old.field.starts_with(field) && !edit.reorders(field))
+            })
+        };
+        joined
+            .insert(all)
+            .old
+            .iter()
+            .filter(is_own)
+            .cloned()
+            .collect()
+    };
+    changes.iter().map(first_values).collect()
+}
+
+fn state(change: &Change) -> Option<&Edit> {
     match change {
         Change::Upsert { object, .. } => Some(object),
         Change::Remove { .. } => None,
@@ -68,47 +106,23 @@ fn continues(before: &Change, after: &Change) -> bool {
         })
 }
 
-impl DesiredObject {
-    /// Makes each edit of a text start where its first edit did, because Git gets none of the versions in between.
-    fn with_first_texts<'a>(&self, earlier: &(impl Iterator<Item = &'a Self> + Clone)) -> Self {
-        let mut object = self.clone();
-        if let Some(write) = &mut object.write {
-            let texts = std::mem::take(&mut write.texts).into_iter();
-            write.texts.extend(texts.filter_map(|text| {
-                let edits_it = |it: &&Self| {
-                    it.changed_fields()
-                        .is_none_or(|all| all.iter().any(|it| text.field.starts_with(it)))
-                };
-                match earlier.clone().find(edits_it) {
-                    Some(first) => first
-                        .write
-                        .as_ref()?
-                        .texts
-                        .iter()
-                        .find(|it| it.field == text.field)
-                        .cloned(),
-                    None => Some(text),
-                }
-            }));
-        }
-        object
-    }
-
+impl Edit {
     /// Leaves some fields to later changes. It takes their `values` too, so that it has no replaced one anywhere.
     fn leaving(mut self, fields: &[FieldPath], values: &Value) -> Self {
         let mut value = Value::Object(self.value());
         copy_fields(&mut value, values, fields);
-        self.content = value.as_object().map(text_of).unwrap_or_default();
-        let is_own = |field: &FieldPath| !fields.iter().any(|it| field.starts_with(it));
-        self.replaced.retain(|it| is_own(&it.field));
+        let is_own = |field: &FieldPath| !fields.iter().any(|later| field.starts_with(later));
+
+        self.old.retain(|old| is_own(&old.field));
+        self.applied_by_kubectl.retain(is_own);
         if let Some(changed) = &mut self.changed {
             changed.retain(is_own);
         }
-        if let Some(write) = &mut self.write {
-            write.texts.retain(|it| is_own(&it.field));
-        }
-        self.kept.controllers.retain(is_own);
-        self.kept.controllers.extend_from_slice(fields);
-        self.finish()
+
+        let object = self.object_mut();
+        object.kept.controllers.retain(is_own);
+        object.kept.controllers.extend_from_slice(fields);
+        *object = object.with_value(&value);
+        self
     }
 }

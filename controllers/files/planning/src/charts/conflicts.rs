@@ -1,0 +1,227 @@
+//! Puts the edits of chart output to the rule for conflicts. Git's side is the release as each commit renders it.
+
+use helm::{Failure, Program};
+use manifests::plan::wanted_whole;
+use model::fields::put;
+use model::{CommitId, Edit, FieldPath, RefusalCode, Timing};
+use serde_json::Value;
+
+use super::Work;
+use super::earlier::{Earlier, MAX_VERSIONS};
+use crate::conflicts::{self, Committer, Git, Range, Rendering, Step, Subject, Verdict};
+use crate::doubts::refusal;
+
+/// One object of a release in the commits of the branch.
+struct ReleaseInGit<'a> {
+    earlier: &'a Earlier<'a>,
+    program: &'a mut dyn Program,
+    edit: &'a Edit,
+    range: Range,
+}
+
+impl Git for ReleaseInGit<'_> {
+    type Error = Failure;
+
+    fn render(&mut self, commit: &CommitId) -> Result<Option<Rendering>, Failure> {
+        match self.earlier.at(self.program, commit, self.edit) {
+            Err(failure) if !failure.is_passing => Ok(None),
+            rendered => Ok(rendered?.map(|manifest| self.earlier.rendering(manifest, self.edit))),
+        }
+    }
+
+    fn since_base(&mut self) -> Result<Range, Failure> {
+        Ok(self.range.clone())
+    }
+
+    fn recent(&mut self) -> Result<Vec<Step>, Failure> {
+        let versions = self.earlier.versions.of(self.earlier.group).iter();
+        let steps = versions.take(MAX_VERSIONS).map(|version| Step {
+            from: Some(version.commit.clone()),
+            to: version.replaced_in.clone(),
+            made_by: match version.is_replaced_by_us {
+                true => Committer::Us,
+                false => Committer::Other,
+            },
+        });
+        Ok(steps.collect())
+    }
+
+    fn parent(&mut self, commit: &CommitId) -> Result<Option<CommitId>, Failure> {
+        Ok(self
+            .earlier
+            .versions
+            .commits
+            .and_then(|commits| commits.parent(commit)))
+    }
+}
+
+impl Earlier<'_> {
+    /// Takes the fields that Git keeps out of the edits, and notes the merged texts.
+    pub(super) fn resolve_conflicts(
+        &self,
+        program: &mut dyn Program,
+        work: &mut Work<'_>,
+        differences: &mut manifests::plan::Differences,
+    ) -> Result<(), Failure> {
+        for edit in &mut work.edits {
+            if edit.changed_fields().is_none() {
+                continue;
+            }
+            let is_listed = self.is_listed(edit);
+            let deployed = is_listed
+                .then(|| self.deployed_manifest(edit, &work.applied))
+                .flatten();
+            if let Some(deployed) = deployed {
+                *edit = edit.clone().with_old_values_in(deployed);
+            }
+
+            let range = self.range_of(edit, is_listed);
+            let has_moved = !range.steps.is_empty() || range.has_gap;
+            if !has_moved && self.is_deployed() && edit.replaced_texts().next().is_none() {
+                continue;
+            }
+            let now = self.at_tip(program, edit)?;
+            if let Some(live) = self.live.filter(|_| is_listed) {
+                // Without a stored manifest, the object was compared with this render.
+                *edit = edit.clone().with_old_values_in(&now);
+                edit.timing = Timing::late(live.commits.tip());
+            }
+
+            let subject = Subject {
+                edit: Some(edit),
+                timing: &edit.timing,
+                is_applied_by_hand: false,
+            };
+            let mut git = ReleaseInGit {
+                earlier: self,
+                program,
+                edit,
+                range,
+            };
+            let resolution = conflicts::resolve(subject, self.rendering(now, edit), &mut git)?;
+
+            let id = edit.id().clone();
+            differences.overwritten.extend(
+                resolution
+                    .overwritten()
+                    .map(|commit| (id.clone(), commit.clone())),
+            );
+            let mut rest = Vec::new();
+            for (field, verdict) in resolution.verdicts() {
+                match verdict {
+                    _ if verdict.keeps_git() => {
+                        differences
+                            .omitted
+                            .entry(id.clone())
+                            .or_insert_with(|| may_be_ahead(edit, field));
+                        continue;
+                    }
+                    Verdict::Unchanged(_) if is_listed && self.live.is_some() => continue,
+                    Verdict::Merged(text) | Verdict::Unchanged(Some(text)) => {
+                        work.merged.push((id.clone(), field.clone(), text.clone()));
+                    }
+                    _ => {}
+                }
+                rest.push(field.clone());
+            }
+            if rest.len() < resolution.verdicts().len() {
+                *edit = edit.only(rest);
+            }
+        }
+
+        work.edits.retain(|edit| {
+            edit.changed_fields()
+                .is_none_or(|fields| !fields.is_empty())
+        });
+        Ok(())
+    }
+
+    /// Returns whether the release is known to run with the values of the tip.
+    fn is_deployed(&self) -> bool {
+        let (own, deployed) = (&self.group.release, self.group.installed.values.current());
+        deployed.is_some_and(|values| *values == own.all_values())
+    }
+
+    /// Returns whether a comparison has found the edit.
+    fn is_listed(&self, edit: &Edit) -> bool {
+        let mut objects = self.group.objects.iter();
+        objects.any(|object| object.id() == edit.id() && object.changed_fields().is_none())
+    }
+
+    /// Returns the commits that may be newer than an edit. No commit is known to be older than that of a snapshot.
+    fn range_of(&self, edit: &Edit, is_listed: bool) -> Range {
+        let Some(live) = self.live else {
+            return Range::default();
+        };
+        if !is_listed {
+            let mut range = live.commits.since(&edit.timing);
+            range.steps.retain(|step| self.may_change_release(step));
+            return range;
+        }
+
+        let versions = self.versions.of(self.group).iter().take(MAX_VERSIONS);
+        let steps = versions.map(|version| Step {
+            from: Some(version.commit.clone()),
+            to: None,
+            made_by: Committer::Other,
+        });
+        Range {
+            steps: live.commits.overruled().into_iter().chain(steps).collect(),
+            has_gap: true,
+        }
+    }
+
+    fn may_change_release(&self, step: &Step) -> bool {
+        let files = |commit: &Option<CommitId>| {
+            let mut files = None;
+            let commits = self.versions.commits?;
+            commits.read(commit.as_ref()?, &mut |tree| {
+                files = Some(tree.files.clone());
+            });
+            files
+        };
+        files(&step.from)
+            .zip(files(&step.to))
+            .is_none_or(|(before, after)| {
+                let changes = after.changes_since(&before);
+                changes
+                    .iter()
+                    .any(|change| self.group.release.reads(&change.path))
+            })
+    }
+
+    fn rendering(&self, manifest: Value, edit: &Edit) -> Rendering {
+        let defaults = &self.workspace.policy.defaults;
+        Rendering::new(
+            manifest.is_object().then_some(manifest),
+            Some(edit),
+            |rendered, state| wanted_whole(rendered, state, defaults),
+        )
+    }
+}
+
+impl Work<'_> {
+    /// Returns the edits with the lines that Git has changed in their texts.
+    pub(super) fn merged_edits(&self) -> Vec<Edit> {
+        let mut edits = self.edits.clone();
+        for (id, field, text) in &self.merged {
+            for edit in edits.iter_mut().filter(|edit| edit.id() == id) {
+                let mut value = Value::Object(edit.value());
+                put(&mut value, field, text.as_str().into());
+                *edit = edit.map_object(|object| {
+                    object.with_fields_of(&value, std::slice::from_ref(field))
+                });
+            }
+        }
+        edits
+    }
+}
+
+fn may_be_ahead(edit: &Edit, field: &FieldPath) -> model::Refusal {
+    refusal(
+        RefusalCode::GitMayBeAhead,
+        edit.id(),
+        &format!("a commit has changed the value behind {field}, and may be newer than the edit"),
+        "upgrade the release, or make the edit again",
+    )
+}

@@ -1,0 +1,160 @@
+//! An object as one commit renders it, compared with the states before and after an edit.
+
+use std::rc::Rc;
+
+use manifests::plan::{RenderedFolder, as_stored, merge_lines};
+use model::fields::{copies_other_fields, diff_by_name};
+use model::{DesiredObject, Edit, FieldPath, ReadError, ResourceId};
+use serde_json::Value;
+
+/// An object in one commit. Not `Debug`, because it has live values.
+#[derive(Clone, Default)]
+pub struct Rendering {
+    /// `None` if the commit lacks the object.
+    pub(super) document: Option<Rc<Value>>,
+    /// The live object in the notation of the document.
+    pub(super) new: Rc<Value>,
+    /// The same before the edit.
+    old: Rc<Value>,
+}
+
+/// What a commit has in one field, as far as an edit of that field depends on it.
+#[derive(PartialEq)]
+pub(super) enum Content<'a> {
+    NoDocument,
+    /// What contains the field is missing, so writing the field would bring that back.
+    NoParent,
+    Value(Option<&'a Value>),
+    /// Whether a list has the old order, and whether it has the new one.
+    Order(bool, bool),
+}
+
+impl Rendering {
+    /// Compares a rendered object with an edit. `matching` gives a state of the object the notation of the document.
+    pub fn new(
+        document: Option<Value>,
+        edit: Option<&Edit>,
+        matching: impl Fn(&Value, &DesiredObject) -> Value,
+    ) -> Self {
+        let (Some(rendered), Some(edit)) = (&document, edit) else {
+            return Self {
+                document: document.map(Rc::new),
+                ..Self::default()
+            };
+        };
+
+        let stored = as_stored(rendered, edit.served());
+        let is_as_before = edit
+            .old_values()
+            .iter()
+            .all(|old| old.value() == old.field.get(&stored));
+        let stored = Rc::new(stored);
+        Self {
+            new: Rc::new(matching(rendered, edit)),
+            old: match is_as_before {
+                true => Rc::clone(&stored),
+                false => Rc::new(matching(rendered, &edit.before())),
+            },
+            document: Some(stored),
+        }
+    }
+
+    /// Reads an object from a plain or a kustomize folder.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn in_folder(
+        folder: &mut RenderedFolder<'_>,
+        id: &ResourceId,
+        edit: Option<&Edit>,
+    ) -> Result<Self, ReadError> {
+        let document = folder.value(id)?;
+        Ok(Self::new(document, edit, |rendered, state| {
+            folder.matching(rendered, state)
+        }))
+    }
+
+    /// Returns whether the fields of an edit cannot be compared with the document one by one.
+    pub(super) fn is_opaque(&self, edit: &Edit) -> bool {
+        let is_opaque = |document: &Value| {
+            document.get("sops").is_some() || document["apiVersion"] != *edit.served().api_version()
+        };
+        edit.is_sensitive() || self.document.as_deref().is_some_and(is_opaque)
+    }
+
+    pub(super) fn content(&self, edit: Option<&Edit>, field: &FieldPath) -> Content<'_> {
+        let Some(document) = self.document.as_deref() else {
+            return Content::NoDocument;
+        };
+        let Some(edit) = edit.filter(|_| field.parent().is_some()) else {
+            return Content::Value(Some(document));
+        };
+
+        let changed = edit.changed_fields().unwrap_or_default();
+        if copies_other_fields(document, &self.new, field, changed) {
+            return Content::NoParent;
+        }
+        let order =
+            |state: &DesiredObject| edit.has_same_order(field, &state.value().into(), document);
+        match edit
+            .reorders(field)
+            .then(|| order(&edit.before()).zip(order(edit)))
+        {
+            Some(Some((is_old, is_new))) => Content::Order(is_old, is_new),
+            _ => Content::Value(field.get(document)),
+        }
+    }
+
+    /// Returns whether the commit has the new value of a field or, for a text, the changed lines.
+    pub(super) fn has_new(&self, edit: Option<&Edit>, field: &FieldPath) -> bool {
+        match self.content(edit, field) {
+            Content::NoDocument => edit.is_none(),
+            Content::NoParent => false,
+            Content::Order(_, is_new) => is_new,
+            Content::Value(value) => {
+                let has_lines = || {
+                    let merged = edit.and_then(|edit| self.merged(edit, field));
+                    merged.is_some_and(|text| value.is_some_and(|value| *value == text))
+                };
+                edit.is_some() && (is_same(value, field.get(&self.new)) || has_lines())
+            }
+        }
+    }
+
+    /// Returns whether the commit is known to have the old value of a field.
+    pub fn has_old(&self, edit: Option<&Edit>, field: &FieldPath) -> bool {
+        let Some(edit) = edit else {
+            return false;
+        };
+        match self.content(Some(edit), field) {
+            Content::NoDocument | Content::NoParent => false,
+            Content::Order(is_old, _) => is_old,
+            Content::Value(value) => edit.knows_old(field) && is_same(value, field.get(&self.old)),
+        }
+    }
+
+    /// Returns the commit's text with the lines that an edit changed, unless the two conflict.
+    pub(super) fn merged(&self, edit: &Edit, field: &FieldPath) -> Option<String> {
+        let (_, old) = edit.replaced_texts().find(|(text, _)| *text == field)?;
+        let in_git = field.get(self.document.as_ref()?)?.as_str()?;
+        merge_lines(old, field.get(&self.new)?.as_str()?, in_git)
+    }
+
+    /// Returns whether the live object has every value of the document, apart from the fields that were `edited` since.
+    pub(super) fn is_live(&self, edited: &[&FieldPath]) -> bool {
+        self.document.as_ref().is_some_and(|document| {
+            diff_by_name(document, &self.new).iter().all(|field| {
+                field.get(document).is_none()
+                    || is_same(field.get(document), field.get(&self.new))
+                    || edited.iter().any(|path| path.overlaps(field))
+            })
+        })
+    }
+}
+
+fn is_same(one: Option<&Value>, other: Option<&Value>) -> bool {
+    match (one, other) {
+        (Some(one), Some(other)) => manifests::yaml::same(one, other),
+        (one, other) => one.is_none() && other.is_none(),
+    }
+}

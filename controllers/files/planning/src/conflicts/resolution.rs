@@ -1,0 +1,146 @@
+//! What the rule has decided about each field of a change, and the report about those that are not written.
+
+use model::{CommitId, Edit, FieldPath, Refusal, RefusalCode, ResourceId};
+use serde_json::Value;
+
+use crate::doubts::refusal;
+
+/// How many fields a report names.
+const NAMED_FIELDS: usize = 10;
+
+/// The row of the table that applies to a field. Not `Debug`, because it may have a text.
+#[derive(Clone, PartialEq)]
+pub enum Verdict {
+    /// The planner refuses it.
+    NotFromGit,
+    /// The tip has the new value, or this text, which includes the changed lines.
+    Unchanged(Option<String>),
+    /// `kubectl apply` gave it the value of an earlier commit.
+    EarlierCommit,
+    /// Somebody has taken the edit out of Git again.
+    Reverted,
+    /// The edit is newer than every commit of others. It replaces the value of this one, which is not applied.
+    Written(Option<CommitId>),
+    /// Both sides have changed a text, and this has the lines of both.
+    Merged(String),
+    /// A commit may be newer than the edit, which is late.
+    GitStays,
+    /// A commit may be newer than the edit, which is fresh and wins.
+    Overwrites(Option<CommitId>),
+}
+
+impl Verdict {
+    /// Returns whether the field is taken out of the edit.
+    pub fn keeps_git(&self) -> bool {
+        matches!(self, Self::EarlierCommit | Self::Reverted | Self::GitStays)
+    }
+
+    pub(super) fn is_written(&self) -> bool {
+        matches!(
+            self,
+            Self::Written(_) | Self::Merged(_) | Self::Overwrites(_)
+        )
+    }
+}
+
+/// The verdicts on one change. The root field stands for all of it.
+pub struct Resolution {
+    verdicts: Vec<(FieldPath, Verdict)>,
+    /// The fields that Git keeps, as reports show them.
+    names: Vec<String>,
+    /// Those of them that the tip lacks.
+    absent: Vec<FieldPath>,
+}
+
+impl Resolution {
+    pub(super) fn new(verdicts: Vec<(FieldPath, Verdict)>, document: Option<&Value>) -> Self {
+        let kept = verdicts.iter().filter(|(_, verdict)| verdict.keeps_git());
+        let name = |(field, _): &(FieldPath, Verdict)| {
+            let mut field = field.clone();
+            field.cut_substituted_key(document?);
+            Some(field.to_string()).filter(|name| !name.is_empty())
+        };
+
+        let names = kept.clone().filter_map(name).take(NAMED_FIELDS).collect();
+        let mut absent = Vec::from_iter(kept.map(|(field, _)| field.clone()));
+        absent.retain(|field| document.is_some_and(|document| field.get(document).is_none()));
+        Self {
+            verdicts,
+            names,
+            absent,
+        }
+    }
+
+    /// Returns whether Git keeps a document without this field.
+    pub(crate) fn is_absent(&self, field: &FieldPath) -> bool {
+        self.absent.contains(field)
+    }
+
+    pub fn verdicts(&self) -> &[(FieldPath, Verdict)] {
+        &self.verdicts
+    }
+
+    /// Returns whether some of the change is not written.
+    pub fn keeps_git(&self) -> bool {
+        self.verdicts.iter().any(|(_, verdict)| verdict.keeps_git())
+    }
+
+    /// Returns whether the change wins only because it is fresh.
+    pub fn is_contested(&self) -> bool {
+        self.verdicts
+            .iter()
+            .any(|(_, verdict)| matches!(verdict, Verdict::Overwrites(_)))
+    }
+
+    /// Returns the commits whose values the change replaces, although its author has not seen them.
+    pub fn overwritten(&self) -> impl Iterator<Item = &CommitId> {
+        self.verdicts
+            .iter()
+            .filter_map(|(_, verdict)| match verdict {
+                Verdict::Written(commit) | Verdict::Overwrites(commit) => commit.as_ref(),
+                _ => None,
+            })
+    }
+
+    /// Returns the part of the edit that goes to the planner, if there is one.
+    pub fn rest_of(&self, edit: &Edit) -> Option<Edit> {
+        if !self.keeps_git() {
+            return Some(edit.clone());
+        }
+        let rest = self
+            .verdicts
+            .iter()
+            .filter(|(_, verdict)| !verdict.keeps_git());
+        let rest = Vec::from_iter(rest.map(|(field, _)| field.clone()));
+        (!rest.is_empty()).then(|| edit.only(rest))
+    }
+
+    /// Returns the report about the fields of a document that Git keeps.
+    pub fn report(&self, id: &ResourceId) -> Option<Refusal> {
+        let (_, verdict) = self
+            .verdicts
+            .iter()
+            .find(|(_, verdict)| verdict.keeps_git())?;
+        let what = match self.names.join(", ") {
+            names if names.is_empty() => "the document".to_owned(),
+            names => names,
+        };
+
+        Some(match verdict {
+            Verdict::EarlierCommit => refusal(
+                RefusalCode::GitMayBeAhead,
+                id,
+                &format!("kubectl applied {what} as an earlier commit has it, so Git may be ahead"),
+                "apply the folder, or put the live values into Git yourself",
+            ),
+            _ => refusal(
+                RefusalCode::DocumentChanged,
+                id,
+                &format!(
+                    "an edit that arrives late is skipped, because somebody else may have changed {what} in Git since"
+                ),
+                "repeat the edit if Git lacks it and it is still wanted",
+            ),
+        })
+    }
+}

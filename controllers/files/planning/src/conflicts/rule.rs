@@ -1,0 +1,287 @@
+//! The table of `docs/reference/conflicts.md`, from its second row on. Excluded fields are gone from an edit by now.
+
+use std::rc::Rc;
+
+use model::fields::may_replace;
+use model::{CommitId, Delay, Edit, FieldPath};
+
+use super::changes::{Change, Renderings};
+
+use super::{Committer, Git, Range, Rendering, Resolution, Step, Subject, Verdict};
+
+/// Decides each field of a change. `tip` includes our unpushed commits. A fresh edit of what the tip has reads no
+/// other commit.
+///
+/// # Errors
+/// Fails if `git` does.
+pub fn resolve<G: Git>(
+    subject: Subject<'_>,
+    tip: Rendering,
+    git: &mut G,
+) -> Result<Resolution, G::Error> {
+    // A creation, a deletion and an encrypted document are one field.
+    let by_field = subject
+        .edit
+        .filter(|edit| !edit.is_whole() && !tip.is_opaque(edit));
+    let whole = [FieldPath::default()];
+    let fields = by_field.and_then(Edit::changed_fields).unwrap_or(&whole);
+
+    let mut rule = Rule {
+        subject,
+        renderings: Renderings::new(git, tip),
+        since_base: None,
+        recent: None,
+    };
+    let mut verdicts = Vec::new();
+    for field in fields {
+        verdicts.push((field.clone(), rule.decide(field)?));
+    }
+
+    let tip = &rule.renderings.tip;
+    keep_together(&mut verdicts, tip);
+    Ok(Resolution::new(verdicts, tip.document.as_deref()))
+}
+
+struct Rule<'a, 'g, G> {
+    subject: Subject<'a>,
+    renderings: Renderings<'g, G>,
+    since_base: Option<Rc<Range>>,
+    recent: Option<Rc<[Step]>>,
+}
+
+impl<G: Git> Rule<'_, '_, G> {
+    fn decide(&mut self, field: &FieldPath) -> Result<Verdict, G::Error> {
+        let verdict = self.compare(field)?;
+
+        // The planner refuses such a field wherever it gets one, so this row matters only for the others.
+        if verdict.keeps_git() {
+            let refused = self.renderings.git.not_from_git()?;
+            if field.parent().is_some() && refused.iter().any(|path| path.overlaps(field)) {
+                return Ok(Verdict::NotFromGit);
+            }
+        }
+        Ok(verdict)
+    }
+
+    fn compare(&mut self, field: &FieldPath) -> Result<Verdict, G::Error> {
+        let Subject { edit, timing, .. } = self.subject;
+        let tip = Rc::clone(&self.renderings.tip);
+
+        if tip.has_new(edit, field) {
+            return Ok(Verdict::Unchanged(
+                edit.and_then(|edit| tip.merged(edit, field)),
+            ));
+        }
+        if self.applies_earlier_commit(field)? {
+            return Ok(Verdict::EarlierCommit);
+        }
+        if timing.is_late() && self.is_reverted(field)? {
+            return Ok(Verdict::Reverted);
+        }
+        if tip.has_old(edit, field) {
+            return Ok(Verdict::Written(None));
+        }
+        if let Some(text) = edit.and_then(|edit| tip.merged(edit, field)) {
+            return Ok(Verdict::Merged(text));
+        }
+        if self.follows_others(field)? {
+            return Ok(Verdict::Written(self.unseen_commit(field)?));
+        }
+        if timing.is_late() {
+            return Ok(Verdict::GitStays);
+        }
+        Ok(Verdict::Overwrites(self.overwritten_commit(field)?))
+    }
+
+    /// Returns whether `kubectl apply` gave the field the value of an earlier commit, as a pipeline does.
+    fn applies_earlier_commit(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+        let Some(edit) = self
+            .subject
+            .edit
+            .filter(|_| self.subject.is_applied_by_hand)
+        else {
+            return Ok(false);
+        };
+        let applied = edit.applied_by_kubectl();
+        if !applied.iter().any(|path| path.overlaps(field)) {
+            return Ok(false);
+        }
+
+        // A watch sees one apply, which must be of the whole document. Later edits may hide that from a comparison.
+        let changed = edit.changed_fields().unwrap_or_default().iter();
+        let edited =
+            Vec::from_iter(changed.filter(|path| !applied.iter().any(|own| own.overlaps(path))));
+        let is_applied = |rendering: &Rendering| match edit.is_watched() {
+            true if field.parent().is_some() => {
+                rendering.is_live(&edited)
+                    && applied
+                        .iter()
+                        .all(|path| rendering.has_new(Some(edit), path))
+            }
+            _ => rendering.has_new(Some(edit), field),
+        };
+        let has_version = |change: &Change| change.before.as_deref().is_some_and(is_applied);
+
+        let steps = self.recent()?;
+        let changes = self.renderings.changes(&steps, has_version)?;
+        // Whoever deletes an object and applies it again wants it back.
+        let is_deleted_by_us = |change: &Change| {
+            field.parent().is_none()
+                && change.made_by == Committer::Us
+                && change.after.document.is_none()
+        };
+        Ok(changes
+            .last()
+            .is_some_and(|change| has_version(change) && !is_deleted_by_us(change)))
+    }
+
+    /// Returns whether somebody has taken the edit out of Git again. If Git had the value all along and the applier had
+    /// replaced it, it is the edit that undoes their commit, as a rollback does.
+    fn is_reverted(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+        let Subject { edit, timing, .. } = self.subject;
+        if timing.delay == Delay::Recovered && self.since_base()?.has_gap {
+            return Ok(true);
+        }
+
+        let may_roll_back = edit.is_some_and(|edit| {
+            let mut applied = edit.unproven().filter(|old| old.is_applied());
+            field.parent().is_some()
+                && (!edit.is_watched() || applied.any(|old| old.field.overlaps(field)))
+        });
+        let changes = self.changes_by_others(field)?;
+        let is_revert = |(at, change): (usize, &Change)| {
+            let had_it = change
+                .before
+                .as_ref()
+                .is_some_and(|before| before.has_new(edit, field));
+            let is_first = at + 1 == changes.len() && change.made_by == Committer::OtherFirst;
+            had_it && !change.after.has_new(edit, field) && !(is_first && may_roll_back)
+        };
+        Ok(changes.iter().enumerate().any(is_revert))
+    }
+
+    /// Returns whether nobody else has changed the field since the base, or since the commit that gave its old value.
+    fn follows_others(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+        Ok(match self.changes_by_others(field)?.first() {
+            Some(last) => last.after.has_old(self.subject.edit, field),
+            // Whatever is missing of the history, a creation replaces nothing.
+            None => {
+                let creates = self.renderings.tip.document.is_none()
+                    && self.subject.edit.is_some_and(Edit::is_whole);
+                creates || !self.since_base()?.has_gap
+            }
+        })
+    }
+
+    /// Returns the commit since the base that set what the tip has. With an unknown old value, it may have been applied.
+    fn overwritten_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, G::Error> {
+        let changes = self.changes_by_others(field)?;
+        let knows_old = self.subject.edit.is_some_and(|edit| edit.knows_old(field));
+        let last = changes
+            .first()
+            .filter(|last| knows_old && self.is_at_tip(last, field));
+        Ok(last.and_then(|last| last.commit.clone()))
+    }
+
+    /// Returns an older commit of somebody else whose value the editor has not seen, because it is not applied.
+    fn unseen_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, G::Error> {
+        let Subject { edit, timing, .. } = self.subject;
+        // A snapshot is compared with an applied commit.
+        let Some(edit) = edit.filter(|edit| edit.is_watched() || !timing.is_late()) else {
+            return Ok(None);
+        };
+        // Nothing shows whether an encrypted value that kubectl applied is that of an earlier commit.
+        let may_be_earlier = !edit.is_watched()
+            && edit.applied_by_kubectl().contains(field)
+            && field.parent().is_none();
+        if self.renderings.tip.document.is_none() || !(edit.knows_old(field) || may_be_earlier) {
+            return Ok(None);
+        }
+
+        let is_from_old = |change: &Change| {
+            change.before.as_ref().is_some_and(|before| {
+                before.has_old(Some(edit), field) || (may_be_earlier && before.document.is_some())
+            })
+        };
+        let is_enough = |change: &Change| {
+            changes_field(change, Some(edit), field)
+                && (change.made_by == Committer::Us || is_from_old(change))
+        };
+        let steps = self.recent()?;
+        let mut changes = self.renderings.changes(&steps, is_enough)?;
+        changes.retain(|change| changes_field(change, Some(edit), field));
+
+        let is_unseen = |last: &&Change| {
+            last.made_by != Committer::Us
+                && self.is_at_tip(last, field)
+                && changes.iter().any(is_from_old)
+        };
+        Ok(changes
+            .first()
+            .filter(is_unseen)
+            .and_then(|last| last.commit.clone()))
+    }
+
+    fn is_at_tip(&self, change: &Change, field: &FieldPath) -> bool {
+        let edit = self.subject.edit;
+        change.after.content(edit, field) == self.renderings.tip.content(edit, field)
+    }
+
+    /// Returns how others have changed the field since the base, newest first.
+    fn changes_by_others(&mut self, field: &FieldPath) -> Result<Vec<Change>, G::Error> {
+        let range = self.since_base()?;
+        let mut changes = self.renderings.changes(&range.steps, |_| false)?;
+        changes.retain(|change| changes_field(change, self.subject.edit, field));
+        Ok(changes)
+    }
+
+    fn since_base(&mut self) -> Result<Rc<Range>, G::Error> {
+        let range = match self.since_base.take() {
+            Some(range) => range,
+            None => Rc::new(self.renderings.git.since_base()?),
+        };
+        Ok(Rc::clone(self.since_base.insert(range)))
+    }
+
+    fn recent(&mut self) -> Result<Rc<[Step]>, G::Error> {
+        let steps = match self.recent.take() {
+            Some(steps) => steps,
+            None => self.renderings.git.recent()?.into(),
+        };
+        Ok(Rc::clone(self.recent.insert(steps)))
+    }
+}
+
+fn changes_field(change: &Change, edit: Option<&Edit>, field: &FieldPath) -> bool {
+    let before = change
+        .before
+        .as_ref()
+        .map(|before| before.content(edit, field));
+    before != Some(change.after.content(edit, field))
+}
+
+/// Leaves out a field that is invalid without one that Git keeps, as `valueFrom` is beside the `value` that it replaces.
+fn keep_together(verdicts: &mut [(FieldPath, Verdict)], tip: &Rendering) {
+    let Some(document) = &tip.document else {
+        return;
+    };
+    let kept = Vec::from_iter(
+        verdicts
+            .iter()
+            .filter(|(_, verdict)| verdict.keeps_git())
+            .cloned(),
+    );
+
+    for (field, verdict) in verdicts
+        .iter_mut()
+        .filter(|(_, verdict)| verdict.is_written())
+    {
+        let depends = |(other, _): &&(FieldPath, Verdict)| {
+            may_replace(document, &tip.new, field, other)
+                || may_replace(document, &tip.new, other, field)
+        };
+        if let Some((_, cause)) = kept.iter().find(depends) {
+            verdict.clone_from(cause);
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! Puts the changes of a write to the rule for conflicts, before each plan. Git's side is the folder's documents.
+//!
+//! In a mirror the live object wins, except for a deletion from the watch history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use manifests::{Intent, Outcome, Policy};
+use model::capture::Exclusions;
+use model::{Change, CommitId, Delay, Edit, Files, Refusal, ResourceId, Timing};
+
+use writer_state::state::{Draft, OverwrittenCommit, PendingWrite};
+
+use super::CycleError;
+use super::history::{Changed, Origin};
+use super::order::Cycle;
+use super::shared::SharedEdits;
+use crate::message::TargetConfig;
+
+/// What the rule has found in one write.
+#[derive(Default)]
+pub(super) struct Conflicts {
+    /// The edits of which Git keeps some fields.
+    pub(super) reports: BTreeMap<ResourceId, Refusal>,
+    /// The deleted objects whose documents stay.
+    pub(super) kept: BTreeSet<ResourceId>,
+    /// Whether a change wins only because it is fresh.
+    pub(super) is_contested: bool,
+    overwritten: BTreeSet<(ResourceId, CommitId)>,
+}
+
+/// A change that the rule decides.
+struct Open {
+    id: ResourceId,
+    edit: Option<Arc<Edit>>,
+    timing: Timing,
+}
+
+impl Cycle<'_> {
+    /// Takes what Git keeps out of the intents of a commit window or a replay. `files` include the pending writes.
+    pub(super) fn resolve_conflicts(
+        &mut self,
+        (target, policy, files): (&TargetConfig, &Policy, &Files),
+        window: Option<&Draft>,
+        intents: &mut Vec<Intent>,
+    ) -> Result<Conflicts, CycleError> {
+        let mut found = Conflicts::default();
+        let open = open_changes(target, window, intents);
+        if open.is_empty() {
+            return Ok(found);
+        }
+
+        let sources = SharedEdits::new(&target.key, policy, &self.request, &self.outcome);
+        let changes = open.iter().map(|Open { id, edit, timing }| Changed {
+            id,
+            edit: edit.as_deref(),
+            timing,
+        });
+        let changes = Vec::from_iter(changes);
+        let resolutions =
+            self.history()
+                .resolve_conflicts((policy, files), &changes, Origin::Watch(&sources))?;
+
+        let mut yielding = BTreeMap::new();
+        for (Changed { id, edit, .. }, resolution) in changes.into_iter().zip(resolutions) {
+            found.is_contested |= resolution.is_contested();
+            found.overwritten.extend(
+                resolution
+                    .overwritten()
+                    .map(|commit| (id.clone(), commit.clone())),
+            );
+            if let Some(report) = resolution.report(id) {
+                yielding.insert(id, resolution);
+                match edit {
+                    Some(_) => drop(found.reports.insert(id.clone(), report)),
+                    None => drop(found.kept.insert(id.clone())),
+                }
+            }
+        }
+
+        for edit in intents.iter_mut().flat_map(Intent::edits_mut) {
+            if let Some(rest) = yielding
+                .get(edit.id())
+                .and_then(|resolution| resolution.rest_of(edit))
+            {
+                yielding.remove(edit.id());
+                *edit = Arc::new(rest);
+            }
+        }
+        planning::leave_out(intents, &yielding.into_keys().collect());
+        Ok(found)
+    }
+
+    /// Returns whether a pending write's commit is outdated on any base: it has become late after it won a conflict, or its
+    /// target has other exclusions.
+    pub(super) fn is_outdated(&self, write: &PendingWrite) -> bool {
+        let has_waited =
+            write.is_contested && write.window.as_ref().is_some_and(|window| window.is_late());
+        has_waited
+            || self.current_config(&write.target).capture.exclude != write.target.capture.exclude
+    }
+
+    /// Returns whether others have changed an object of a write since its base, which only a new plan can weigh.
+    pub(super) fn has_foreign_change(
+        &mut self,
+        write: &PendingWrite,
+        policy: &Policy,
+    ) -> Result<bool, CycleError> {
+        let mut intents = [Intent::Replay(write.actions.clone())];
+        for Open { id, timing, .. } in
+            open_changes(&write.target, write.window.as_deref(), &mut intents)
+        {
+            if timing.is_late() {
+                let range = self.history().range_since(&timing)?;
+                if range.has_gap
+                    || !self
+                        .history()
+                        .steps_changing(policy, &id, range.steps)?
+                        .is_empty()
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+}
+
+impl Conflicts {
+    /// Returns the commits whose values a plan replaces, each with the file that it writes.
+    pub(super) fn overwritten_by(&self, outcome: &Outcome) -> Vec<OverwrittenCommit> {
+        let in_file = |(id, commit): &(ResourceId, CommitId)| {
+            let at = outcome
+                .decisions
+                .binary_search_by(|one| one.id.cmp(id))
+                .ok()?;
+            match &outcome.decisions[at].decision {
+                manifests::Decision::Edited { path } => Some(OverwrittenCommit {
+                    commit: commit.clone(),
+                    path: path.clone(),
+                }),
+                _ => None,
+            }
+        };
+        let all = self
+            .overwritten
+            .iter()
+            .chain(&outcome.differences.overwritten);
+        all.filter_map(in_file).collect()
+    }
+}
+
+/// Returns the changes that the rule applies to, and gives each edit the delay that its window has by now.
+fn open_changes(
+    target: &TargetConfig,
+    window: Option<&Draft>,
+    intents: &mut [Intent],
+) -> Vec<Open> {
+    let entries = window.map(Draft::entries).unwrap_or_default().iter();
+    let observed = BTreeMap::from_iter(entries.map(|entry| (entry.object_id(), &entry.change)));
+    let recorded = target
+        .coordination
+        .as_ref()
+        .and_then(|coordination| coordination.recorded.base_commit.as_ref());
+    let timing_of = |id: &ResourceId| {
+        let mut timing = observed.get(id)?.timing().clone();
+        // Nothing was fetched yet when the change was accepted, or the journal is of an earlier release.
+        if timing.base.is_none() && timing.delay != Delay::Recovered {
+            timing.base = recorded.cloned();
+        }
+        Some(timing)
+    };
+
+    let mut open = Vec::new();
+    for intent in intents {
+        let removed = match &*intent {
+            Intent::Remove { id } => vec![id],
+            Intent::Replay(actions) => actions.removals.iter().map(|removal| &removal.id).collect(),
+            Intent::Upsert(_) => Vec::new(),
+            // A snapshot was decided when it was reduced.
+            Intent::Sweep { .. } => continue,
+        };
+        open.extend(removed.into_iter().filter_map(|id| {
+            Some(Open {
+                id: id.clone(),
+                edit: None,
+                timing: timing_of(id)?,
+            })
+        }));
+
+        for edit in intent
+            .edits_mut()
+            .iter_mut()
+            .filter(|_| target.coordination.is_some())
+        {
+            if let Some(timing) = timing_of(edit.id()).filter(|timing| *timing != edit.timing) {
+                Arc::make_mut(edit).timing = timing;
+            }
+            open.push(Open {
+                id: edit.id().clone(),
+                edit: Some(as_observed(edit, observed.get(edit.id()).copied())),
+                timing: edit.timing.clone(),
+            });
+        }
+    }
+    open.retain(|one| target.coordination.is_some() || one.timing.delay == Delay::Recovered);
+    open
+}
+
+/// Gives a planned edit its observed old values again, which show the ones that the applier had set.
+fn as_observed(edit: &Arc<Edit>, observed: Option<&Change>) -> Arc<Edit> {
+    match observed {
+        Some(Change::Upsert { object, .. })
+            if object.old_values() != edit.old_values() && edit.timing.is_late() =>
+        {
+            Arc::new(Edit::clone(edit).with_old_values(object.old_values().to_vec()))
+        }
+        _ => Arc::clone(edit),
+    }
+}
+
+/// Applies the first row of the rule, also in a mirror. Returns the objects of which nothing is left.
+pub(super) fn leave_out_excluded(
+    intents: &mut Vec<Intent>,
+    exclusions: &Exclusions,
+) -> BTreeSet<ResourceId> {
+    let mut excluded = BTreeSet::new();
+    for intent in intents.iter_mut() {
+        match &*intent {
+            Intent::Remove { id } => {
+                excluded.extend(Some(id.clone()).filter(|id| exclusions.excludes_object(id)));
+            }
+            Intent::Replay(actions) => {
+                let removed = actions.removals.iter().map(|removal| &removal.id);
+                excluded.extend(removed.filter(|id| exclusions.excludes_object(id)).cloned());
+            }
+            Intent::Upsert(_) | Intent::Sweep { .. } => {}
+        }
+
+        for edit in intent.edits_mut() {
+            let rest = edit.excluding(exclusions);
+            let is_emptied = rest
+                .as_ref()
+                .is_some_and(|rest| rest.changed_fields() == Some(&[]));
+            if is_emptied || exclusions.excludes_object(edit.id()) {
+                excluded.insert(edit.id().clone());
+            } else if let Some(rest) = rest {
+                *edit = Arc::new(rest);
+            }
+        }
+    }
+    planning::leave_out(intents, &excluded.iter().collect());
+    excluded
+}

@@ -1,0 +1,129 @@
+//! Single histories that neither the table nor a seed plays.
+
+use super::run::Run;
+use super::step::Step::{Apply, Begin, Flush, Kill, Notice, Push, Start};
+use super::step::{Fault, HIDDEN_ITEM, NEW, NOTE, Recovery, SECRET, Step, changes};
+use crate::journal::Disk;
+use crate::layout::Layout;
+use crate::objects::{APP, WEB};
+use crate::simulation::Setup;
+
+fn edit(user: &'static str, object: &'static str, text: &str) -> Step {
+    Step::Edit(user, object, changes(text))
+}
+
+fn play(setup: Setup, steps: &[Step]) -> Run {
+    let mut run = Run::new(setup);
+    for step in steps {
+        run.take(step);
+    }
+    run
+}
+
+/// The writer of 2182abf4, which encodes as that of ba733c36 does, left this file after these steps. Never edit it.
+#[test]
+fn an_earlier_journal_with_held_waiting_and_deferred_edits_is_published_whole() {
+    #[rustfmt::skip]
+    let steps = [
+        Begin(Fault::RefusedCommit("held")), edit("ann", NOTE, "x=held"), edit("cy", "marker", "x=one"), Flush, Flush,
+        Begin(Fault::UnavailableChart), edit("ben", APP, "x=waiting; text#a=waiting"), Flush,
+        Push(APP, changes("text#g=theirs")),
+        Begin(Fault::RefusedFolder), Notice, Flush, edit("cy", NEW, "x=deferred"), edit("cy", WEB, "env.A=deferred"), Flush,
+        Kill { after_push: false },
+    ];
+    let setup = Setup {
+        layout: Layout::Helm,
+        ..Setup::default()
+    };
+    let mut run = play(setup, &steps);
+
+    run.sim.disk = Disk::with_file(include_bytes!("waiting-edits.journal"));
+    run.take(&Start(Recovery::Journal));
+    assert_eq!(run.sim.process.outcomes.open.len(), 4);
+    run.drain();
+
+    let commits = &run.recorder.record.commits;
+    let author_of = |object: &str, value: &str| {
+        let commit = commits.iter().find(|commit| {
+            let mut changes = commit.changes.iter();
+            changes.any(|(key, new)| key.object == object && new.as_deref() == Some(value))
+        });
+        commit.map(|commit| commit.author.as_str())
+    };
+    let written = [
+        (NOTE, "held"),
+        (APP, "waiting"),
+        (NEW, "deferred"),
+        (WEB, "deferred"),
+    ];
+    let authors = written.map(|(object, value)| author_of(object, value));
+    assert_eq!(authors, ["ann", "ben", "cy", "cy"].map(Some));
+
+    let text = &run.sim.git.objects(run.sim.git.tip())[APP]["text"];
+    assert!(
+        text.contains("a=waiting") && text.contains("g=theirs"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_hidden_item_that_is_removed_and_added_after_a_restart_stays_out_of_git() {
+    let setup = Setup {
+        hidden: Some(HIDDEN_ITEM),
+        ..Setup::default()
+    };
+    let mut run = Run::new(setup);
+    // The applier's build is unknown, so only the mark shows where the item came from.
+    run.sim.sharing.builds.clear();
+    run.sim.configure();
+
+    #[rustfmt::skip]
+    let steps = [
+        edit("ann", WEB, "env.TOKEN"), Flush, Kill { after_push: false }, Start(Recovery::Journal), Flush,
+        edit("ann", WEB, &format!("env.TOKEN={SECRET}")), Flush, Kill { after_push: false }, Start(Recovery::Journal), Flush,
+    ];
+    for step in &steps {
+        run.take(step);
+    }
+    assert_eq!(run.sim.git.tip(), 0);
+    assert_eq!(run.sim.shared_view().refused_fields.len(), 1);
+
+    // An edit that removes the item makes the applier write it again.
+    for step in [edit("ann", WEB, "env.TOKEN"), Flush, Apply, Flush] {
+        run.take(&step);
+    }
+    assert_eq!(run.sim.shared_view().refused_fields, []);
+    assert_eq!(run.sim.git.tip(), 0);
+}
+
+#[test]
+fn a_removal_that_is_refused_for_its_author_is_refused_again_after_a_kill() {
+    let setup = Setup {
+        has_pipeline: true,
+        ..Setup::default()
+    };
+    let removal = edit("system:serviceaccount:tools:tuner", APP, "z");
+    let mut run = play(setup, &[removal, Flush, Kill { after_push: false }]);
+
+    run.take(&Start(Recovery::Journal));
+    run.take(&Flush);
+    let reports = run.recorder.record.reports.iter();
+    let reasons = Vec::from_iter(reports.map(|report| report.reason.as_str()));
+    assert_eq!(reasons, ["UnknownEditor", "UnknownEditor"]);
+    assert_eq!(run.sim.git.tip(), 0);
+}
+
+#[test]
+fn a_refused_field_that_is_excluded_afterwards_is_not_sent_again() {
+    let ban = Fault::RefusedCommit("token");
+    #[rustfmt::skip]
+    let steps = [
+        Begin(ban), edit("ann", APP, "y=token"), edit("ann", APP, "x=mine"), edit("cy", "marker", "x=one"), Flush, Flush,
+        // The end of the fault requests a retry, which meets the same rule.
+        Step::Exclude, Step::End(ban), Begin(ban), Flush, Flush,
+    ];
+    let run = play(Setup::default(), &steps);
+
+    let data = &run.sim.git.objects(run.sim.git.tip())[APP];
+    assert_eq!([&data["x"], &data["y"]], ["mine", "one"]);
+}
