@@ -11,7 +11,7 @@ use testkit::Controllers;
 use super::client::{BRANCH_STATUS, Client, GIT_TARGET, WATCH_RULE};
 use super::folder::{Folder, Options, QUIET};
 use super::suite::Suite;
-use super::team::{self, Capture, Pace, Site, Team, Users, shop};
+use super::team::{self, Capture, Layout, Pace, Site, Team, Users, secret, shop};
 use super::tree::PATH;
 use super::{suite_argocd, suite_flux};
 use crate::rng::from_environment;
@@ -52,6 +52,7 @@ fn without_an_applier_only_edits_are_committed() {
         users: &users,
         namespace: TEAM,
         path: e2e::env::FOLDER,
+        layout: Layout::PlainWithSecret,
         target: GIT_TARGET.path(TEAM, "demo"),
         branch: BRANCH_STATUS.path(TEAM, "main"),
         repository: env.git.repository(REPOSITORY).unwrap(),
@@ -60,6 +61,7 @@ fn without_an_applier_only_edits_are_committed() {
     };
     site.open_shop();
     env.admin.apply_all(&shop::documents(TEAM)).unwrap();
+    secret::mirror(&env, &client);
     client.patch(&site.target, json!({"spec": {"capture": capture.field()}}));
     let rule = json!({"spec": {"gitTargetRef": {"name": "demo"}, "rules": shop::rules()}});
     client.create(WATCH_RULE, TEAM, "shop", rule);
@@ -86,10 +88,14 @@ fn beside(suite: &'static Suite, spec: &Value) {
     suite.start_operator(true).unwrap();
     let users = Users::start(&suite.env().control_plane);
     let folder = |(seed, capture): (u64, Capture)| {
-        let options = Options::default()
+        let mut options = Options::default()
             .window("2s")
             .editing_values()
             .target("capture", capture.field());
+        if layout(seed) == Layout::Overlay {
+            options.kustomize = true;
+            options = options.target("kustomize", json!({"patches": "Author"}));
+        }
         (Folder::committed(suite, options), seed, capture)
     };
     let folders: Vec<_> = matrix().into_iter().map(folder).collect();
@@ -101,6 +107,7 @@ fn beside(suite: &'static Suite, spec: &Value) {
             users: &users,
             namespace: &folder.name,
             path: PATH,
+            layout: layout(*seed),
             target: folder.target_path(),
             branch: folder.path(BRANCH_STATUS),
             repository,
@@ -126,6 +133,13 @@ fn beside(suite: &'static Suite, spec: &Value) {
         settled: QUIET,
     };
     team::run(&suite.env, teams, pace);
+}
+
+fn layout(seed: u64) -> Layout {
+    match seed % 2 {
+        0 => Layout::Overlay,
+        _ => Layout::Plain,
+    }
 }
 
 fn matrix() -> Vec<(u64, Capture)> {

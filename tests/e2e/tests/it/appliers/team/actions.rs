@@ -7,9 +7,9 @@ use testkit::GitClone;
 use testkit::oracle::record::{Action, FILE, Key, Role, changes, fields, is_header};
 use testkit::oracle::{Outcome, outcome};
 
-use super::shop::{self, IMAGE, LINES, NOTE, PANEL, SETTINGS};
-use super::site::{ROBOT, Writer};
-use super::{Capture, Team};
+use super::shop::{self, ARGUMENT, IMAGE, LINES, NOTE, PANEL, SETTINGS};
+use super::site::{Layout, ROBOT, Writer};
+use super::{Capture, Team, overlay, secret};
 use crate::appliers::Deploy;
 use crate::appliers::client::CONFIG_MAP;
 use crate::rng::Rng;
@@ -55,6 +55,7 @@ impl Team<'_> {
                 self.push("adds a bad file", |clone| clone.write(&path, "data: [\n"));
             }
             24..42 if self.site.applied.is_some() => self.act_in_git(rng),
+            24..38 if self.site.layout == Layout::PlainWithSecret => self.edit_secret(rng),
             42..48 if self.held_at.is_none() => self.hold(rng),
             _ => self.act_as_editor(rng),
         }
@@ -152,7 +153,7 @@ impl Team<'_> {
 
     fn draw_key(&self, rng: &mut Rng) -> Key {
         let is_shared = |key: &&Key| {
-            key.field == IMAGE
+            [IMAGE, ARGUMENT].contains(&key.field.as_str())
                 || key.object == PANEL
                 || (SETTINGS.contains(&key.object.as_str()) && key.field != "data.tuned")
         };
@@ -162,14 +163,15 @@ impl Team<'_> {
             .map(|(_, key)| key)
             .filter(is_shared)
             .last();
-        let choices = if self.site.applied.is_some() { 15 } else { 12 };
+        let choices = if self.site.applied.is_some() { 17 } else { 14 };
         match (rng.below(choices), last) {
             (0..3, Some(last)) if !self.is_calm => last.clone(),
             (3..5, _) => Key::new("server", IMAGE),
             (5..8, _) => Key::new("flags", pick(rng, &LINES)),
             (8..10, _) => Key::new(pick(rng, &SETTINGS), pick(rng, &OPTIONAL)),
             (10, _) => Key::new(&self.draw_note(rng), "data.color"),
-            (12.., _) => Key::new(PANEL, pick(rng, &["data.color", "data.size"])),
+            (12..14, _) => Key::new("server", ARGUMENT),
+            (14.., _) => Key::new(PANEL, pick(rng, &["data.color", "data.size"])),
             _ => Key::new(
                 pick(rng, &SETTINGS),
                 pick(rng, &["data.color", "data.size"]),
@@ -224,6 +226,15 @@ impl Team<'_> {
         let value = self.value(writer);
         self.write(writer, role, &key.object, |object| {
             shop::set(object, &key.field, Some(&value));
+        });
+    }
+
+    fn edit_secret(&mut self, rng: &mut Rng) {
+        let (person, field) = (pick(rng, &[ANN, BEN]), pick(rng, &secret::FIELDS));
+        let value = self.value(person);
+        let value = secret::hide(&mut self.record, &value);
+        self.write(person, Role::Editor, secret::NAME, |object| {
+            shop::set(object, field, Some(&value));
         });
     }
 
@@ -348,7 +359,8 @@ impl Team<'_> {
 
     fn push_field(&mut self, key: &Key, is_set: bool) {
         let value = is_set.then(|| format!("git-{}", self.record.actions.len()));
-        if let Some(path) = self.path_of(&key.object)
+        let patch = overlay::patch_of(&self.record.commits[self.record.tip()], key);
+        if let Some(path) = patch.or_else(|| self.path_of(&key.object))
             && self.is_free(key)
         {
             self.push("pushes", |clone| {

@@ -12,6 +12,37 @@ use crate::rng::Rng;
 
 const KILLED: &str = "the Pod is killed";
 
+#[derive(Clone, Copy)]
+enum Ending {
+    Killed,
+    Stopped,
+}
+
+#[derive(Clone, Copy)]
+enum Journal {
+    Kept,
+    Lost,
+}
+
+#[derive(Clone, Copy)]
+enum Fault {
+    Outage,
+    Restart(Ending, Journal),
+    RestartInOutage(Ending, Journal),
+}
+
+/// Every run has this fault, which leaves waiting edits in the journal.
+const FIRST: Fault = Fault::RestartInOutage(Ending::Killed, Journal::Kept);
+/// The seed decides where these begin.
+const LATER: [Fault; 6] = [
+    Fault::Outage,
+    Fault::RestartInOutage(Ending::Killed, Journal::Lost),
+    Fault::Restart(Ending::Stopped, Journal::Kept),
+    Fault::Restart(Ending::Killed, Journal::Lost),
+    Fault::Restart(Ending::Killed, Journal::Kept),
+    Fault::Restart(Ending::Stopped, Journal::Lost),
+];
+
 /// Injects one fault after another for that long, repairs the last, and returns what happened when.
 pub(super) fn inject(
     env: &Mutex<TestEnv>,
@@ -19,48 +50,91 @@ pub(super) fn inject(
     duration: Duration,
     step: Duration,
 ) -> Vec<(Timestamp, &'static str)> {
-    let (mut env, mut rng) = (env.lock().unwrap(), Rng(!seed));
     let end = Instant::now() + duration;
-    let mut log = Vec::new();
-    let mut note = |what| log.push((Timestamp::now(), what));
-    let mut pause = |steps: u64| thread::sleep(step * (steps + rng.below(steps + 1)) as u32);
-    // Whether the Git host fails, and whether the operator is killed or else stopped.
-    let kinds = [
-        (true, None),
-        (false, Some(true)),
-        (true, Some(true)),
-        (false, Some(false)),
-    ];
-    for (is_outage, is_kill) in kinds.into_iter().cycle().skip((seed % 4) as usize) {
+    let mut injector = Injector {
+        env: &mut env.lock().unwrap(),
+        rng: Rng(!seed),
+        step,
+        log: Vec::new(),
+    };
+
+    // This takes at most 14 steps, which leaves a default run time for a second fault.
+    injector.pause(1);
+    injector.inject(FIRST);
+
+    let start = (seed % LATER.len() as u64) as usize;
+    for fault in LATER.into_iter().cycle().skip(start) {
         if Instant::now() + step * 9 > end {
             break;
         }
-        pause(5);
-        env.check_operator().unwrap();
-        if is_outage {
-            note("the Git host fails");
-            env.git.stop();
-            pause(3);
-        }
-        if let Some(is_kill) = is_kill {
-            if is_kill {
-                note(KILLED);
-                env.kill_operator();
-            } else {
-                note("the Pod is stopped");
-                env.stop_operator().unwrap();
+        injector.pause(5);
+        injector.inject(fault);
+    }
+    injector.log
+}
+
+struct Injector<'a> {
+    env: &'a mut TestEnv,
+    rng: Rng,
+    step: Duration,
+    log: Vec<(Timestamp, &'static str)>,
+}
+
+impl Injector<'_> {
+    fn inject(&mut self, fault: Fault) {
+        self.env.check_operator().unwrap();
+        match fault {
+            Fault::Outage => self.in_outage(|_| ()),
+            Fault::Restart(ending, journal) => self.restart(ending, journal),
+            Fault::RestartInOutage(ending, journal) => {
+                self.in_outage(|injector| injector.restart(ending, journal));
             }
-            fs::remove_dir_all(env.data_folder()).unwrap();
-            pause(2);
-            note("a new Pod starts");
-            env.start_operator().unwrap();
-        }
-        if is_outage {
-            note("the Git host is back");
-            env.git.resume().unwrap();
         }
     }
-    log
+
+    fn in_outage(&mut self, meanwhile: impl FnOnce(&mut Self)) {
+        self.note("the Git host fails");
+        self.env.git.stop();
+        self.pause(3);
+
+        meanwhile(self);
+        self.pause(1);
+
+        self.note("the Git host is back");
+        self.env.git.resume().unwrap();
+    }
+
+    fn restart(&mut self, ending: Ending, journal: Journal) {
+        match ending {
+            Ending::Killed => {
+                self.note(KILLED);
+                self.env.kill_operator();
+            }
+            Ending::Stopped => {
+                self.note("the Pod is stopped");
+                self.env.stop_operator().unwrap();
+            }
+        }
+        self.pause(2);
+
+        match journal {
+            Journal::Kept => self.note("a new Pod starts with the journal"),
+            Journal::Lost => {
+                fs::remove_dir_all(self.env.data_folder()).unwrap();
+                self.note("a new Pod starts without the journal");
+            }
+        }
+        self.env.start_operator().unwrap();
+    }
+
+    /// Waits for that many steps, or up to twice as many.
+    fn pause(&mut self, steps: u64) {
+        thread::sleep(self.step * (steps + self.rng.below(steps + 1)) as u32);
+    }
+
+    fn note(&mut self, what: &'static str) {
+        self.log.push((Timestamp::now(), what));
+    }
 }
 
 /// Marks the commits that were first seen around a kill, which may have come between a push and its Events.

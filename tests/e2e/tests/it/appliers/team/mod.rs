@@ -1,10 +1,12 @@
 //! Seeded actions of people and controllers on a folder that people own; see docs/contributing/testing.md.
 //!
 //! `actions` draws what happens to the `shop` at a `site`, and `faults` what happens to the installation. All of it
-//! goes into a record, which is the only input of [`testkit::oracle`].
+//! goes into a record, which is the only input of [`testkit::oracle`]. Some sites have an `overlay` or a `secret`.
 
 mod actions;
 mod faults;
+mod overlay;
+pub(super) mod secret;
 pub(super) mod shop;
 mod site;
 
@@ -19,7 +21,7 @@ use serde_json::{Value, json};
 use testkit::oracle::{self, record::Record};
 use testkit::wait;
 
-pub(super) use self::site::{Site, Users};
+pub(super) use self::site::{Layout, Site, Users};
 use super::Deploy;
 use super::client::condition;
 use crate::rng::Rng;
@@ -139,8 +141,8 @@ impl<'a> Team<'a> {
 
     fn title(&self) -> String {
         format!(
-            "seed {} with {:?} in {}",
-            self.seed, self.capture, self.site.namespace
+            "seed {} with {:?} in {} ({:?})",
+            self.seed, self.capture, self.site.namespace, self.site.layout
         )
     }
 
@@ -228,12 +230,26 @@ impl<'a> Team<'a> {
         self.site.read_commits(&mut self.record);
         self.site.read_overwritten(&mut self.record);
         faults::note_lost_events(&mut self.record);
+
         let (record, after) = (&self.record, self.site.revisions());
         self.failures.extend(oracle::check(record));
-        self.failures.extend(oracle::tidy(record));
         self.failures
             .extend(oracle::status(record).map(|what| format!("rule 2: {what}")));
         self.failures
             .extend(oracle::quiet(record, tip, [&before, &after]));
+        self.check_layout();
+    }
+
+    /// Comes last, because the other rules need the text of every file.
+    fn check_layout(&mut self) {
+        match self.site.layout {
+            Layout::Plain => self.failures.extend(oracle::tidy(&self.record)),
+            Layout::PlainWithSecret => {
+                self.failures.extend(secret::check_last_edit(&self.record));
+                secret::forget_ciphertexts(&mut self.record);
+                self.failures.extend(oracle::tidy(&self.record));
+            }
+            Layout::Overlay => self.failures.extend(overlay::check_base(&self.record)),
+        }
     }
 }

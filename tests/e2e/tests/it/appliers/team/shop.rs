@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::appliers::client::{CONFIG_MAP, DEPLOYMENT, Resource};
+use super::secret;
+use crate::appliers::client::{CONFIG_MAP, DEPLOYMENT, Resource, SECRET};
 use crate::appliers::releases::{Release, values_pointer};
 
 const SERVICE: Resource = Resource::new("v1", "Service", "services");
@@ -15,6 +16,8 @@ pub(crate) const PANEL: &str = "panel";
 /// The start of the names of the ConfigMaps that come and go.
 pub(super) const NOTE: &str = "note-";
 pub(super) const IMAGE: &str = "spec.template.spec.containers.main.image";
+/// The only item of `args` that changes. The list has no merge key, so it is one value.
+pub(super) const ARGUMENT: &str = "spec.template.spec.containers.main.args.0";
 /// The lines of a text, far enough apart to be merged.
 pub(super) const LINES: [&str; 3] = ["data.text#a", "data.text#d", "data.text#g"];
 
@@ -23,6 +26,7 @@ pub(super) fn resource(name: &str) -> Resource {
         "server" => DEPLOYMENT,
         "store" => STATEFUL_SET,
         "front" => SERVICE,
+        secret::NAME => SECRET,
         _ => CONFIG_MAP,
     }
 }
@@ -41,7 +45,7 @@ pub(crate) fn documents(namespace: &str) -> Vec<Value> {
             "selector": {"matchLabels": {"app": name}},
             "template": {
                 "metadata": {"labels": {"app": name}},
-                "spec": {"containers": [{"name": "main", "image": "first"}]},
+                "spec": {"containers": [{"name": "main", "image": "first", "args": ["serve", "--verbose"]}]},
             },
         }})
     };
@@ -103,8 +107,13 @@ pub(super) fn file(document: &Value) -> String {
 pub(super) fn set(object: &mut Value, field: &str, value: Option<&str>) {
     let (step, rest) = field.split_once('.').unwrap_or((field, ""));
     if let Some(items) = object.as_array_mut() {
-        let item = items.iter_mut().find(|item| item["name"] == step);
-        set(item.unwrap(), rest, value);
+        match step.parse::<usize>() {
+            Ok(index) => items[index] = json!(value.unwrap()),
+            Err(_) => {
+                let item = items.iter_mut().find(|item| item["name"] == step);
+                set(item.unwrap(), rest, value);
+            }
+        }
     } else if !rest.is_empty() {
         set(&mut object[step], rest, value);
     } else if let Some((key, name)) = step.split_once('#') {

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use testkit::oracle::record::{Commit, FILE, Fields, Key, Record, Report, fields};
 use testkit::{ControlPlane, GitClone, Repository, wait};
 
-use super::shop;
-use crate::appliers::client::{Client, EVENT, REFUSAL, Resource};
+use super::{overlay, secret, shop};
+use crate::appliers::client::{Client, EVENT, REFUSAL, Resource, SECRET};
 use crate::appliers::folder::{COLLEAGUE, Folder};
 use crate::appliers::tree::read_files;
 
@@ -37,12 +37,22 @@ pub(super) struct Writer {
     pub(super) manager: &'static str,
 }
 
+/// How the folder holds the shop.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(in crate::appliers) enum Layout {
+    Plain,
+    /// A plain folder that also has an encrypted Secret.
+    PlainWithSecret,
+    Overlay,
+}
+
 pub(in crate::appliers) struct Site<'a> {
     pub(crate) client: &'a Client,
     pub(crate) users: &'a Users,
     pub(crate) namespace: &'a str,
     /// The folder in the repository.
     pub(crate) path: &'a str,
+    pub(crate) layout: Layout,
     /// The API path of the GitTarget.
     pub(crate) target: String,
     /// The API path of the BranchStatus.
@@ -62,13 +72,17 @@ impl Site<'_> {
         self.clone
             .git(&["remote", "set-url", "origin", directory])
             .unwrap();
-        self.push(|clone| {
-            shop::documents(self.namespace)
-                .iter()
-                .try_for_each(|document| {
-                    let name = document["metadata"]["name"].as_str().unwrap();
-                    clone.write(&self.file(name), &shop::file(document))
-                })
+
+        self.commit_and_push(|clone| {
+            for document in shop::documents(self.namespace) {
+                let name = document["metadata"]["name"].as_str().unwrap();
+                clone.write(&self.file(name), &shop::file(&document))?;
+            }
+            match self.layout {
+                Layout::Plain => Ok(()),
+                Layout::PlainWithSecret => secret::create(clone),
+                Layout::Overlay => overlay::create(clone),
+            }
         })
         .unwrap();
     }
@@ -79,6 +93,16 @@ impl Site<'_> {
 
     /// Pushes a change of the tip. Fails if `change` does.
     pub(super) fn push(&self, change: impl Fn(&GitClone) -> Result<()>) -> Result<()> {
+        self.commit_and_push(|clone| {
+            change(clone)?;
+            if self.layout == Layout::Overlay {
+                overlay::list_resources(clone).unwrap();
+            }
+            Ok(())
+        })
+    }
+
+    fn commit_and_push(&self, change: impl Fn(&GitClone) -> Result<()>) -> Result<()> {
         let pushed = wait::until_ok("a person's push", wait::GENEROUS, || {
             self.clone.git(&["fetch", "--quiet"])?;
             self.clone
@@ -158,7 +182,7 @@ impl Site<'_> {
                     .unwrap(),
                 is_ours: !record.commits.is_empty() && author != COLLEAGUE,
                 seen: Timestamp::now(),
-                fields: fields_of(&files),
+                fields: fields_of(self.documents(&files)),
                 files,
                 ..Commit::default()
             });
@@ -205,6 +229,25 @@ impl Site<'_> {
         Ok(())
     }
 
+    /// Returns what an applier would make of a commit's files, each document with its path.
+    fn documents(&self, files: &BTreeMap<String, String>) -> Vec<(String, Value)> {
+        if self.layout == Layout::Overlay {
+            return overlay::documents(files);
+        }
+
+        let parse = |text: &str| {
+            let document: Value = serde_yaml::from_str(text).unwrap_or_default();
+            match document["kind"] == SECRET.kind {
+                true => secret::decrypt(text),
+                false => document,
+            }
+        };
+        files
+            .iter()
+            .map(|(path, text)| (path.clone(), parse(text)))
+            .collect()
+    }
+
     fn find(&self, path: &str) -> Result<Value> {
         match self.client.get(path) {
             Err(error) if has_status(&error, 404) => Ok(Value::Null),
@@ -213,14 +256,14 @@ impl Site<'_> {
     }
 }
 
-fn fields_of(files: &BTreeMap<String, String>) -> Fields {
+fn fields_of(documents: Vec<(String, Value)>) -> Fields {
     let mut all = Fields::new();
-    for (path, text) in files {
-        let document = shop::rendered(serde_yaml::from_str(text).unwrap_or_default());
+    for (path, document) in documents {
+        let document = shop::rendered(document);
         // A second document of an object, like any other file, goes by its path.
         let name = document["metadata"]["name"].as_str();
         let name = name.filter(|name| !all.contains_key(&Key::new(name, FILE)));
-        all.insert(Key::new(name.unwrap_or(path), FILE), path.clone());
+        all.insert(Key::new(name.unwrap_or(&path), FILE), path.clone());
         all.extend(name.map(|_| fields(&document)).unwrap_or_default());
     }
     all
