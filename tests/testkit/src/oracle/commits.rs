@@ -87,7 +87,7 @@ pub fn authors(record: &Record) -> Vec<String> {
             .all(|action| action.author != commit.author);
         let fits = |number: &usize| {
             let action = &record.actions[*number];
-            let may_be_snapshot = action.receipt.is_none_or(|receipt| receipt.tip < index);
+            let may_be_snapshot = may_be_snapshot(record, index, *number);
             action.author == commit.author || (is_anonymous && may_be_snapshot)
         };
 
@@ -178,8 +178,8 @@ fn own_changes<'a>(record: &Record, index: usize, causes: &Causes<'a>) -> Causes
 fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<String> {
     let action = &record.actions[number];
     // A snapshot's base is the applied commit, which the writer may not have known when the edit was made.
-    let is_snapshot = record.commits[index].author != action.author
-        && action.receipt.is_none_or(|receipt| receipt.tip < index);
+    let is_snapshot =
+        record.commits[index].author != action.author && may_be_snapshot(record, index, number);
     let base = if is_snapshot { action.tip } else { action.base };
     // Without an applier, that commit is only assumed, so a tip with any earlier value counts as unchanged.
     let at_tip = record.commits[index - 1].fields.get(key);
@@ -187,6 +187,15 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
         .iter()
         .any(|commit| commit.fields.get(key) == at_tip);
     if is_snapshot && record.has_pipeline && is_earlier {
+        return None;
+    }
+
+    // A snapshot writes the lines that are left of a text whose edit has yielded.
+    let mut later = record.commits[..index].iter().skip(base + 1);
+    if is_snapshot
+        && key.field.contains('#')
+        && !later.any(|commit| !commit.is_ours && commit.changes.contains_key(key))
+    {
         return None;
     }
 
@@ -235,6 +244,18 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     Some(format!(
         "#{number} overwrites commit {commit} without an Event"
     ))
+}
+
+/// Returns whether only a snapshot can have written an action: it was not seen, or has had another outcome.
+fn may_be_snapshot(record: &Record, index: usize, number: usize) -> bool {
+    let is_reported = record
+        .reports
+        .iter()
+        .any(|report| report.action == Some(number));
+    is_reported
+        || record.actions[number]
+            .receipt
+            .is_none_or(|receipt| receipt.tip < index)
 }
 
 /// Returns whether `kubectl apply` has brought back an object whose deletion we committed. A person does that too.

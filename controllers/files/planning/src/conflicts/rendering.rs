@@ -140,6 +140,21 @@ impl Rendering {
         merge_lines(old, field.get(&self.new)?.as_str()?, in_git)
     }
 
+    /// Returns whether the live text differs from that of an earlier commit, and only in ways that this one does too.
+    pub(super) fn has_lines_changed_since(&self, earlier: &Self, field: &FieldPath) -> bool {
+        let states = [
+            earlier.document.as_deref(),
+            Some(&*self.new),
+            self.document.as_deref(),
+        ];
+        match states.map(|state| field.get(state?)?.as_str()) {
+            [Some(old), Some(live), Some(own)] => {
+                old != live && merge_lines(old, live, own).is_some_and(|merged| merged == own)
+            }
+            _ => false,
+        }
+    }
+
     /// Returns whether the live object has every value of the document, apart from the fields that were `edited` since.
     pub(super) fn is_live(&self, edited: &[&FieldPath]) -> bool {
         self.document.as_ref().is_some_and(|document| {

@@ -1,6 +1,6 @@
 //! What the rule has decided about each field of a change, and the report about those that are not written.
 
-use model::{CommitId, Edit, FieldPath, Refusal, RefusalCode, ResourceId};
+use model::{CommitId, Edit, FieldPath, Leftover, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
 use crate::doubts::refusal;
@@ -15,7 +15,7 @@ pub enum Verdict {
     NotFromGit,
     /// The tip has the new value, or this text, which includes the changed lines.
     Unchanged(Option<String>),
-    /// `kubectl apply` gave it the value of an earlier commit.
+    /// It has the value, or some lines, of an earlier commit, and nothing shows that an editor wanted them back.
     EarlierCommit,
     /// Somebody has taken the edit out of Git again.
     Reverted,
@@ -50,6 +50,7 @@ pub struct Resolution {
     names: Vec<String>,
     /// Those of them that the tip lacks.
     absent: Vec<FieldPath>,
+    has_document: bool,
 }
 
 impl Resolution {
@@ -68,12 +69,31 @@ impl Resolution {
             verdicts,
             names,
             absent,
+            has_document: document.is_some(),
         }
     }
 
     /// Returns whether Git keeps a document without this field.
     pub(crate) fn is_absent(&self, field: &FieldPath) -> bool {
         self.absent.contains(field)
+    }
+
+    /// Returns what a late edit leaves live and Git lacks. No apply takes that out, and no snapshot may write it.
+    pub fn leftovers(&self, id: &ResourceId) -> Vec<Leftover> {
+        let late = self
+            .verdicts
+            .iter()
+            .filter(|(_, verdict)| matches!(verdict, Verdict::Reverted | Verdict::GitStays));
+        let fields = late.filter_map(|(field, _)| match self.has_document {
+            true => self.is_absent(field).then(|| field.to_string()),
+            false => Some(String::new()),
+        });
+        let leftover = |field| Leftover {
+            object: id.to_string(),
+            field,
+            manager: String::new(),
+        };
+        fields.map(leftover).collect()
     }
 
     pub fn verdicts(&self) -> &[(FieldPath, Verdict)] {

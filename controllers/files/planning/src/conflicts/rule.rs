@@ -72,7 +72,7 @@ impl<G: Git> Rule<'_, '_, G> {
                 edit.and_then(|edit| tip.merged(edit, field)),
             ));
         }
-        if self.applies_earlier_commit(field)? {
+        if self.applies_earlier_commit(field)? || self.has_only_earlier_lines(field)? {
             return Ok(Verdict::EarlierCommit);
         }
         if timing.is_late() && self.is_reverted(field)? {
@@ -133,6 +133,32 @@ impl<G: Git> Rule<'_, '_, G> {
         Ok(changes
             .last()
             .is_some_and(|change| has_version(change) && !is_deleted_by_us(change)))
+    }
+
+    /// Returns whether a snapshot's text is that of an earlier commit with edits that the tip has. A text has one field
+    /// manager, so its other lines look like the editor's too.
+    fn has_only_earlier_lines(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+        let Subject { edit, timing, .. } = self.subject;
+        let is_found_text = |edit: &Edit| {
+            !edit.is_watched() && edit.replaced_texts().any(|(text, _)| text == field)
+        };
+        if !timing.is_late() || !edit.is_some_and(is_found_text) {
+            return Ok(false);
+        }
+
+        let tip = Rc::clone(&self.renderings.tip);
+        let is_origin = |change: &Change| {
+            change
+                .before
+                .as_ref()
+                .is_some_and(|before| tip.has_lines_changed_since(before, field))
+        };
+        let steps = self.recent()?;
+        Ok(self
+            .renderings
+            .changes(&steps, is_origin)?
+            .last()
+            .is_some_and(is_origin))
     }
 
     /// Returns whether somebody has taken the edit out of Git again. If Git had the value all along and the applier had

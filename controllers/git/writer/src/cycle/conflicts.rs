@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use manifests::{Intent, Outcome, Policy};
 use model::capture::Exclusions;
-use model::{Change, CommitId, Delay, Edit, Files, Refusal, ResourceId, Timing};
+use model::{Change, CommitId, Delay, Edit, Files, Leftover, Refusal, ResourceId, Timing};
 
 use writer_state::state::{Draft, OverwrittenCommit, PendingWrite};
 
@@ -24,6 +24,7 @@ pub(super) struct Conflicts {
     pub(super) reports: BTreeMap<ResourceId, Refusal>,
     /// The deleted objects whose documents stay.
     pub(super) kept: BTreeSet<ResourceId>,
+    pub(super) leftovers: Vec<Leftover>,
     /// Whether a change wins only because it is fresh.
     pub(super) is_contested: bool,
     overwritten: BTreeSet<(ResourceId, CommitId)>,
@@ -70,6 +71,7 @@ impl Cycle<'_> {
                     .map(|commit| (id.clone(), commit.clone())),
             );
             if let Some(report) = resolution.report(id) {
+                found.leftovers.extend(resolution.leftovers(id));
                 yielding.insert(id, resolution);
                 match edit {
                     Some(_) => drop(found.reports.insert(id.clone(), report)),

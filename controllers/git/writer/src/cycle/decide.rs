@@ -9,7 +9,7 @@ use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use planning::{Doubt, HelmReport};
 use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
-use writer_state::applier::Findings;
+use writer_state::applier::{Findings, SnapshotBase};
 
 use super::conflicts::leave_out_excluded;
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
@@ -73,8 +73,14 @@ impl Cycle<'_> {
         };
         let reduced = match (&draft.kind, &draft.base) {
             (DraftKind::Resync(objects), Some(base)) => {
+                let mut base = SnapshotBase::clone(base);
+                for verdict in self.outcome.verdicts_of(&target.key, &self.request) {
+                    base.leftovers
+                        .extend_from_slice(&verdict.findings.leftovers);
+                }
+
                 let catalogs = Arc::clone(&self.git.catalogs);
-                SnapshotReducer::new(self.history(), &*catalogs, base, &policy)
+                SnapshotReducer::new(self.history(), &*catalogs, &base, &policy)
                     .reduce(objects, &snapshot.files)?
             }
             _ => None,
@@ -116,6 +122,7 @@ impl Cycle<'_> {
         let mut details = super::details::details(draft, &mut outcome, &conflicts.kept, &excluded);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts.reports);
+        findings.leftovers.extend(conflicts.leftovers);
         match draft.kind {
             DraftKind::Window { .. } => division.report(&mut details),
             DraftKind::Resync(_) => division.hand_over(&mut details),

@@ -17,7 +17,9 @@ impl<'s> Reduction<'s> {
                 .at_base
                 .get(object.id())
                 .is_some_and(|document| object.is_sensitive() || document.get("sops").is_some());
-            !is_encrypted && (self.findings.was_stale || !edit.applied_by_kubectl().is_empty())
+            let may_be_earlier =
+                !edit.applied_by_kubectl().is_empty() || edit.replaced_texts().next().is_some();
+            !is_encrypted && (self.findings.was_stale || may_be_earlier)
         };
         let objects = self.snapshot.objects.iter();
         let edits = objects.filter_map(|object| Some((&**object, self.edit_of(object)?)));

@@ -145,6 +145,16 @@ impl Applies {
             .map(|it| it.note_verdict(draft, verdict))
             .unwrap_or_default();
         if let DraftKind::Window { entries, .. } = &draft.kind {
+            // A snapshot shows whether what a late edit has left is still live.
+            let left = &verdict.findings.leftovers;
+            applier.leftovers.extend(left.iter().cloned());
+            for entry in entries.iter().filter(|entry| {
+                left.iter()
+                    .any(|left| left.object == entry.object_id().to_string())
+            }) {
+                requests.resync(target, entry.collection.clone());
+            }
+
             // The applier may have reverted a refused edit before the refusal was known.
             for entry in entries
                 .iter()

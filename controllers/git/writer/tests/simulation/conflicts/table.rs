@@ -106,6 +106,13 @@ fn rows() -> Vec<Row> {
             ..row("a list with a secret", WEB, &format!("args=--level=mine --mode=one {}", HIDDEN_ARGUMENT.1), &[], (Some("image=web:one"), NotGits), None)
         },
         Row {
+            setup: hiding(HIDDEN_ARGUMENT), not_on: &[Way::RefusedCommit, Way::Snapshot],
+            ..row(
+                "a list with a secret that a commit changes", WEB, &format!("args=--level=mine --mode=one {}", HIDDEN_ARGUMENT.1),
+                &["args=--level=one --mode=theirs"], (Some("args=--level=one --mode=theirs"), NotGits), None,
+            )
+        },
+        Row {
             setup: hiding(HIDDEN_ITEM), before: vec![edit(WEB, "env.TOKEN"), Flush], not_on: &[Way::RefusedCommit, Way::Snapshot],
             ..row("a secret that is added again", WEB, &format!("env.TOKEN={SECRET}"), &[], (Some("image=web:one"), NotGitsOrUnchanged), None)
         },
