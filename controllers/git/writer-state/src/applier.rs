@@ -220,6 +220,9 @@ pub struct SharedFolder {
     #[serde(default)]
     pub backlog_base: Option<CommitId>,
     pub leftovers: Vec<Leftover>,
+    /// The fields whose last edit has yielded to a commit.
+    #[serde(default)]
+    pub yielded: Vec<Leftover>,
     /// Edited fields that are refused because Git does not supply them or their object.
     pub refused_fields: Vec<Leftover>,
 }

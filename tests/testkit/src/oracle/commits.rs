@@ -5,6 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::conflict::{Conflict, conflicts, joined, whole};
 use super::record::{Action, Commit, EXISTS, Key, Record, Timing, describe, is_header};
 
+/// The author of a snapshot's commit.
+const OPERATOR: &str = "GitOps Reverser";
+
 /// The actions that may have caused each change of a commit, oldest first.
 type Causes<'a> = BTreeMap<&'a Key, Vec<usize>>;
 
@@ -92,7 +95,9 @@ pub fn authors(record: &Record) -> Vec<String> {
         };
 
         for (key, numbers) in own_changes(record, index, &causes) {
-            if commit.changes.contains_key(key) && !numbers.iter().any(fits) {
+            // A restored document has the name of whoever edited it last.
+            let is_restored = key.field == EXISTS && causes.values().flatten().any(fits);
+            if commit.changes.contains_key(key) && !numbers.iter().any(fits) && !is_restored {
                 failures.push(format!(
                     "rule 6: {:.7} names {} for {}:{} of the actions {numbers:?}",
                     commit.id, commit.author, key.object, key.field
@@ -139,7 +144,18 @@ fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
     let mut all = Vec::new();
     for (index, commit) in record.our_commits() {
         let mut causes = Causes::new();
-        for (number, key) in &open {
+        // An edit that has had its outcome comes back only with a snapshot, which names nobody.
+        let is_named = commit.author != OPERATOR;
+        let is_over = |number: usize| {
+            record.actions[number]
+                .receipt
+                .is_some_and(|receipt| receipt.tip < index)
+        };
+        let is_restoring = |key: &Key| adds(commit, &key.object);
+        for (number, key) in open
+            .iter()
+            .filter(|(number, key)| !(is_named && is_over(*number) && is_restoring(key)))
+        {
             let action = &record.actions[*number];
             // A removed field can bring its document back, and is then not among the changes.
             let is_back = action.writes[key].is_none()

@@ -1,7 +1,8 @@
 //! Puts the edits of chart output to the rule for conflicts. Git's side is the release as each commit renders it.
 
-use helm::{Failure, Program};
+use helm::{ChartSource, Failure, Program};
 use manifests::plan::wanted_whole;
+use model::edit::Old;
 use model::fields::put;
 use model::{CommitId, Edit, FieldPath, RefusalCode, Timing};
 use serde_json::Value;
@@ -44,6 +45,17 @@ impl Git for ReleaseInGit<'_> {
             },
         });
         Ok(steps.collect())
+    }
+
+    fn has_yielded(&self, field: &FieldPath) -> bool {
+        let live = self.earlier.live;
+        live.is_some_and(|live| conflicts::is_marked(&live.yielded, self.edit.id(), field))
+    }
+
+    fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
+        let mut old = self.edit.old_values().iter();
+        self.edit.is_watched()
+            && old.any(|old| old.field.overlaps(field) && matches!(old.old, Old::Value(_)))
     }
 
     fn parent(&mut self, commit: &CommitId) -> Result<Option<CommitId>, Failure> {
@@ -136,10 +148,11 @@ impl Earlier<'_> {
         Ok(())
     }
 
-    /// Returns whether the release is known to run with the values of the tip.
+    /// Returns whether the release is known to run with the values of the tip. A chart in Git has some of its own.
     fn is_deployed(&self) -> bool {
         let (own, deployed) = (&self.group.release, self.group.installed.values.current());
-        deployed.is_some_and(|values| *values == own.all_values())
+        !matches!(own.chart, ChartSource::Git(_))
+            && deployed.is_some_and(|values| *values == own.all_values())
     }
 
     /// Returns whether a comparison has found the edit.

@@ -39,6 +39,8 @@ pub struct Live<'a> {
     pub listed: &'a [Arc<DesiredObject>],
     /// The objects with an unwritten change. A removal leaves no editor behind.
     pub reported: BTreeSet<ResourceId>,
+    /// For a snapshot, the fields whose last edit has yielded to a commit.
+    pub yielded: Vec<model::Leftover>,
     /// The applier of each deleted object.
     pub deleted: BTreeMap<ResourceId, ApplierOwner>,
     /// Why earlier edits wait, by [`release_key`]. Later ones must not overtake them.
@@ -56,6 +58,7 @@ impl<'a> Live<'a> {
             commits,
             listed: &[],
             reported: BTreeSet::new(),
+            yielded: Vec::new(),
             deleted: BTreeMap::new(),
 
             waiting: BTreeMap::new(),

@@ -18,6 +18,9 @@ pub struct SnapshotBase {
     pub overwritten: Vec<(ResourceId, FieldPath)>,
     /// Known leftovers, which are not written.
     pub leftovers: Vec<Leftover>,
+    /// The fields whose last edit has yielded to a commit. Their live values are not written.
+    #[serde(default)]
+    pub yielded: Vec<Leftover>,
     /// Whether later commits were applied, so that what they removed and is still live is a new leftover.
     pub finds_leftovers: bool,
     /// The last of those commits. What it still has was removed later, and is no leftover.
@@ -47,6 +50,9 @@ pub struct Findings {
     pub is_base_on_branch: bool,
     /// All leftovers in the snapshot's collection.
     pub leftovers: Vec<Leftover>,
+    /// The fields of a commit window's edits that have yielded to a commit, or came with one that has.
+    #[serde(default)]
+    pub yielded: Vec<Leftover>,
     /// The snapshot's applied objects that have no document or belong to another applier.
     pub left_out: Vec<(ResourceId, ApplierOwner)>,
     /// Objects that are not live, and whose documents are not swept because no applier has them.

@@ -339,7 +339,7 @@ fn a_commit_wins_over_an_edit_that_only_a_snapshot_shows() {
     ] {
         let [base, tip] = ["base", after].map(|it| commit(&json!({"a": it})));
         let planned = case.resync_with(&base, &tip, |reduction| {
-            for (object, edit) in reduction.contested_edits() {
+            for (object, edit) in reduction.contested_edits(&[]) {
                 let (values, edit) = (vec!["base", before, after], &edit);
                 reduction.keep_git(
                     object,

@@ -11,7 +11,7 @@ mod rule;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use model::{CommitId, Edit, FieldPath, Timing};
+use model::{CommitId, Edit, FieldPath, Leftover, ResourceId, Timing};
 
 pub use rendering::Rendering;
 pub use resolution::{Resolution, Verdict};
@@ -62,6 +62,16 @@ pub trait Git {
         Ok(None)
     }
 
+    /// Returns whether a snapshot has found the value of an edit that has yielded, with what the watch knew about it.
+    fn has_yielded(&self, _field: &FieldPath) -> bool {
+        false
+    }
+
+    /// Returns whether an edit that has waited just before this one may have set the old value of a field.
+    fn follows_waiting_edit(&self, _field: &FieldPath) -> bool {
+        false
+    }
+
     /// Returns the changed fields whose old values did not come from Git.
     ///
     /// # Errors
@@ -69,6 +79,14 @@ pub trait Git {
     fn not_from_git(&mut self) -> Result<Vec<FieldPath>, Self::Error> {
         Ok(Vec::new())
     }
+}
+
+/// Returns whether one of the marks is on a field.
+pub fn is_marked(marks: &[Leftover], id: &ResourceId, field: &FieldPath) -> bool {
+    let name = std::cell::LazyCell::new(|| id.to_string());
+    marks
+        .iter()
+        .any(|mark| mark.object == *name && field.overlaps_text(&mark.field))
 }
 
 /// The commits of others since a base commit.

@@ -78,6 +78,9 @@ impl<G: Git> Rule<'_, '_, G> {
         if timing.is_late() && self.is_reverted(field)? {
             return Ok(Verdict::Reverted);
         }
+        if self.renderings.git.has_yielded(field) {
+            return Ok(Verdict::GitStays);
+        }
         if tip.has_old(edit, field) {
             return Ok(Verdict::Written(None));
         }
@@ -161,19 +164,15 @@ impl<G: Git> Rule<'_, '_, G> {
             .is_some_and(is_origin))
     }
 
-    /// Returns whether somebody has taken the edit out of Git again. If Git had the value all along and the applier had
-    /// replaced it, it is the edit that undoes their commit, as a rollback does.
+    /// Returns whether somebody has taken the edit out of Git again. If Git had the value all along, it is the edit that
+    /// undoes their commit, as a rollback does. That does not hold if it undoes another edit, which their commit equals.
     fn is_reverted(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
         let Subject { edit, timing, .. } = self.subject;
         if timing.delay == Delay::Recovered && self.since_base()?.has_gap {
             return Ok(true);
         }
 
-        let may_roll_back = edit.is_some_and(|edit| {
-            let mut applied = edit.unproven().filter(|old| old.is_applied());
-            field.parent().is_some()
-                && (!edit.is_watched() || applied.any(|old| old.field.overlaps(field)))
-        });
+        let follows_edit = self.renderings.git.follows_waiting_edit(field);
         let changes = self.changes_by_others(field)?;
         let is_revert = |(at, change): (usize, &Change)| {
             let had_it = change
@@ -181,7 +180,9 @@ impl<G: Git> Rule<'_, '_, G> {
                 .as_ref()
                 .is_some_and(|before| before.has_new(edit, field));
             let is_first = at + 1 == changes.len() && change.made_by == Committer::OtherFirst;
-            had_it && !change.after.has_new(edit, field) && !(is_first && may_roll_back)
+            let is_undone_edit = follows_edit && change.after.has_old(edit, field);
+            let is_rolled_back = is_first && field.parent().is_some() && !is_undone_edit;
+            had_it && !change.after.has_new(edit, field) && !is_rolled_back
         };
         Ok(changes.iter().enumerate().any(is_revert))
     }

@@ -174,6 +174,8 @@ impl Cycle<'_> {
         match draft.map(|it| &it.kind) {
             Some(DraftKind::Resync(snapshot)) => {
                 live.listed = &snapshot.objects;
+                let base = draft.and_then(|draft| self.snapshot_base(draft));
+                live.yielded = base.map(|base| base.yielded).unwrap_or_default();
                 // The state machine learns of these only after this cycle.
                 for verdict in self.outcome.verdicts_of(target, &self.request) {
                     let unwritten = verdict.refused.keys().chain(verdict.details.omitted.keys());

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use manifests::{Intent, Outcome, Policy};
 use model::capture::Exclusions;
 use model::{Change, CommitId, Delay, Edit, Files, Leftover, Refusal, ResourceId, Timing};
+use planning::conflicts::Verdict;
+use writer_state::applier::SnapshotBase;
 
 use writer_state::state::{Draft, OverwrittenCommit, PendingWrite};
 
@@ -58,12 +60,23 @@ impl Cycle<'_> {
             timing,
         });
         let changes = Vec::from_iter(changes);
-        let resolutions =
-            self.history()
-                .resolve_conflicts((policy, files), &changes, Origin::Watch(&sources))?;
+        let mut unchanged = std::mem::take(&mut self.unchanged);
+        let resolutions = self.history().resolve_conflicts(
+            (policy, files),
+            &changes,
+            Origin::Watch(&sources, &unchanged),
+        )?;
 
         let mut yielding = BTreeMap::new();
         for (Changed { id, edit, .. }, resolution) in changes.into_iter().zip(resolutions) {
+            let verdicts = resolution.verdicts().iter();
+            // What kubectl applies and the tip has is the commit itself.
+            let applied = edit.map(Edit::applied_by_kubectl).unwrap_or_default();
+            let same = verdicts.filter(|(field, verdict)| {
+                matches!(verdict, Verdict::Unchanged(_)) && !applied.contains(field)
+            });
+            unchanged.extend(same.map(|(field, _)| (id.clone(), field.clone())));
+
             found.is_contested |= resolution.is_contested();
             found.overwritten.extend(
                 resolution
@@ -80,6 +93,8 @@ impl Cycle<'_> {
             }
         }
 
+        self.unchanged = unchanged;
+
         for edit in intents.iter_mut().flat_map(Intent::edits_mut) {
             if let Some(rest) = yielding
                 .get(edit.id())
@@ -91,6 +106,20 @@ impl Cycle<'_> {
         }
         planning::leave_out(intents, &yielding.into_keys().collect());
         Ok(found)
+    }
+
+    /// Returns the base of a snapshot, with the edits that have yielded since it was queued.
+    pub(super) fn snapshot_base(&self, draft: &Draft) -> Option<SnapshotBase> {
+        let mut base = SnapshotBase::clone(draft.base.as_ref()?);
+        if let Some(folder) = self.request.shared.get(draft.target_key()) {
+            base.yielded.extend_from_slice(&folder.yielded);
+        }
+        for verdict in self.outcome.verdicts_of(draft.target_key(), &self.request) {
+            base.leftovers
+                .extend_from_slice(&verdict.findings.leftovers);
+            base.yielded.extend_from_slice(&verdict.findings.yielded);
+        }
+        Some(base)
     }
 
     /// Returns whether a pending write's commit is outdated on any base: it has become late after it won a conflict, or its
@@ -200,7 +229,7 @@ fn open_changes(
             }
             open.push(Open {
                 id: edit.id().clone(),
-                edit: Some(as_observed(edit, observed.get(edit.id()).copied())),
+                edit: Some(Arc::clone(edit)),
                 timing: edit.timing.clone(),
             });
         }
@@ -209,16 +238,38 @@ fn open_changes(
     open
 }
 
-/// Gives a planned edit its observed old values again, which show the ones that the applier had set.
-fn as_observed(edit: &Arc<Edit>, observed: Option<&Change>) -> Arc<Edit> {
-    match observed {
-        Some(Change::Upsert { object, .. })
-            if object.old_values() != edit.old_values() && edit.timing.is_late() =>
-        {
-            Arc::new(Edit::clone(edit).with_old_values(object.old_values().to_vec()))
+/// Returns the changed fields of a window's edits that have lost a conflict, in a document or in a chart's output.
+pub(super) fn yielded_fields(
+    draft: &Draft,
+    omitted: &BTreeMap<ResourceId, Refusal>,
+) -> Vec<Leftover> {
+    let has_lost = |id: &ResourceId| {
+        omitted
+            .get(id)
+            .is_some_and(|refusal| refusal.code.is_conflict())
+    };
+
+    let mut yielded = Vec::new();
+    for entry in draft
+        .entries()
+        .iter()
+        .filter(|entry| has_lost(entry.object_id()))
+    {
+        if let Change::Upsert { object, .. } = &entry.change {
+            yielded.extend(
+                object
+                    .changed_fields()
+                    .unwrap_or_default()
+                    .iter()
+                    .map(|field| Leftover {
+                        object: object.id().to_string(),
+                        field: field.to_string(),
+                        manager: String::new(),
+                    }),
+            );
         }
-        _ => Arc::clone(edit),
     }
+    yielded
 }
 
 /// Applies the first row of the rule, also in a mirror. Returns the objects of which nothing is left.

@@ -9,9 +9,9 @@ use model::{Change, FileTree, Files, FolderPath, Refusal, ResourceId};
 use planning::{Doubt, HelmReport};
 use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
-use writer_state::applier::{Findings, SnapshotBase};
+use writer_state::applier::Findings;
 
-use super::conflicts::leave_out_excluded;
+use super::conflicts::{leave_out_excluded, yielded_fields};
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::keep::Planned;
@@ -71,14 +71,8 @@ impl Cycle<'_> {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
         };
-        let reduced = match (&draft.kind, &draft.base) {
+        let reduced = match (&draft.kind, self.snapshot_base(draft)) {
             (DraftKind::Resync(objects), Some(base)) => {
-                let mut base = SnapshotBase::clone(base);
-                for verdict in self.outcome.verdicts_of(&target.key, &self.request) {
-                    base.leftovers
-                        .extend_from_slice(&verdict.findings.leftovers);
-                }
-
                 let catalogs = Arc::clone(&self.git.catalogs);
                 SnapshotReducer::new(self.history(), &*catalogs, &base, &policy)
                     .reduce(objects, &snapshot.files)?
@@ -123,6 +117,7 @@ impl Cycle<'_> {
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts.reports);
         findings.leftovers.extend(conflicts.leftovers);
+        findings.yielded = yielded_fields(draft, &details.omitted);
         match draft.kind {
             DraftKind::Window { .. } => division.report(&mut details),
             DraftKind::Resync(_) => division.hand_over(&mut details),

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use model::{DesiredObject, Edit, FieldPath, ResourceId, Timing};
+use model::{DesiredObject, Edit, FieldPath, Leftover, ResourceId, Timing};
 
 use super::{Reduction, Write, leftover};
-use crate::conflicts::{Resolution, Verdict};
+use crate::conflicts::{Resolution, Verdict, is_marked};
 use crate::doubts::{Doubt, Reason};
 
 impl<'s> Reduction<'s> {
     /// Returns the edits that a commit since the base may have changed too, or that may be an earlier commit's values.
-    pub fn contested_edits(&self) -> Vec<(&'s DesiredObject, Edit)> {
+    pub fn contested_edits(&self, yielded: &[Leftover]) -> Vec<(&'s DesiredObject, Edit)> {
         let is_contested = |(object, edit): &(&DesiredObject, Edit)| {
             // Those were compared with both commits already, as far as they can be.
             let is_encrypted = self
@@ -19,7 +19,8 @@ impl<'s> Reduction<'s> {
                 .is_some_and(|document| object.is_sensitive() || document.get("sops").is_some());
             let may_be_earlier =
                 !edit.applied_by_kubectl().is_empty() || edit.replaced_texts().next().is_some();
-            !is_encrypted && (self.findings.was_stale || may_be_earlier)
+            let has_yielded = || is_marked(yielded, object.id(), &FieldPath::default());
+            !is_encrypted && (self.findings.was_stale || may_be_earlier || has_yielded())
         };
         let objects = self.snapshot.objects.iter();
         let edits = objects.filter_map(|object| Some((&**object, self.edit_of(object)?)));

@@ -180,13 +180,15 @@ impl Observed {
 }
 
 impl Applier {
-    /// Forgets the leftovers that a change has replaced or removed.
+    /// Forgets the leftovers and the yielded fields that a change has replaced or removed.
     fn forget_leftovers(&mut self, delivery: &Delivery, writer: Writer, fields: &[FieldPath]) {
-        if self.leftovers.is_empty() {
+        if self.leftovers.is_empty() && self.yielded.is_empty() {
             return;
         }
         let object = delivery.object_id().to_string();
         let touches = |left: &str| fields.iter().any(|field| field.overlaps_text(left));
+        self.yielded
+            .retain(|mark| mark.object != object || !touches(&mark.field));
         // An applier that changes a leftover object has not removed it.
         let is_gone = writer.is_user() || matches!(delivery.change, Change::Remove { .. });
         self.leftovers.retain(|left| {

@@ -157,6 +157,8 @@ struct Applier {
     /// Collections whose last snapshot was compared with an older commit.
     owed: BTreeSet<(TargetKey, Collection)>,
     leftovers: BTreeSet<Leftover>,
+    /// The fields whose last edit has yielded to a commit, until they change again.
+    yielded: BTreeSet<Leftover>,
     /// User edits that no confirmed operation contains yet.
     edits: BTreeMap<(TargetKey, ResourceId), Vec<Edit>>,
     /// Without a claim, the write before which `edits` has been cleared.
@@ -437,6 +439,7 @@ impl Applies {
             base: recorded.base_commit.clone(),
             is_unverified: true,
             leftovers: recorded.leftovers.iter().cloned().collect(),
+            yielded: BTreeSet::new(),
             recorded_attempts: recorded.attempted.clone(),
             ..Applier::default()
         };

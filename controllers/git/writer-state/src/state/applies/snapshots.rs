@@ -43,6 +43,7 @@ impl Applies {
             finds_leftovers: is_awaited && !predates_apply,
             next: applier.next_base.as_ref().map(|next| next.commit.clone()),
             leftovers: applier.leftovers.iter().cloned().collect(),
+            yielded: applier.yielded.iter().cloned().collect(),
             ..SnapshotBase::default()
         };
         let mut passed = applier.passed_bases.iter();
@@ -110,6 +111,7 @@ impl Applies {
                     .cloned()
                     .collect(),
                 backlog_base: applier.backlog_base.clone(),
+                yielded: applier.yielded.iter().cloned().collect(),
                 leftovers: applier.leftovers.iter().cloned().collect(),
                 refused_fields: observed
                     .flat_map(|it| it.refused_fields.iter().cloned())
@@ -145,6 +147,9 @@ impl Applies {
             .map(|it| it.note_verdict(draft, verdict))
             .unwrap_or_default();
         if let DraftKind::Window { entries, .. } = &draft.kind {
+            applier
+                .yielded
+                .extend(verdict.findings.yielded.iter().cloned());
             // A snapshot shows whether what a late edit has left is still live.
             let left = &verdict.findings.leftovers;
             applier.leftovers.extend(left.iter().cloned());

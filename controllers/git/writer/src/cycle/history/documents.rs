@@ -3,10 +3,10 @@
 //! Reading a commit moves the folder's index, at a cost that grows with the changed files. So the rule stops at a commit
 //! that was not read yet, and each round reads a commit once for all documents that wait for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::Policy;
-use model::{CommitId, Delay, Edit, FieldPath, Files, ResourceId, Timing};
+use model::{CommitId, Delay, Edit, FieldPath, Files, Leftover, ResourceId, Timing};
 use planning::conflicts::{self, Git, Range, Rendering, Resolution, Step, Subject};
 
 use super::History;
@@ -21,13 +21,16 @@ pub(in crate::cycle) struct Changed<'a> {
     pub(in crate::cycle) timing: &'a Timing,
 }
 
+/// The fields of this cycle's edits that the tip had already.
+pub(in crate::cycle) type UnchangedFields = BTreeSet<(ResourceId, FieldPath)>;
+
 /// Where the changes come from.
 #[derive(Clone, Copy)]
 pub(in crate::cycle) enum Origin<'a> {
     /// Each has its own base, and old values that may not be Git's.
-    Watch(&'a SharedEdits<'a>),
-    /// All have this range, and their refused fields are marked already.
-    Snapshot(&'a Range),
+    Watch(&'a SharedEdits<'a>, &'a UnchangedFields),
+    /// All have this range, and their refused fields are marked already. The marks are of edits that have yielded.
+    Snapshot(&'a Range, &'a [Leftover]),
 }
 
 /// What all documents of a batch share.
@@ -137,7 +140,7 @@ impl Batch<'_, '_> {
         for (commit, waiting) in commits {
             self.render(&commit, waiting)?;
         }
-        if let Origin::Watch(sources) = self.origin {
+        if let Origin::Watch(sources, _) = self.origin {
             let edits =
                 Vec::from_iter(unproven.iter().filter_map(|document| document.changed.edit));
             let fields = sources.not_from_git(self.history, files, &edits)?;
@@ -188,7 +191,7 @@ impl Batch<'_, '_> {
     }
 
     fn range_since(&mut self, timing: &Timing) -> Result<Range, CycleError> {
-        if let Origin::Snapshot(range) = self.origin {
+        if let Origin::Snapshot(range, _) = self.origin {
             return Ok(range.clone());
         }
         let key = (
@@ -256,9 +259,19 @@ impl Git for DocumentInGit<'_, '_, '_, '_> {
         Ok(self.batch.history.parent_of(commit)?)
     }
 
+    fn has_yielded(&self, field: &FieldPath) -> bool {
+        let Changed { id, edit, .. } = self.document.changed;
+        matches!(self.batch.origin, Origin::Snapshot(_, yielded) if edit.is_some() && conflicts::is_marked(yielded, id, field))
+    }
+
+    fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
+        let key = (self.document.changed.id.clone(), field.clone());
+        matches!(self.batch.origin, Origin::Watch(_, unchanged) if unchanged.contains(&key))
+    }
+
     fn not_from_git(&mut self) -> Result<Vec<FieldPath>, Stop> {
         match (self.batch.origin, self.document.changed.edit) {
-            (Origin::Watch(_), Some(_)) => {
+            (Origin::Watch(..), Some(_)) => {
                 self.document.not_from_git.clone().ok_or(Stop::NeedsSources)
             }
             _ => Ok(Vec::new()),

@@ -173,7 +173,7 @@ impl<'a> SnapshotReducer<'a> {
         reduction: &mut Reduction<'_>,
         files: &Files,
     ) -> Result<(), CycleError> {
-        let (policy, edits) = (self.policy, reduction.contested_edits());
+        let (policy, edits) = (self.policy, reduction.contested_edits(&self.base.yielded));
         let mut removals = reduction.contested_removals();
         removals.retain(|_| policy.prune == PruneMode::Always);
         let timing = &reduction.timing().clone();
@@ -188,9 +188,11 @@ impl<'a> SnapshotReducer<'a> {
             Some(applied) => self.history.range_since_applied(applied)?,
             None => Range::default(),
         };
-        let resolutions =
-            self.history
-                .resolve_conflicts((policy, files), &changes, Origin::Snapshot(&range))?;
+        let resolutions = self.history.resolve_conflicts(
+            (policy, files),
+            &changes,
+            Origin::Snapshot(&range, &self.base.yielded),
+        )?;
 
         let mut resolutions = resolutions.iter();
         for ((object, _), resolution) in edits.iter().zip(&mut resolutions) {

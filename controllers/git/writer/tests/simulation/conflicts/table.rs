@@ -130,6 +130,15 @@ fn rows() -> Vec<Row> {
         row("the tip has old again", APP, "z=mine", &["z=theirs", "z=one"], (Some("z=mine"), NoRefusal), None),
         Row { before: vec![push(APP, "z=theirs"), Apply], ..row("old is newly deployed", APP, "z=mine", &[], (Some("z=mine"), Nothing), None) },
         Row { before: vec![push(APP, "z=theirs"), Apply], adds: "z: one", ..row("a rollback", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
+        Row { before: vec![push(APP, "z"), Apply], adds: "z: one", not_on: &[Way::Snapshot], ..row("a rollback of a removal", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
+        Row {
+            before: vec![push(APP, "z=theirs"), Apply], edit: vec![edit(APP, "z=hot"), Step::Edit("ben", APP, changes("z=one"))],
+            not_on: &[Way::RefusedCommit, Way::Snapshot], ..row("a hotfix and a rollback", APP, "", &[], (Some("z=one"), Nothing), None)
+        },
+        Row {
+            setup: Setup { has_pipeline: true, ..Setup::default() }, before: vec![push(APP, "z=theirs"), Apply], adds: "z: one",
+            not_on: &[Way::Snapshot], ..row("a rollback after a pipeline", APP, "z=one", &[], (Some("z=one"), Nothing), None)
+        },
         Row {
             // The release is what the first edit tried, and the second must not take it back.
             edit: vec![edit(APP, "z=tried"), Step::Edit("ben", APP, changes("z=one"))], not_on: &[Way::RefusedCommit, Way::RefusedFolder, Way::WatchHistory, Way::Snapshot, Way::Window, Way::LostRace],
