@@ -1,7 +1,7 @@
 //! An edit: the fields that changed, what they were before, and when that was.
 //!
 //! [`old`] records the replaced values and [`timing`] the base commit and the delay. [`join`] combines two edits of
-//! one object, and [`last_values`] reduces a series of them. [`stored`] reads the journal records of earlier releases.
+//! one object, and [`last_values()`] reduces a series of them. [`stored`] reads the journal records of earlier releases.
 
 mod join;
 mod last_values;
