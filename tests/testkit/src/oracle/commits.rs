@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::conflict::{Conflict, conflicts, joined, whole};
-use super::record::{Action, Commit, EXISTS, Key, Record, Timing, describe, is_header};
+use super::edits::undoes_own_edit;
+use super::record::{Action, Commit, EXISTS, Key, Record, Role, Timing, describe, is_header};
 
 /// The author of a snapshot's commit.
 const OPERATOR: &str = "GitOps Reverser";
@@ -17,6 +18,7 @@ pub fn traced(record: &Record) -> Vec<String> {
         let commit = &record.commits[index];
         let is_traced = |key: &Key| {
             is_applied_again(record, index, &key.object)
+                || is_held_item(record, index, key)
                 || causes.iter().any(|(edited, numbers)| {
                     let travels =
                         |number: &usize| travels_with(record, index, key, edited, *number);
@@ -90,8 +92,15 @@ pub fn authors(record: &Record) -> Vec<String> {
             .all(|action| action.author != commit.author);
         let fits = |number: &usize| {
             let action = &record.actions[*number];
-            let may_be_snapshot = may_be_snapshot(record, index, *number);
-            action.author == commit.author || (is_anonymous && may_be_snapshot)
+            let may_be_snapshot = may_be_snapshot(record, index, *number)
+                || action
+                    .writes
+                    .keys()
+                    .all(|key| undoes_own_edit(record, *number, key));
+            // A held edit is reported as replaced by the next one of its text, which has its lines.
+            let is_replaced = action.writes.keys().all(|key| key.field.contains('#'))
+                && is_reported(record, *number, "PushRefused");
+            action.author == commit.author || (is_anonymous && may_be_snapshot) || is_replaced
         };
 
         for (key, numbers) in own_changes(record, index, &causes) {
@@ -143,13 +152,25 @@ fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
     let mut open: BTreeSet<(usize, &Key)> = record.edits().collect();
     let mut all = Vec::new();
     for (index, commit) in record.our_commits() {
+        if record
+            .actions
+            .iter()
+            .any(|action| action.role != Role::Editor && action.author == commit.author)
+        {
+            all.push((index, Causes::new()));
+            continue;
+        }
+
         let mut causes = Causes::new();
         // An edit that has had its outcome comes back only with a snapshot, which names nobody.
         let is_named = commit.author != OPERATOR;
-        let is_over = |number: usize| {
-            record.actions[number]
-                .receipt
-                .is_some_and(|receipt| receipt.tip < index)
+        let is_over = |number: usize| match record.actions[number].receipt {
+            Some(receipt) => {
+                let is_anothers = record.actions[number].author != commit.author;
+                receipt.tip < index
+                    || (is_anothers && is_reported(record, number, "DocumentChanged"))
+            }
+            None => is_reported(record, number, "HistoryUnavailable"),
         };
         let is_restoring = |key: &Key| adds(commit, &key.object);
         for (number, key) in open
@@ -168,7 +189,8 @@ fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
         }
 
         // Values are not unique; the earliest write is used up.
-        open.retain(|(number, key)| causes.get(key).is_none_or(|numbers| *number > numbers[0]));
+        let used = own_changes(record, index, &causes);
+        open.retain(|(number, key)| used.get(key).is_none_or(|numbers| *number > numbers[0]));
         all.push((index, causes));
     }
     all
@@ -248,8 +270,20 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     if record.unannounced.contains(&index) {
         return None;
     }
+    // Of the commits that changed one text, an Event may name only the last.
+    let changes_text = |commit: &usize| {
+        record.commits[*commit]
+            .changes
+            .keys()
+            .any(|line| line.field.contains('#') && whole(line) == whole(key))
+    };
+    let is_named = |commit: usize| {
+        (commit..index).any(|later| {
+            record.overwritten.contains(&later) && (later == commit || changes_text(&later))
+        })
+    };
     let unnamed = found.iter().map(|conflict| match conflict {
-        Conflict::Changed(commit) if !record.overwritten.contains(commit) => Some(*commit),
+        Conflict::Changed(commit) if !is_named(*commit) => Some(*commit),
         Conflict::Changed(_)
         | Conflict::Superseded
         | Conflict::Rollback
@@ -260,6 +294,11 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     Some(format!(
         "#{number} overwrites commit {commit} without an Event"
     ))
+}
+
+fn is_reported(record: &Record, number: usize, reason: &str) -> bool {
+    let mut reports = record.reports.iter();
+    reports.any(|report| report.action == Some(number) && report.reason == reason)
 }
 
 /// Returns whether only a snapshot can have written an action: it was not seen, or has had another outcome.
@@ -284,6 +323,20 @@ fn is_applied_again(record: &Record, index: usize, object: &str) -> bool {
         && last.is_some_and(|commit| commit.is_ours)
 }
 
+/// Returns whether a held edit adds a list item without its value, which a later editor's commit then sets.
+fn is_held_item(record: &Record, index: usize, key: &Key) -> bool {
+    let mut refused = record.refused.iter().map(|number| &record.actions[*number]);
+    let mut same_push = record.commits[index + 1..]
+        .iter()
+        .take_while(|commit| commit.is_ours);
+    record.commits[index]
+        .fields
+        .get(key)
+        .is_some_and(|value| value == "{}")
+        && refused.any(|action| action.writes.contains_key(key))
+        && same_push.any(|commit| commit.changes.contains_key(key))
+}
+
 fn adds(commit: &Commit, object: &str) -> bool {
     matches!(commit.changes.get(&Key::new(object, EXISTS)), Some(Some(_)))
 }
@@ -296,7 +349,15 @@ fn travels_with(record: &Record, index: usize, key: &Key, edited: &Key, number: 
         return false;
     }
     if adds(commit, &key.object) {
-        return is_header(key) || earlier.iter().any(|commit| commit.fields.get(key) == value);
+        // The first document of an object has all of it.
+        let exists = Key::new(&key.object, EXISTS);
+        let is_first = earlier
+            .iter()
+            .all(|commit| !commit.fields.contains_key(&exists))
+            && record.actions[number].before.get(key) == value;
+        return is_header(key)
+            || is_first
+            || earlier.iter().any(|commit| commit.fields.get(key) == value);
     }
 
     // On a conflict in a text, the live text wins.

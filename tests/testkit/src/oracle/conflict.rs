@@ -95,14 +95,23 @@ fn in_field(
         .collect();
     let last_foreign = changed.iter().copied().rfind(is_foreign)?;
 
-    if changed[1..]
-        .iter()
-        .any(|index| is_foreign(index) && at(index - 1) == new)
-    {
+    // A text has an edit if it has the lines that the edit changed.
+    let has_edit = |index: usize| {
+        let mut edited = old
+            .iter()
+            .chain(&new)
+            .map(|(line, _)| *line)
+            .filter(|line| before.get(*line) != after.get(*line));
+        at(index) == new
+            || (old != new
+                && key.field.contains('#')
+                && edited.all(|line| record.commits[index].fields.get(line) == after.get(line)))
+    };
+    let reverts = |index: &usize| is_foreign(index) && has_edit(index - 1) && !has_edit(*index);
+    if changed[1..].iter().any(reverts) {
         return Some(Conflict::Reverted);
     }
-    let rollback =
-        (is_foreign(&changed[0]) && at(changed[0] - 1) == new).then_some(Conflict::Rollback);
+    let rollback = reverts(&changed[0]).then_some(Conflict::Rollback);
     if at(tip) == old || at(last_foreign) == old {
         return rollback;
     }

@@ -76,7 +76,7 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
 
     let is_hidden = action.writes[key]
         .as_ref()
-        .is_some_and(|value| record.secrets.iter().any(|secret| value.contains(secret)));
+        .is_some_and(|value| is_hidden(record, key, value));
 
     if is_in_git(record, action, key) {
         Outcome::InGit
@@ -84,6 +84,8 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
         Outcome::Superseded
     } else if record.excluded.get(key).is_some_and(is_excluded) || is_hidden {
         Outcome::Excluded
+    } else if has_yielded_unannounced(record, number, key) {
+        Outcome::Reported
     } else if reports.peek().is_none() {
         Outcome::Lost
     } else if reports.any(|report| is_justified(record, report, number, key)) {
@@ -93,13 +95,39 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
     }
 }
 
+/// Returns whether a value has a secret, or is one that a colleague may have moved out of Git.
+fn is_hidden(record: &Record, key: &Key, value: &String) -> bool {
+    let mut commits = record.commits.iter();
+    let is_moved = record.supplied.contains(key)
+        && commits.any(|commit| commit.fields.get(key) == Some(value))
+        && commits.any(|commit| !commit.is_ours && commit.changes.get(key) == Some(&None));
+    is_moved || record.secrets.iter().any(|secret| value.contains(secret))
+}
+
+/// Returns whether a late edit may have yielded in a cycle whose process was killed before it reported anything.
+fn has_yielded_unannounced(record: &Record, number: usize, key: &Key) -> bool {
+    let action = &record.actions[number];
+    let Some(receipt) = action.receipt.filter(|_| action.timing != Timing::Fresh) else {
+        return false;
+    };
+    (action.tip + 1..=receipt.tip).any(|commit| {
+        record.unannounced.contains(&commit) && may_conflict(record, number, key, commit)
+    })
+}
+
 /// If we took the value out again, rule 1 judges that.
 fn is_in_git(record: &Record, action: &Action, key: &Key) -> bool {
     let value = &action.writes[key];
     match action.receipt {
         Some(receipt) => {
             let mut commits = record.commits[receipt.earliest..].iter();
+            // Its commit may lack a field that we had written by then, and that somebody has changed since.
+            let mut since = record.commits[..receipt.earliest]
+                .iter()
+                .skip(action.tip + 1);
+            let last = since.rfind(|commit| commit.is_ours && commit.changes.contains_key(key));
             commits.any(|commit| commit.fields.get(key) == value.as_ref())
+                || last.is_some_and(|commit| commit.changes[key] == *value)
         }
         None => {
             let mut commits = record.commits[action.tip + 1..].iter();
@@ -118,7 +146,9 @@ fn is_superseded(record: &Record, number: usize, key: &Key) -> bool {
     let is_later_edit = |later: &Action| {
         // Whoever edits an object that the applier has restored wants to keep it.
         let keeps = is_deletion && later.writes.keys().any(|other| other.object == key.object);
-        later.role == Role::Editor && (keeps || replaces(&later.writes))
+        // A pipeline's apply cannot be told from that of a person.
+        (later.role == Role::Editor && (keeps || replaces(&later.writes)))
+            || (keeps && record.has_pipeline)
     };
 
     let until = action
@@ -132,7 +162,7 @@ fn is_superseded(record: &Record, number: usize, key: &Key) -> bool {
 }
 
 /// Returns whether an edit cancels one of the same author and commit window, so that the two change nothing.
-fn undoes_own_edit(record: &Record, number: usize, key: &Key) -> bool {
+pub(super) fn undoes_own_edit(record: &Record, number: usize, key: &Key) -> bool {
     let action = &record.actions[number];
     let ending = |action: &Action| {
         action
@@ -161,7 +191,26 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
 
     match report.reason.as_str() {
         "DocumentChanged" | "GitMayBeAhead" => {
-            is_held || (action.timing != Timing::Fresh && may_conflict(record, number, key, tip))
+            // A removal names no writer, and an upgrade that drops the field removes it too.
+            let may_be_upgrade = action.writes[key].is_none()
+                && report.text.contains("a revision of its release")
+                && record.commits[..=tip]
+                    .iter()
+                    .any(|commit| commit.changes.get(key) == Some(&None));
+            // A change has one cause, so another field's conflict may stand for a hidden value's refusal.
+            let mut keys = action
+                .writes
+                .keys()
+                .filter(|other| *other == key || record.supplied.contains(key));
+            // A pipeline's apply replaces an edit that the host has refused.
+            let is_replaced = record.has_pipeline
+                && record.refused.contains(&number)
+                && report.text.contains("kubectl applied");
+            is_held
+                || is_replaced
+                || may_be_upgrade
+                || (action.timing != Timing::Fresh
+                    && keys.any(|key| may_conflict(record, number, key, tip)))
         }
         "PushRefused" => record.refused.contains(&number),
         "HistoryUnavailable" => action.receipt.is_none(),
@@ -189,12 +238,18 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
                 .flat_map(|edit| edit.writes.keys());
             // Writing a field of a list item that Git lacks would copy the rest of the live item.
             let is_item = |key: &Key| key.field.contains("env.") && lacks(key);
-            // After a wait, a release is compared with another deployed state than the edit replaced.
+            // After an upgrade, a release is compared with another deployed state than the edit replaced.
             let is_upgraded = |key: &Key| {
                 let mut later = record.actions[number..until].iter();
-                action.timing != Timing::Fresh
-                    && report.text.contains("the chart")
-                    && later.any(|it| it.role != Role::Editor && it.writes.contains_key(key))
+                let is_applied = later.any(|apply| {
+                    apply.role != Role::Editor
+                        && apply.writes.keys().any(|other| other.object == key.object)
+                });
+                // Nor does any version render the value of an edit that the host has refused.
+                let follows_refused = record.refused.iter().any(|earlier| {
+                    *earlier < number && record.actions[*earlier].writes.contains_key(key)
+                });
+                report.text.contains("the chart") && (is_applied || follows_refused)
             };
             keys.any(|other| {
                 other.object == key.object

@@ -2,13 +2,15 @@
 
 use helm::{ChartSource, Failure, Program};
 use manifests::plan::wanted_whole;
+use manifests::text_check::{all_text, scalars};
 use model::edit::Old;
-use model::fields::put;
+use model::fields::{diff_by_name, put};
 use model::{CommitId, Edit, FieldPath, RefusalCode, Timing};
 use serde_json::Value;
 
 use super::Work;
 use super::earlier::{Earlier, MAX_VERSIONS};
+use super::versions::Version;
 use crate::conflicts::{self, Committer, Git, Range, Rendering, Step, Subject, Verdict};
 use crate::doubts::refusal;
 
@@ -172,7 +174,17 @@ impl Earlier<'_> {
             return range;
         }
 
-        let versions = self.versions.of(self.group).iter().take(MAX_VERSIONS);
+        // An edit stays live after its revert, however many commits follow.
+        let all = self.versions.of(self.group);
+        let pairs = all.windows(2).skip(MAX_VERSIONS - 1);
+        let reverted = pairs
+            .filter(|pair| may_revert(&pair[1], &pair[0], edit))
+            .map(|pair| &pair[1]);
+
+        let versions = all
+            .iter()
+            .take(MAX_VERSIONS)
+            .chain(reverted.take(MAX_VERSIONS));
         let steps = versions.map(|version| Step {
             from: Some(version.commit.clone()),
             to: None,
@@ -228,6 +240,40 @@ impl Work<'_> {
         }
         edits
     }
+}
+
+/// Returns whether somebody else has replaced a value that may have rendered a field of the edit. Renders nothing.
+fn may_revert(before: &Version, after: &Version, edit: &Edit) -> bool {
+    if before.is_replaced_by_us {
+        return false;
+    }
+    let (old, new) = (
+        before.release.values_in_git(),
+        after.release.values_in_git(),
+    );
+    let (live, fields) = (
+        Value::from(edit.value()),
+        edit.changed_fields().unwrap_or_default(),
+    );
+    let edited = String::from_iter(
+        fields
+            .iter()
+            .filter_map(|field| field.get(&live))
+            .map(all_text),
+    );
+
+    let replaced = diff_by_name(&old, &new);
+    replaced
+        .iter()
+        .filter_map(|path| path.get(&old))
+        .any(|value| {
+            let texts = scalars(value);
+            texts.is_empty()
+                || texts
+                    .iter()
+                    .flat_map(|text| text.lines())
+                    .any(|line| edited.contains(line))
+        })
 }
 
 fn may_be_ahead(edit: &Edit, field: &FieldPath) -> model::Refusal {

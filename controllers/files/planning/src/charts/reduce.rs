@@ -134,12 +134,13 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 (None, Some(Ok(deployed))) => {
                     let manifest = deployed.iter().find(is_its);
                     let mut fields = self.edited_fields(object, &owners, manifest, work);
+                    // An upgrade removes no field that an editor has changed, and nothing shows which came first.
                     let is_leftover = |field: &mut FieldPath| {
                         manifest.is_none_or(|it| field.get(&it.value).is_none())
                             && older
                                 .iter()
                                 .filter(is_its)
-                                .any(|it| self.has_live_value(&it.value, object, field))
+                                .any(|old| field.get(&old.value).is_some())
                     };
                     for field in Vec::from_iter(fields.extract_if(.., is_leftover)) {
                         if self.planner.live.is_some() && !self.is_in_git(object, &field, work) {
@@ -161,6 +162,13 @@ impl<'a, 'p> Reducer<'a, 'p> {
                             "{id}: {} is left over from an earlier revision, and is not written",
                             shown(object, &field)
                         ));
+                    }
+                    if let Some(manifest) = manifest {
+                        let is_upgraded = |field: &FieldPath| {
+                            let mut revisions = older.iter().filter(is_its);
+                            revisions.any(|old| field.get(&old.value) != field.get(&manifest.value))
+                        };
+                        self.leave_out_upgraded(object, &mut fields, is_upgraded);
                     }
                     if let Some(manifest) =
                         manifest.filter(|_| may_differ && may_be_edited(object, self.policy))
@@ -193,6 +201,55 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 },
             };
             self.add_edit(object, fields, work);
+        }
+    }
+
+    /// Takes out the fields that an upgrade may have replaced while the snapshot waited. They differ from the deployed
+    /// manifest only because it is newer.
+    fn leave_out_upgraded(
+        &mut self,
+        object: &Edit,
+        fields: &mut Vec<FieldPath>,
+        is_upgraded: impl Fn(&FieldPath) -> bool,
+    ) {
+        let cluster = self.planner.live.and(self.planner.cluster.as_deref_mut());
+        let Some(cluster) = cluster.filter(|_| fields.iter().any(&is_upgraded)) else {
+            return;
+        };
+
+        let id = object.id();
+        let found = cluster.list(
+            object.served(),
+            id.namespace.as_ref(),
+            Some(id.name.as_str()),
+        );
+        let now = found
+            .iter()
+            .flatten()
+            .next()
+            .map(|live| Value::from(live.value()));
+        let listed = Value::from(object.value());
+        let has_changed = |field: &mut FieldPath| {
+            is_upgraded(field)
+                && now
+                    .as_ref()
+                    .is_none_or(|now| field.get(now) != field.get(&listed))
+        };
+
+        for field in Vec::from_iter(fields.extract_if(.., has_changed)) {
+            let message = format!(
+                "an upgrade may have replaced {} since it was listed",
+                shown(object, &field)
+            );
+            self.omit(
+                object,
+                refusal(
+                    RefusalCode::GitMayBeAhead,
+                    id,
+                    &message,
+                    "make the edit again if it is still wanted",
+                ),
+            );
         }
     }
 

@@ -50,9 +50,6 @@ pub struct Findings {
     pub is_base_on_branch: bool,
     /// All leftovers in the snapshot's collection.
     pub leftovers: Vec<Leftover>,
-    /// The fields of a commit window's edits that have yielded to a commit, or came with one that has.
-    #[serde(default)]
-    pub yielded: Vec<Leftover>,
     /// The snapshot's applied objects that have no document or belong to another applier.
     pub left_out: Vec<(ResourceId, ApplierOwner)>,
     /// Objects that are not live, and whose documents are not swept because no applier has them.

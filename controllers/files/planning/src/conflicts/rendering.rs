@@ -1,5 +1,6 @@
 //! An object as one commit renders it, compared with the states before and after an edit.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use manifests::plan::{RenderedFolder, as_stored, merge_lines};
@@ -142,14 +143,37 @@ impl Rendering {
 
     /// Returns whether the live text differs from that of an earlier commit, and only in ways that this one does too.
     pub(super) fn has_lines_changed_since(&self, earlier: &Self, field: &FieldPath) -> bool {
+        self.has_lines([earlier.document.as_deref(), Some(&*self.new)], field)
+    }
+
+    /// Returns whether an edit adds a line to a text that an earlier commit has, and this one lacks.
+    pub(super) fn restores_line_of(&self, earlier: &Self, field: &FieldPath) -> bool {
         let states = [
-            earlier.document.as_deref(),
+            Some(&*self.old),
             Some(&*self.new),
+            earlier.document.as_deref(),
             self.document.as_deref(),
         ];
-        match states.map(|state| field.get(state?)?.as_str()) {
-            [Some(old), Some(live), Some(own)] => {
-                old != live && merge_lines(old, live, own).is_some_and(|merged| merged == own)
+        let [old, live, earlier, own] = states.map(|state| {
+            let text = state.and_then(|state| field.get(state)?.as_str());
+            BTreeSet::from_iter(text.unwrap_or_default().lines())
+        });
+        live.difference(&old)
+            .any(|line| earlier.contains(line) && !own.contains(line))
+    }
+
+    /// Returns whether this commit has the lines of a text that another one has changed.
+    pub(super) fn has_lines_changed(&self, before: &Self, after: &Self, field: &FieldPath) -> bool {
+        self.has_lines(
+            [before.document.as_deref(), after.document.as_deref()],
+            field,
+        )
+    }
+
+    fn has_lines(&self, [old, new]: [Option<&Value>; 2], field: &FieldPath) -> bool {
+        match [old, new, self.document.as_deref()].map(|state| field.get(state?)?.as_str()) {
+            [Some(old), Some(new), Some(own)] => {
+                old != new && merge_lines(old, new, own).is_some_and(|merged| merged == own)
             }
             _ => false,
         }

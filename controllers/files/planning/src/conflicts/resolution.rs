@@ -78,6 +78,10 @@ impl Resolution {
         self.absent.contains(field)
     }
 
+    pub(crate) fn has_document(&self) -> bool {
+        self.has_document
+    }
+
     /// Returns what a late edit leaves live and Git lacks. No apply takes that out, and no snapshot may write it.
     pub fn leftovers(&self, id: &ResourceId) -> Vec<Leftover> {
         let late = self

@@ -72,7 +72,7 @@ impl<G: Git> Rule<'_, '_, G> {
                 edit.and_then(|edit| tip.merged(edit, field)),
             ));
         }
-        if self.applies_earlier_commit(field)? || self.has_only_earlier_lines(field)? {
+        if self.applies_earlier_commit(field)? || self.has_earlier_lines(field)? {
             return Ok(Verdict::EarlierCommit);
         }
         if timing.is_late() && self.is_reverted(field)? {
@@ -128,19 +128,18 @@ impl<G: Git> Rule<'_, '_, G> {
         let steps = self.recent()?;
         let changes = self.renderings.changes(&steps, has_version)?;
         // Whoever deletes an object and applies it again wants it back.
+        let is_absent = field.parent().is_none() && self.renderings.tip.document.is_none();
         let is_deleted_by_us = |change: &Change| {
-            field.parent().is_none()
-                && change.made_by == Committer::Us
-                && change.after.document.is_none()
+            is_absent && change.made_by == Committer::Us && change.after.document.is_none()
         };
         Ok(changes
             .last()
             .is_some_and(|change| has_version(change) && !is_deleted_by_us(change)))
     }
 
-    /// Returns whether a snapshot's text is that of an earlier commit with edits that the tip has. A text has one field
-    /// manager, so its other lines look like the editor's too.
-    fn has_only_earlier_lines(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+    /// Returns whether a snapshot's text is that of an earlier commit with edits that the tip has, or brings a line of
+    /// such a commit back. A text has one field manager, so all of its lines look like the last editor's.
+    fn has_earlier_lines(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
         let Subject { edit, timing, .. } = self.subject;
         let is_found_text = |edit: &Edit| {
             !edit.is_watched() && edit.replaced_texts().any(|(text, _)| text == field)
@@ -151,10 +150,9 @@ impl<G: Git> Rule<'_, '_, G> {
 
         let tip = Rc::clone(&self.renderings.tip);
         let is_origin = |change: &Change| {
-            change
-                .before
-                .as_ref()
-                .is_some_and(|before| tip.has_lines_changed_since(before, field))
+            change.before.as_ref().is_some_and(|before| {
+                tip.has_lines_changed_since(before, field) || tip.restores_line_of(before, field)
+            })
         };
         let steps = self.recent()?;
         Ok(self
@@ -251,7 +249,11 @@ impl<G: Git> Rule<'_, '_, G> {
 
     fn is_at_tip(&self, change: &Change, field: &FieldPath) -> bool {
         let edit = self.subject.edit;
-        change.after.content(edit, field) == self.renderings.tip.content(edit, field)
+        let tip = &self.renderings.tip;
+        let has_lines =
+            |before: &Rc<Rendering>| tip.has_lines_changed(before, &change.after, field);
+        change.after.content(edit, field) == tip.content(edit, field)
+            || change.before.as_ref().is_some_and(has_lines)
     }
 
     /// Returns how others have changed the field since the base, newest first.

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
+use model::{Delivery, FolderPath, Now, Refusal, RefusalScope, ResourceId, TargetKey};
 use status_store::{
     CollectionProgress, FolderState, ProvedBy, PublicationErrorKind, PushView, Unwritten,
     UnwrittenKind,
 };
 
+use super::applies::fields_of;
 use super::changes::Outcome;
 use super::deferred::refused_folder;
 use super::unwritten::{Additions, entries};
@@ -18,6 +19,7 @@ use crate::cycle::{
     CycleError, CycleOutcome, DraftOutcome, DraftResult, ProvedBase, Published, Replay, Verdict,
 };
 use crate::effect::{DropReason, Effect, Occurrence};
+use crate::journal::Numbers;
 use crate::save::describe_refusals;
 
 /// Maximum number of objects named in the report of a commit.
@@ -304,7 +306,7 @@ impl BranchState {
                     target.advance(&collection, to);
                 }
             }
-            note_retained(now, draft, verdict.retained, target);
+            note_retained(now, draft, verdict.retained.clone(), target);
         }
         let has_refusals = !verdict.refused.is_empty();
         let draft = &self.hold_waiting(now, draft, verdict.refused.values());
@@ -315,10 +317,44 @@ impl BranchState {
                 self.writes.pending.push_back(Arc::new(write));
             }
             None => {
-                let numbers = self.keep_undoing(draft);
+                let numbers = self.wait_for_earlier_writes(draft, &verdict);
                 self.settle_write(draft.id, &key, numbers, &Outcome::NoCommit { has_refusals });
             }
         }
+    }
+
+    /// Takes a window that needs no commit, and returns the changes to settle. In a shared folder, one that counts on an
+    /// unpushed write of its fields gets its outcome with that write, and stays in the journal as long.
+    fn wait_for_earlier_writes(&mut self, draft: &Draft, verdict: &Verdict) -> Numbers {
+        let mut numbers = draft.numbers.clone();
+        if draft.target.coordination.is_none() {
+            return numbers;
+        }
+
+        let is_reported =
+            |id| verdict.refused.contains_key(id) || verdict.details.omitted.contains_key(id);
+        for entry in draft
+            .entries()
+            .iter()
+            .filter(|entry| !is_reported(entry.object_id()))
+        {
+            let writes_field = |write: &&mut Arc<PendingWrite>| {
+                let mut earlier = write.window.iter().flat_map(|window| window.entries());
+                earlier.any(|earlier| overlap(earlier, entry))
+            };
+            let Some(write) = self.writes.pending.iter_mut().rfind(writes_field) else {
+                continue;
+            };
+
+            let own;
+            (own, numbers) = self.changes.split(&numbers, std::slice::from_ref(entry));
+            let write = Arc::make_mut(write);
+            write.numbers.extend(&own);
+            if let Some(window) = &mut write.window {
+                Arc::make_mut(window).numbers.extend(&own);
+            }
+        }
+        numbers
     }
 
     fn take_replay(
@@ -366,6 +402,9 @@ impl BranchState {
                 prune.is_none_or(|it| it == manifests::PruneMode::Never),
             );
             self.record_replay(now, &before, &replay.refusals);
+            if let Some(window) = &before.window {
+                self.applies.note_replay(window, &replay.refusals);
+            }
             let window = before
                 .window
                 .as_ref()
@@ -444,7 +483,12 @@ impl BranchState {
                 self.advance_published(&write);
                 self.note_commit(&write);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));
-                effects.extend(write.overwritten.iter().map(|overwritten| {
+                self.note_pushed_commit(&write);
+                let on_branch = write
+                    .overwritten
+                    .iter()
+                    .filter(|overwritten| overwritten.unpushed.is_none());
+                effects.extend(on_branch.map(|overwritten| {
                     Effect::Announce(Box::new(Occurrence::Overwritten {
                         target: write.target.key.clone(),
                         commit: write.commit.clone(),
@@ -456,6 +500,20 @@ impl BranchState {
         for (key, target) in self.targets.all_mut() {
             let warning = target.mass_removal.take_warning(key);
             effects.extend(warning.map(|it| Effect::Announce(Box::new(it))));
+        }
+    }
+
+    /// Gives the later writes that overwrite lines of this one its final commit.
+    fn note_pushed_commit(&mut self, pushed: &PendingWrite) {
+        for write in &mut self.writes.pending {
+            if let Some(at) = write
+                .overwritten
+                .iter()
+                .position(|overwritten| overwritten.unpushed == Some(pushed.id))
+            {
+                let overwritten = &mut Arc::make_mut(write).overwritten[at];
+                (overwritten.commit, overwritten.unpushed) = (pushed.commit.clone(), None);
+            }
         }
     }
 
@@ -490,6 +548,17 @@ impl BranchState {
             count: write.objects.len(),
         }
     }
+}
+
+/// Returns whether two changes of a target may concern the same field.
+fn overlap(one: &Delivery, other: &Delivery) -> bool {
+    let is_same_object = one.target == other.target && one.object_id() == other.object_id();
+    is_same_object
+        && fields_of(&one.change).iter().any(|field| {
+            fields_of(&other.change)
+                .iter()
+                .any(|path| path.overlaps(field))
+        })
 }
 
 /// Reports only the first refusals of a write; a folder can have hundreds with the same cause.

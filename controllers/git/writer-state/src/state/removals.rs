@@ -67,8 +67,14 @@ impl BranchState {
         }
     }
 
-    /// Cancels the earlier deletes of the objects that a snapshot shows to exist.
+    /// Cancels the earlier deletes of the objects that a mirror's snapshot shows to exist. In a shared folder the
+    /// applier brings them back until their documents are gone.
     pub(super) fn supersede_removals(&mut self, snapshot: &Snapshot) {
+        let config = self.targets.config(&snapshot.target);
+        if config.is_some_and(|config| config.coordination.is_some()) {
+            return;
+        }
+
         let mirrored = snapshot.objects.iter().map(|object| object.id());
         for id in mirrored.chain(&snapshot.protected) {
             self.supersede_removal(&snapshot.target, id);

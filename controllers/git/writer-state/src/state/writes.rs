@@ -115,6 +115,20 @@ pub struct OverwrittenCommit {
     pub commit: CommitId,
     /// A file in which one of its changes is replaced.
     pub path: model::RepoPath,
+    /// Our own write, until that is pushed. A replay gives it another commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unpushed: Option<WriteId>,
+}
+
+impl OverwrittenCommit {
+    /// Returns one that the branch has.
+    pub fn new(commit: CommitId, path: &model::RepoPath) -> Self {
+        Self {
+            commit,
+            path: path.clone(),
+            unpushed: None,
+        }
+    }
 }
 
 /// The unpublished writes of a branch.
@@ -357,7 +371,11 @@ impl BranchState {
         numbers: Numbers,
         outcome: &Outcome,
     ) {
-        if let Some(target) = self.targets.get_mut(target) {
+        // An edit writes only its own fields, so it cannot undo a later one that has changed nothing.
+        let is_empty = matches!(outcome, Outcome::NoCommit { .. });
+        if let Some(target) = self.targets.get_mut(target)
+            && !(is_empty && target.config.coordination.is_some())
+        {
             target.last_written = target.last_written.max(Some(write));
         }
 

@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 use manifests::{Intent, Outcome, Policy};
 use model::capture::Exclusions;
-use model::{Change, CommitId, Delay, Edit, Files, Leftover, Refusal, ResourceId, Timing};
-use planning::conflicts::Verdict;
+use model::{CommitId, Delay, Edit, Files, Leftover, Refusal, ResourceId, Timing};
+use planning::conflicts::{Verdict, is_marked};
 use writer_state::applier::SnapshotBase;
 
 use writer_state::state::{Draft, OverwrittenCommit, PendingWrite};
 
-use super::CycleError;
 use super::history::{Changed, Origin};
 use super::order::Cycle;
 use super::shared::SharedEdits;
+use super::{CycleError, DraftResult};
 use crate::message::TargetConfig;
 
 /// What the rule has found in one write.
@@ -117,8 +117,39 @@ impl Cycle<'_> {
         for verdict in self.outcome.verdicts_of(draft.target_key(), &self.request) {
             base.leftovers
                 .extend_from_slice(&verdict.findings.leftovers);
-            base.yielded.extend_from_slice(&verdict.findings.yielded);
         }
+
+        let is_own = |window: &&Arc<Draft>| window.target_key() == draft.target_key();
+        for window in self.request.drafts.iter().filter(is_own) {
+            let decided = self
+                .outcome
+                .drafts
+                .iter()
+                .find(|decided| decided.id == window.id);
+            if let Some(DraftResult::Classified(verdict)) = decided.map(|decided| &decided.result) {
+                base.yielded
+                    .extend(window.yielded_fields(verdict.details.omitted.values()));
+            }
+        }
+        for window in self
+            .request
+            .pending
+            .iter()
+            .flat_map(|write| &write.window)
+            .filter(is_own)
+        {
+            let replays = self
+                .outcome
+                .replayed
+                .iter()
+                .filter(|replay| replay.id == window.id);
+            base.yielded
+                .extend(window.yielded_fields(replays.flat_map(|replay| &replay.refusals)));
+        }
+
+        // A snapshot repeats the edits that were seen, deletions too.
+        base.edited
+            .retain(|(id, field)| !is_marked(&base.yielded, id, field));
         Some(base)
     }
 
@@ -166,10 +197,9 @@ impl Conflicts {
                 .binary_search_by(|one| one.id.cmp(id))
                 .ok()?;
             match &outcome.decisions[at].decision {
-                manifests::Decision::Edited { path } => Some(OverwrittenCommit {
-                    commit: commit.clone(),
-                    path: path.clone(),
-                }),
+                manifests::Decision::Edited { path } => {
+                    Some(OverwrittenCommit::new(commit.clone(), path))
+                }
                 _ => None,
             }
         };
@@ -236,40 +266,6 @@ fn open_changes(
     }
     open.retain(|one| target.coordination.is_some() || one.timing.delay == Delay::Recovered);
     open
-}
-
-/// Returns the changed fields of a window's edits that have lost a conflict, in a document or in a chart's output.
-pub(super) fn yielded_fields(
-    draft: &Draft,
-    omitted: &BTreeMap<ResourceId, Refusal>,
-) -> Vec<Leftover> {
-    let has_lost = |id: &ResourceId| {
-        omitted
-            .get(id)
-            .is_some_and(|refusal| refusal.code.is_conflict())
-    };
-
-    let mut yielded = Vec::new();
-    for entry in draft
-        .entries()
-        .iter()
-        .filter(|entry| has_lost(entry.object_id()))
-    {
-        if let Change::Upsert { object, .. } = &entry.change {
-            yielded.extend(
-                object
-                    .changed_fields()
-                    .unwrap_or_default()
-                    .iter()
-                    .map(|field| Leftover {
-                        object: object.id().to_string(),
-                        field: field.to_string(),
-                        manager: String::new(),
-                    }),
-            );
-        }
-    }
-    yielded
 }
 
 /// Applies the first row of the rule, also in a mirror. Returns the objects of which nothing is left.

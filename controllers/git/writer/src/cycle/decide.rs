@@ -11,7 +11,7 @@ use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
 use writer_state::applier::Findings;
 
-use super::conflicts::{leave_out_excluded, yielded_fields};
+use super::conflicts::leave_out_excluded;
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
 use super::git_context::GitContext;
 use super::keep::Planned;
@@ -117,7 +117,7 @@ impl Cycle<'_> {
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts.reports);
         findings.leftovers.extend(conflicts.leftovers);
-        findings.yielded = yielded_fields(draft, &details.omitted);
+
         match draft.kind {
             DraftKind::Window { .. } => division.report(&mut details),
             DraftKind::Resync(_) => division.hand_over(&mut details),

@@ -48,7 +48,7 @@ impl Git {
         self.commits
             .iter()
             .position(|commit| commit.id == *id)
-            .unwrap()
+            .unwrap_or_else(|| panic!("the branch has no commit {id}"))
     }
 
     pub(crate) fn objects(&self, commit: usize) -> Objects {

@@ -28,8 +28,11 @@ impl<'s> Reduction<'s> {
     }
 
     /// Returns the objects that would be swept, although a commit since the base may have changed their documents.
-    pub fn contested_removals(&self) -> Vec<ResourceId> {
-        let absent = self.absent.iter().filter(|_| self.findings.was_stale);
+    pub fn contested_removals(&self, yielded: &[Leftover]) -> Vec<ResourceId> {
+        let absent = self
+            .absent
+            .iter()
+            .filter(|id| self.findings.was_stale || is_marked(yielded, id, &FieldPath::default()));
         absent.cloned().collect()
     }
 
@@ -76,9 +79,12 @@ impl<'s> Reduction<'s> {
             }
 
             // Once the base has moved, only this keeps the next snapshot from bringing back what Git has removed.
-            if self.finds_leftovers
-                && (*verdict == Verdict::Reverted || resolution.is_absent(field))
-            {
+            let is_removed = *verdict == Verdict::Reverted || resolution.is_absent(field);
+            // No apply prunes an object that it has never had.
+            let is_unpruned = *verdict == Verdict::GitStays
+                && !resolution.has_document()
+                && object.applier().is_none();
+            if (self.finds_leftovers && is_removed) || is_unpruned {
                 self.findings.leftovers.push(leftover(id, field, &owners));
                 self.new_leftovers.push((id.clone(), field.clone()));
             }

@@ -6,7 +6,7 @@ use super::{Applier, Applies, Edit, Phase, Reasons};
 use crate::state::{Draft, DraftKind, WriteId};
 
 /// Returns the fields that a change touches. A create or a delete touches the whole object.
-pub(super) fn fields_of(change: &Change) -> Vec<FieldPath> {
+pub(in crate::state) fn fields_of(change: &Change) -> Vec<FieldPath> {
     let changed = match change {
         Change::Upsert { object, .. } => object.changed_fields(),
         Change::Remove { .. } => None,

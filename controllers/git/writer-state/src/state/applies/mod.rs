@@ -32,6 +32,7 @@ use crate::applier::{AppliedRevision, Coordination, HistoryQueries, OperationFac
 use crate::cycle::CycleOutcome;
 use crate::effect::Occurrence;
 use crate::message::TargetConfig;
+pub(super) use edits::fields_of;
 pub(super) use events::{Admission, Classified, Decision};
 use observed::Observed;
 use parked::Parked;

@@ -22,7 +22,7 @@ pub(super) const WAIT: Millis = 5_000;
 const START_WAIT: Millis = 30_000;
 /// How long a snapshot waits for the observer. Later edits wait behind it.
 const SNAPSHOT_WAIT: Millis = 10_000;
-/// Why a removal under an editor's name is not written. An applier may have such a name too.
+/// Why a removal from the watch history, or under an editor's name, is not written. An applier may have such a name too.
 const MAY_BE_PRUNED: &str = "the apply of an older commit may have caused that";
 
 /// A change or snapshot that has stopped waiting.
@@ -180,8 +180,9 @@ impl Applies {
                     parked.answer,
                     Some(RemovalAnswer::Applied | RemovalAnswer::AppliedByRelease)
                 );
+                // The watch history shows neither who made a removal nor which apply was running.
                 let may_be_edit = parked.answer == Some(RemovalAnswer::Applied)
-                    && parked.evidence.is_editors
+                    && (parked.evidence.is_editors || delivery.recovered.is_some())
                     && delivery.writer != Writer::UnknownMigration;
                 let objection = parked.evidence.objection.filter(|_| is_unexplained);
                 let withheld = objection.or_else(|| may_be_edit.then(|| MAY_BE_PRUNED.to_owned()));

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Collection, CommitId, Millis, Namespace, Now, Scope, Snapshot, TargetKey, TypeId};
+use model::{
+    Collection, CommitId, Millis, Namespace, Now, Refusal, Scope, Snapshot, TargetKey, TypeId,
+};
 use status_store::FollowedCommit;
 
 use super::{Applier, Applies, BranchFacts, Control, NextBase, Observed, Reasons, Requests};
@@ -122,6 +124,13 @@ impl Applies {
         folders
     }
 
+    /// Takes the reports about a commit window that was planned again.
+    pub(in crate::state) fn note_replay(&mut self, window: &Draft, reports: &[Refusal]) {
+        if let Some(applier) = self.of_target(window.target_key()) {
+            applier.yielded.extend(window.yielded_fields(reports));
+        }
+    }
+
     /// Takes what planning a draft found out. Called before its refusals are recorded.
     pub(in crate::state) fn note_verdict(
         &mut self,
@@ -149,7 +158,7 @@ impl Applies {
         if let DraftKind::Window { entries, .. } = &draft.kind {
             applier
                 .yielded
-                .extend(verdict.findings.yielded.iter().cloned());
+                .extend(draft.yielded_fields(verdict.details.omitted.values()));
             // A snapshot shows whether what a late edit has left is still live.
             let left = &verdict.findings.leftovers;
             applier.leftovers.extend(left.iter().cloned());

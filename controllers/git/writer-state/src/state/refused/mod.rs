@@ -409,39 +409,6 @@ impl BranchState {
         edits
     }
 
-    /// Takes a window that needs no commit, and returns the changes to settle. An edit that undoes part of a retried one
-    /// stays in the journal with that, or a restart would bring the value back.
-    pub(super) fn keep_undoing(&mut self, draft: &Draft) -> Numbers {
-        let (key, mut numbers) = (draft.target_key(), draft.numbers.clone());
-        for entry in draft
-            .entries()
-            .iter()
-            .filter(|_| draft.target.coordination.is_some())
-        {
-            if self
-                .held
-                .0
-                .contains_key(&(key.clone(), entry.object_id().clone()))
-                && let Some(earlier) = self.writes_of(key, entry.object_id()).pop()
-                && earlier.window.is_some()
-                && let Some(write) = self
-                    .writes
-                    .pending
-                    .iter_mut()
-                    .find(|it| it.id == earlier.id)
-            {
-                let own;
-                (own, numbers) = self.changes.split(&numbers, std::slice::from_ref(entry));
-                let write = Arc::make_mut(write);
-                write.numbers.extend(&own);
-                if let Some(window) = &mut write.window {
-                    Arc::make_mut(window).numbers.extend(&own);
-                }
-            }
-        }
-        numbers
-    }
-
     /// Keeps each held object in its target's record, until it is written or the target takes no edits.
     pub(super) fn report_held(&mut self) {
         for (place, held) in std::mem::take(&mut self.held.0) {

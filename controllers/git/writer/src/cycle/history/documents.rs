@@ -260,8 +260,8 @@ impl Git for DocumentInGit<'_, '_, '_, '_> {
     }
 
     fn has_yielded(&self, field: &FieldPath) -> bool {
-        let Changed { id, edit, .. } = self.document.changed;
-        matches!(self.batch.origin, Origin::Snapshot(_, yielded) if edit.is_some() && conflicts::is_marked(yielded, id, field))
+        let id = self.document.changed.id;
+        matches!(self.batch.origin, Origin::Snapshot(_, yielded) if conflicts::is_marked(yielded, id, field))
     }
 
     fn follows_waiting_edit(&self, field: &FieldPath) -> bool {

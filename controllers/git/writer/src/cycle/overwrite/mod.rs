@@ -247,8 +247,7 @@ impl FolderChanges {
             let (set_here, others): (BTreeSet<_>, _) = open.into_iter().partition(is_set_here);
             open = others;
             for commit in file.blame(fetch, &after, set_here) {
-                let path = edit.path.clone();
-                found.push(OverwrittenCommit { commit, path });
+                found.push(OverwrittenCommit::new(commit, &edit.path));
             }
         }
         Some(found)

@@ -78,10 +78,7 @@ impl Cycle<'_> {
                     .filter(|_| !pending.is_empty())
                     .map(|it| it.commit.clone()),
             );
-            let in_file = |commit| OverwrittenCommit {
-                commit,
-                path: edit.path.clone(),
-            };
+            let in_file = |commit| OverwrittenCommit::new(commit, &edit.path);
             merge(&mut found, commits.into_iter().map(in_file).collect());
         }
         Some(found)
@@ -125,7 +122,7 @@ fn is_blind_write(
 /// Names the overwritten commits below the subject of a commit message, so that trailers stay last.
 pub(in crate::cycle) fn note_in_message(message: &mut String, proposals: &[OverwrittenCommit]) {
     let at = message.find("\n\n").unwrap_or(message.trim_end().len());
-    for OverwrittenCommit { commit, path } in proposals {
+    for OverwrittenCommit { commit, path, .. } in proposals {
         message.insert_str(
             at,
             &format!(

@@ -74,20 +74,21 @@ impl Cycle<'_> {
                 .differences(&next)
                 .filter(|field| field.is_line() && !base.agree(&current, field))
                 .partition(|field| tip.agree(&current, field));
-            let mut commits = file.blame(&fetch, &tip, pushed);
+            let commits = file.blame(&fetch, &tip, pushed).into_iter();
+            found.extend(commits.map(|commit| OverwrittenCommit::new(commit, path)));
+
             let unpushed = self
                 .pending
                 .iter()
-                .rfind(|it| it.target.key == target.key && it.objects.contains(id));
-            commits.extend(
+                .rfind(|write| write.target.key == target.key && write.objects.contains(id));
+            found.extend(
                 unpushed
                     .filter(|_| !pending.is_empty())
-                    .map(|it| it.commit.clone()),
+                    .map(|write| OverwrittenCommit {
+                        unpushed: Some(write.id),
+                        ..OverwrittenCommit::new(write.commit.clone(), path)
+                    }),
             );
-            found.extend(commits.into_iter().map(|commit| OverwrittenCommit {
-                commit,
-                path: path.clone(),
-            }));
         }
         found
     }

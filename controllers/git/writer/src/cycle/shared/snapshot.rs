@@ -174,7 +174,7 @@ impl<'a> SnapshotReducer<'a> {
         files: &Files,
     ) -> Result<(), CycleError> {
         let (policy, edits) = (self.policy, reduction.contested_edits(&self.base.yielded));
-        let mut removals = reduction.contested_removals();
+        let mut removals = reduction.contested_removals(&self.base.yielded);
         removals.retain(|_| policy.prune == PruneMode::Always);
         let timing = &reduction.timing().clone();
         let changes = edits.iter().map(|(_, edit)| (edit.id(), Some(edit)));

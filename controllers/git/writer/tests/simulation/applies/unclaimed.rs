@@ -565,6 +565,41 @@ fn an_editors_deletion_that_an_apply_could_explain_is_reported() {
     }
 }
 
+#[test]
+fn a_removal_from_the_watch_history_that_an_apply_could_explain_is_reported() {
+    let mut sim = start_simulation();
+    sim.record_status();
+    let recovered = model::Recovered {
+        since: Some(sim.git.id(sim.git.tip())),
+        at: Some(0),
+    };
+
+    // No process runs, so the commit without the key may have been applied at any time.
+    sim.git
+        .push("app", Some(&data(&[("image", "1"), ("added", "x")])));
+    let tip = sim.git.tip();
+    sim.begin(tip);
+    while sim.operation.is_some() {
+        sim.apply();
+    }
+    sim.cluster.edit("app", "added", None);
+
+    let event = sim.cluster.events.pop_back().unwrap();
+    let removal = crate::watch::delivery(
+        &event,
+        &sim.capture,
+        model::Author::Operator,
+        Some(recovered),
+    );
+    sim.start_without_watch();
+    sim.deliver(removal.unwrap());
+    sim.list();
+    catch_up(&mut sim);
+
+    assert_eq!((sim.git.tip(), sim.withheld().len()), (tip, 1));
+    assert_eq!(sim.target_view().unwritten.total(), 1);
+}
+
 /// Restarts, and reports the last apply before a watch runs, so without a fence.
 fn restart_unfenced(sim: &mut Simulation) {
     sim.record_status();

@@ -7,10 +7,19 @@ use super::parallel::{Played, play_all};
 use super::run::Run;
 
 const STEPS: usize = 24;
+/// One seed for each fault of the product that the first ones miss. A change of [`Draw`] must keep their histories.
+const FOUND: [u64; 15] = [
+    1437, 1588, 1987, 1990, 2315, 2677, 2924, 3032, 3423, 3646, 4108, 4166, 4443, 5314, 6700,
+];
 
 #[test]
 fn edits_and_commits_of_the_same_fields_keep_the_rules() {
     check(seeds(200), true);
+}
+
+#[test]
+fn the_seeds_that_have_found_a_fault_keep_the_rules() {
+    check(FOUND.into_iter(), true);
 }
 
 #[test]

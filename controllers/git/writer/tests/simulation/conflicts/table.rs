@@ -37,7 +37,7 @@ const WAYS: [Way; 11] = [
     Way::UnavailableChart, Way::Journal, Way::WatchHistory, Way::Snapshot,
 ];
 
-/// What the user is told.
+/// The report that the user gets.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Report {
     Nothing,
