@@ -186,6 +186,40 @@ fn a_secret_is_encrypted_with_a_generated_key_and_rewritten_only_on_change() {
     check_nothing_leaked(&mut env, &key);
 }
 
+#[test]
+fn a_pipeline_that_applies_each_commit_of_a_secret_causes_none() {
+    let mut env = TestEnv::start(EnvOptions::default()).unwrap();
+    let edits = json!({"spec": {"capture": "Edits"}}).to_string();
+    let target = ["patch", "gittarget", "demo", "-n", TEAM, "--type=merge"];
+    env.admin
+        .run(&[&target[..], &["-p", &edits]].concat())
+        .unwrap();
+    encrypt_with(
+        &env,
+        json!({"extractFromSecret": true, "generateWhenMissing": true}),
+    );
+    env.admin.apply(MIRRORED).unwrap();
+    env.wait_synced("demo").unwrap();
+
+    env.admin.apply(&database(PASSWORD)).unwrap();
+    let first = env.wait_file(FILE, |text| text.contains("ENC[")).unwrap();
+    env.admin.apply(&database(NEXT_PASSWORD)).unwrap();
+    env.wait_file(FILE, |text| text != first).unwrap();
+    let quiet = commits(&env);
+
+    for (password, in_sync) in [(PASSWORD, "False"), (NEXT_PASSWORD, "True")] {
+        env.admin.apply(&database(password)).unwrap();
+        wait::until(format!("InSync={in_sync}"), wait::GENEROUS, || {
+            (condition(&env, "InSync")["status"] == in_sync).then_some(())
+        })
+        .unwrap_or_else(|error| panic!("{error}: {}", env.explain("demo")));
+    }
+    assert_eq!(commits(&env), quiet);
+
+    let key = private_key(&env.admin);
+    check_nothing_leaked(&mut env, &key);
+}
+
 /// Each encryption is counted once, by its reason.
 fn check_counted(env: &TestEnv) {
     let metrics = Command::new("curl")

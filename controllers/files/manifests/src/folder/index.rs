@@ -93,7 +93,7 @@ impl Claimants {
 
 /// A folder that may be written. [`Folder::accept`] is the only way to get one.
 #[derive(Debug, Clone, Copy)]
-pub struct AcceptedFolder<'a>(pub(super) &'a Folder);
+pub struct AcceptedFolder<'a>(pub(crate) &'a Folder);
 
 impl Folder {
     /// Creates an empty index.

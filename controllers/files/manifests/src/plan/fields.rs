@@ -2,7 +2,7 @@
 
 use model::fields::{Ownership, diff};
 use model::{
-    Content, DesiredObject, FieldPath, FileEntry, FileTree, Location, ReadError, ResourceId,
+    Content, DesiredObject, Edit, FieldPath, FileEntry, FileTree, Location, ReadError, ResourceId,
 };
 use serde_json::Value;
 
@@ -10,7 +10,7 @@ use super::deployed::DeployedBuilds;
 use super::texts::Texts;
 use super::unwritten::{finalizers, lacks_finalizers};
 use super::wanted::{wanted_whole, without_namespace};
-use super::{FileContent, FileEdit, Mode, Policy, plan};
+use super::{Decision, EncryptionContext, FileContent, FileEdit, Intent, Mode, Policy, plan};
 use crate::field_changes::{DiffSides, FieldChanges, MAX_SEARCHED};
 use crate::folder::{AcceptedFolder, Digest, Folder};
 use kustomize::Rendered;
@@ -78,6 +78,30 @@ impl<'a> RenderedFolder<'a> {
         if let Some(built) = self.built(live.id()) {
             super::added_metadata::keep_unapplied(built, &live.clone().into(), || true, value);
         }
+    }
+
+    /// Returns whether an object's encrypted document has all of its values, as far as the keys or a fingerprint show.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn has_encrypted(
+        &self,
+        object: &DesiredObject,
+        keys: EncryptionContext<'_>,
+    ) -> Result<bool, ReadError> {
+        let intents = [Intent::Upsert(Edit::of(object, None).into())];
+        let trial = plan(
+            &mut self.folder.0.clone(),
+            self.texts.tree,
+            &intents,
+            self.policy,
+            Mode::Apply,
+            Some(keys),
+        )?;
+
+        let mut decisions = trial.decisions.iter();
+        Ok(decisions
+            .any(|one| one.id == *object.id() && matches!(one.decision, Decision::NoChange)))
     }
 
     /// Returns the identities of the objects.

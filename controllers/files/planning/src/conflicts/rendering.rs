@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use manifests::EncryptionContext;
 use manifests::plan::{RenderedFolder, as_stored, merge_lines};
 use model::fields::{copies_other_fields, diff_by_name};
 use model::{DesiredObject, Edit, FieldPath, ReadError, ResourceId};
@@ -73,6 +74,25 @@ impl Rendering {
         Ok(Self::new(document, edit, |rendered, state| {
             folder.matching(rendered, state)
         }))
+    }
+
+    /// Has an encrypted document count as the live object if the keys show that it is. No field shows that.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn compare_encrypted(
+        &mut self,
+        folder: &RenderedFolder<'_>,
+        edit: &Edit,
+        keys: EncryptionContext<'_>,
+    ) -> Result<(), ReadError> {
+        if let Some(document) = &self.document
+            && document.get("sops").is_some()
+            && folder.has_encrypted(edit, keys)?
+        {
+            self.new = Rc::clone(document);
+        }
+        Ok(())
     }
 
     /// Returns whether the fields of an edit cannot be compared with the document one by one.

@@ -61,10 +61,24 @@ impl Cycle<'_> {
         });
         let changes = Vec::from_iter(changes);
         let mut unchanged = std::mem::take(&mut self.unchanged);
+        let is_applied = |open: &Open| {
+            open.edit
+                .as_ref()
+                .is_some_and(|edit| !edit.applied_by_kubectl().is_empty())
+        };
+        let keys = open
+            .iter()
+            .any(is_applied)
+            .then(|| self.git.keyring.encryption(&target.key))
+            .flatten();
         let resolutions = self.history().resolve_conflicts(
             (policy, files),
             &changes,
-            Origin::Watch(&sources, &unchanged),
+            Origin::Watch {
+                sources: &sources,
+                unchanged: &unchanged,
+                keys: keys.as_deref(),
+            },
         )?;
 
         let mut yielding = BTreeMap::new();

@@ -5,9 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::Policy;
-use model::{CommitId, Delay, Edit, FieldPath, Files, Leftover, ResourceId, Timing};
+use manifests::plan::RenderedFolder;
+use manifests::{Encryption, EncryptionContext, Policy};
+use model::{CommitId, Delay, Edit, FieldPath, Files, Leftover, ReadError, ResourceId, Timing};
 use planning::conflicts::{self, Git, Range, Rendering, Resolution, Step, Subject};
+use rand::Rng as _;
 
 use super::History;
 use crate::cycle::CycleError;
@@ -28,9 +30,44 @@ pub(in crate::cycle) type UnchangedFields = BTreeSet<(ResourceId, FieldPath)>;
 #[derive(Clone, Copy)]
 pub(in crate::cycle) enum Origin<'a> {
     /// Each has its own base, and old values that may not be Git's.
-    Watch(&'a SharedEdits<'a>, &'a UnchangedFields),
+    Watch {
+        sources: &'a SharedEdits<'a>,
+        unchanged: &'a UnchangedFields,
+        keys: Option<&'a Encryption>,
+    },
     /// All have this range, and their refused fields are marked already. The marks are of edits that have yielded.
     Snapshot(&'a Range, &'a [Leftover]),
+}
+
+impl Origin<'_> {
+    /// Reads a changed object from a commit. Without an applier, what kubectl has applied is also compared with ciphertext.
+    fn render(
+        self,
+        folder: &mut RenderedFolder<'_>,
+        changed: Changed<'_>,
+    ) -> Result<Rendering, ReadError> {
+        let mut rendering = Rendering::in_folder(folder, changed.id, changed.edit)?;
+
+        let sharing = folder.policy().sharing.as_ref();
+        if let (
+            Self::Watch {
+                keys: Some(encryption),
+                ..
+            },
+            Some(edit),
+        ) = (self, changed.edit)
+            && sharing.is_some_and(|sharing| sharing.has_no_applier)
+            && !edit.applied_by_kubectl().is_empty()
+        {
+            let keys = EncryptionContext {
+                encryption,
+                random: &mut |bytes: &mut [u8]| rand::rng().fill_bytes(bytes),
+                now: 0,
+            };
+            rendering.compare_encrypted(folder, edit, keys)?;
+        }
+        Ok(rendering)
+    }
 }
 
 /// What all documents of a batch share.
@@ -76,7 +113,7 @@ impl History<'_> {
     ) -> Result<Vec<Resolution>, CycleError> {
         let documents = self.compare_pending(policy, files, None, |mut tip, _| {
             let documents = changes.iter().map(|changed| {
-                let tip = Rendering::in_folder(&mut tip, changed.id, changed.edit)?;
+                let tip = origin.render(&mut tip, *changed)?;
                 Ok(Document::new(*changed, tip))
             });
             documents.collect::<Result<Vec<_>, _>>()
@@ -140,7 +177,7 @@ impl Batch<'_, '_> {
         for (commit, waiting) in commits {
             self.render(&commit, waiting)?;
         }
-        if let Origin::Watch(sources, _) = self.origin {
+        if let Origin::Watch { sources, .. } = self.origin {
             let edits =
                 Vec::from_iter(unproven.iter().filter_map(|document| document.changed.edit));
             let fields = sources.not_from_git(self.history, files, &edits)?;
@@ -174,10 +211,10 @@ impl Batch<'_, '_> {
         commit: &CommitId,
         waiting: Vec<&mut Document<'_>>,
     ) -> Result<(), CycleError> {
+        let origin = self.origin;
         let rendered = self.history.read_at(commit, self.policy, |folder| {
             let changes = waiting.iter().map(|document| document.changed);
-            let renderings =
-                changes.map(|changed| Rendering::in_folder(folder, changed.id, changed.edit));
+            let renderings = changes.map(|changed| origin.render(folder, changed));
             renderings.collect::<Result<Vec<_>, _>>()
         })?;
 
@@ -266,12 +303,12 @@ impl Git for DocumentInGit<'_, '_, '_, '_> {
 
     fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
         let key = (self.document.changed.id.clone(), field.clone());
-        matches!(self.batch.origin, Origin::Watch(_, unchanged) if unchanged.contains(&key))
+        matches!(self.batch.origin, Origin::Watch { unchanged, .. } if unchanged.contains(&key))
     }
 
     fn not_from_git(&mut self) -> Result<Vec<FieldPath>, Stop> {
         match (self.batch.origin, self.document.changed.edit) {
-            (Origin::Watch(..), Some(_)) => {
+            (Origin::Watch { .. }, Some(_)) => {
                 self.document.not_from_git.clone().ok_or(Stop::NeedsSources)
             }
             _ => Ok(Vec::new()),
