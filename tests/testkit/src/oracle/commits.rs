@@ -98,14 +98,22 @@ pub fn authors(record: &Record) -> Vec<String> {
                     .keys()
                     .all(|key| undoes_own_edit(record, *number, key));
             // A held edit is reported as replaced by the next one of its text, which has its lines.
-            let is_replaced = action.writes.keys().all(|key| key.field.contains('#'))
-                && is_reported(record, *number, "PushRefused");
+            let is_replaced = action.writes.keys().any(|key| key.field.contains('#'))
+                && is_reported(record, *number, "PushRefused")
+                && record.actions[*number..]
+                    .iter()
+                    .any(|later| later.author == commit.author && edits_same_text(action, later));
             action.author == commit.author || (is_anonymous && may_be_snapshot) || is_replaced
         };
 
         for (key, numbers) in own_changes(record, index, &causes) {
             // A restored document has the name of whoever edited it last.
-            let is_restored = key.field == EXISTS && causes.values().flatten().any(fits);
+            let of_object = causes
+                .iter()
+                .filter(|(edited, _)| edited.object == key.object);
+            let is_restored = key.field == EXISTS
+                && adds(commit, &key.object)
+                && of_object.flat_map(|(_, numbers)| numbers).any(fits);
             if commit.changes.contains_key(key) && !numbers.iter().any(fits) && !is_restored {
                 failures.push(format!(
                     "rule 6: {:.7} names {} for {}:{} of the actions {numbers:?}",
@@ -228,6 +236,23 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
         return None;
     }
 
+    // A snapshot knows no creation, so a document that is as it was counts as unchanged.
+    let document = |commit: usize| {
+        record.commits[commit]
+            .fields
+            .iter()
+            .filter(|(field, _)| field.object == key.object)
+    };
+    let is_creation = action.writes.contains_key(&Key::new(&key.object, EXISTS));
+    if is_snapshot
+        && is_creation
+        && document(base).next().is_some()
+        && document(base).eq(document(index - 1))
+        && key.field != EXISTS
+    {
+        return None;
+    }
+
     // A snapshot writes the lines that are left of a text whose edit has yielded.
     let mut later = record.commits[..index].iter().skip(base + 1);
     if is_snapshot
@@ -240,6 +265,10 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     // A later edit of the same commit window may take the conflicting line back.
     let is_joined = |later: &Action| {
         later.author == action.author
+            && later
+                .writes
+                .keys()
+                .any(|line| action.writes.contains_key(line))
             && later
                 .receipt
                 .zip(action.receipt)
@@ -296,6 +325,12 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     ))
 }
 
+fn edits_same_text(one: &Action, other: &Action) -> bool {
+    one.writes
+        .keys()
+        .any(|key| other.writes.keys().any(|line| whole(line) == whole(key)))
+}
+
 fn is_reported(record: &Record, number: usize, reason: &str) -> bool {
     let mut reports = record.reports.iter();
     reports.any(|report| report.action == Some(number) && report.reason == reason)
@@ -318,8 +353,15 @@ fn is_applied_again(record: &Record, index: usize, object: &str) -> bool {
     let exists = Key::new(object, EXISTS);
     let mut earlier = record.commits[..index].iter();
     let last = earlier.rfind(|commit| commit.changes.contains_key(&exists));
+    let commit = &record.commits[index];
+    let is_apply = |action: &Action| {
+        action.author == commit.author
+            && action.tip < index
+            && matches!(action.writes.get(&exists), Some(Some(_)))
+    };
     record.has_pipeline
-        && adds(&record.commits[index], object)
+        && adds(commit, object)
+        && (commit.author == OPERATOR || record.actions.iter().any(is_apply))
         && last.is_some_and(|commit| commit.is_ours)
 }
 

@@ -11,7 +11,7 @@ pub(super) enum Conflict {
     Superseded,
     /// Somebody changed the field away from the edit's new value.
     Reverted,
-    /// The first change since the base left the edit's new value. The edit rolls it back, if that was applied.
+    /// The first change since the base left the edit's new value. The edit came after it, and rolls it back.
     Rollback,
     /// Somebody changed the document of a creation or deletion, or removed that of an edit.
     Document,
@@ -41,7 +41,14 @@ pub(super) fn conflicts<'a>(
             return Some(in_document(record, &key.object, base, tip));
         }
         let has_field = first.writes.keys().any(|other| whole(other) == whole(key));
-        has_field.then(|| in_field(record, key, [&first.before, &after], base, tip))
+        has_field.then(|| {
+            in_field(
+                record,
+                key,
+                [&first.before, &after],
+                [base, action.tip, tip],
+            )
+        })
     })
 }
 
@@ -75,8 +82,7 @@ fn in_field(
     record: &Record,
     key: &Key,
     [before, after]: [&Fields; 2],
-    base: usize,
-    tip: usize,
+    [base, edited_at, tip]: [usize; 3],
 ) -> Option<Conflict> {
     let at = |index: usize| lines(&record.commits[index].fields, key);
     let is_foreign = |index: &usize| !record.commits[*index].is_ours;
@@ -108,7 +114,10 @@ fn in_field(
                 && edited.all(|line| record.commits[index].fields.get(line) == after.get(line)))
     };
     let reverts = |index: &usize| is_foreign(index) && has_edit(index - 1) && !has_edit(*index);
-    if changed[1..].iter().any(reverts) {
+    // Without an applier, nothing shows that a commit came after an edit and its undo.
+    let is_after_edit =
+        changed[0] > edited_at && changed.last() == Some(&last_foreign) && !record.has_pipeline;
+    if changed[1..].iter().any(reverts) || (is_after_edit && reverts(&changed[0])) {
         return Some(Conflict::Reverted);
     }
     let rollback = reverts(&changed[0]).then_some(Conflict::Rollback);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::conflict::{conflicts, joined};
-use super::record::{Action, Changes, EXISTS, Key, Record, Report, Role, Timing, describe};
+use super::record::{Action, Changes, Commit, EXISTS, Key, Record, Report, Role, Timing, describe};
 
 /// What became of a field that an editor wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,13 +121,19 @@ fn is_in_git(record: &Record, action: &Action, key: &Key) -> bool {
     match action.receipt {
         Some(receipt) => {
             let mut commits = record.commits[receipt.earliest..].iter();
-            // Its commit may lack a field that we had written by then, and that somebody has changed since.
-            let mut since = record.commits[..receipt.earliest]
-                .iter()
-                .skip(action.tip + 1);
-            let last = since.rfind(|commit| commit.is_ours && commit.changes.contains_key(key));
-            commits.any(|commit| commit.fields.get(key) == value.as_ref())
-                || last.is_some_and(|commit| commit.changes[key] == *value)
+            // Its commit may lack a field that Git had by then, and that somebody has changed since.
+            let has_value = |commit: &Commit| commit.fields.get(key) == value.as_ref();
+            let since = record
+                .commits
+                .get(action.tip..=receipt.earliest)
+                .unwrap_or_default();
+            let last = since.iter().rposition(has_value);
+            let is_changed_by_others = |last: usize| {
+                since[last + 1..]
+                    .iter()
+                    .all(|commit| !commit.is_ours || !commit.changes.contains_key(key))
+            };
+            commits.any(has_value) || last.is_some_and(is_changed_by_others)
         }
         None => {
             let mut commits = record.commits[action.tip + 1..].iter();
@@ -170,7 +176,14 @@ pub(super) fn undoes_own_edit(record: &Record, number: usize, key: &Key) -> bool
             .map(|receipt| (receipt.earliest, receipt.tip))
     };
     joined(record, number).any(|first| {
+        let own_commit = first
+            .receipt
+            .map(|receipt| &record.commits[receipt.earliest]);
+        let is_written = own_commit.is_some_and(|commit| {
+            commit.author == first.author && commit.changes.get(key) == first.writes.get(key)
+        });
         first.author == action.author
+            && !is_written
             && ending(first).is_some_and(|first| Some(first) == ending(action))
             && first.writes.contains_key(key)
             && first.before.get(key) == action.writes[key].as_ref()

@@ -3,7 +3,6 @@
 use helm::{ChartSource, Failure, Program};
 use manifests::plan::wanted_whole;
 use manifests::text_check::{all_text, scalars};
-use model::edit::Old;
 use model::fields::{diff_by_name, put};
 use model::{CommitId, Edit, FieldPath, RefusalCode, Timing};
 use serde_json::Value;
@@ -52,12 +51,6 @@ impl Git for ReleaseInGit<'_> {
     fn has_yielded(&self, field: &FieldPath) -> bool {
         let live = self.earlier.live;
         live.is_some_and(|live| conflicts::is_marked(&live.yielded, self.edit.id(), field))
-    }
-
-    fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
-        let mut old = self.edit.old_values().iter();
-        self.edit.is_watched()
-            && old.any(|old| old.field.overlaps(field) && matches!(old.old, Old::Value(_)))
     }
 
     fn parent(&mut self, commit: &CommitId) -> Result<Option<CommitId>, Failure> {

@@ -134,18 +134,19 @@ impl<'a, 'p> Reducer<'a, 'p> {
                 (None, Some(Ok(deployed))) => {
                     let manifest = deployed.iter().find(is_its);
                     let mut fields = self.edited_fields(object, &owners, manifest, work);
-                    // An upgrade removes no field that an editor has changed, and nothing shows which came first.
+                    // An upgrade removes no field that an editor has changed, so a late edit may precede it.
+                    let had_field = |old: &Manifest, field: &FieldPath| match self.planner.live {
+                        Some(_) => field.get(&old.value).is_some(),
+                        None => self.has_live_value(&old.value, object, field),
+                    };
                     let is_leftover = |field: &mut FieldPath| {
                         manifest.is_none_or(|it| field.get(&it.value).is_none())
-                            && older
-                                .iter()
-                                .filter(is_its)
-                                .any(|old| field.get(&old.value).is_some())
+                            && older.iter().filter(is_its).any(|old| had_field(old, field))
                     };
                     for field in Vec::from_iter(fields.extract_if(.., is_leftover)) {
                         if self.planner.live.is_some() && !self.is_in_git(object, &field, work) {
                             let message = format!(
-                                "{} is left over from an earlier revision",
+                                "{} may be left over from an earlier revision",
                                 shown(object, &field)
                             );
                             self.omit(
@@ -154,7 +155,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
                                     RefusalCode::GitMayBeAhead,
                                     id,
                                     &message,
-                                    "remove it in the cluster, or set its value in Git",
+                                    "set its value in Git, or remove it in the cluster if it is not wanted",
                                 ),
                             );
                         }

@@ -166,7 +166,7 @@ impl Rendering {
         self.has_lines([earlier.document.as_deref(), Some(&*self.new)], field)
     }
 
-    /// Returns whether an edit adds a line to a text that an earlier commit has, and this one lacks.
+    /// Returns whether an edit adds a line to a text that an earlier commit has after the same line, and this one lacks.
     pub(super) fn restores_line_of(&self, earlier: &Self, field: &FieldPath) -> bool {
         let states = [
             Some(&*self.old),
@@ -175,8 +175,11 @@ impl Rendering {
             self.document.as_deref(),
         ];
         let [old, live, earlier, own] = states.map(|state| {
-            let text = state.and_then(|state| field.get(state)?.as_str());
-            BTreeSet::from_iter(text.unwrap_or_default().lines())
+            let lines = state
+                .and_then(|state| field.get(state)?.as_str())
+                .unwrap_or_default()
+                .lines();
+            BTreeSet::from_iter(std::iter::once("").chain(lines.clone()).zip(lines))
         });
         live.difference(&old)
             .any(|line| earlier.contains(line) && !own.contains(line))

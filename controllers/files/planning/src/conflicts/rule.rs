@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use model::edit::Old;
 use model::fields::may_replace;
 use model::{CommitId, Delay, Edit, FieldPath};
 
@@ -162,27 +163,71 @@ impl<G: Git> Rule<'_, '_, G> {
             .is_some_and(is_origin))
     }
 
-    /// Returns whether somebody has taken the edit out of Git again. If Git had the value all along, it is the edit that
-    /// undoes their commit, as a rollback does. That does not hold if it undoes another edit, which their commit equals.
+    /// Returns whether somebody has taken the edit out of Git again.
     fn is_reverted(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
         let Subject { edit, timing, .. } = self.subject;
         if timing.delay == Delay::Recovered && self.since_base()?.has_gap {
             return Ok(true);
         }
 
-        let follows_edit = self.renderings.git.follows_waiting_edit(field);
         let changes = self.changes_by_others(field)?;
-        let is_revert = |(at, change): (usize, &Change)| {
-            let had_it = change
+        let removes_edit = |change: &&Change| {
+            change
                 .before
                 .as_ref()
-                .is_some_and(|before| before.has_new(edit, field));
-            let is_first = at + 1 == changes.len() && change.made_by == Committer::OtherFirst;
-            let is_undone_edit = follows_edit && change.after.has_old(edit, field);
-            let is_rolled_back = is_first && field.parent().is_some() && !is_undone_edit;
-            had_it && !change.after.has_new(edit, field) && !is_rolled_back
+                .is_some_and(|before| before.has_new(edit, field))
+                && !change.after.has_new(edit, field)
         };
-        Ok(changes.iter().enumerate().any(is_revert))
+        match (changes.iter().find(removes_edit), changes.last()) {
+            (Some(change), Some(first)) if std::ptr::eq(change, first) => {
+                Ok(!self.is_rolled_back(&changes, field)?)
+            }
+            (found, _) => Ok(found.is_some()),
+        }
+    }
+
+    /// Returns whether the edit came after the first of the changes since its base, because Git had its value all along.
+    fn is_rolled_back(&mut self, changes: &[Change], field: &FieldPath) -> Result<bool, G::Error> {
+        let edit = self.subject.edit;
+        let first = changes
+            .last()
+            .filter(|first| first.made_by == Committer::OtherFirst);
+        let Some(first) = first.filter(|_| field.parent().is_some()) else {
+            return Ok(false);
+        };
+
+        // A commit may be the release of a value that was tried and taken back.
+        let is_release = |change: &Change| {
+            change.after.has_old(edit, field)
+                || edit.is_some_and(|edit| change.after.merged(edit, field).is_some())
+        };
+        if self.may_undo_edit(field) && changes.iter().any(is_release) {
+            return Ok(false);
+        }
+
+        // If it returns to an earlier value, the cluster may never have left that, and the edit deployed the base by hand.
+        let steps = self.recent()?;
+        let own = steps.iter().position(|step| step.to == first.commit);
+        let had_value = |change: &Change| {
+            change.before.as_ref().is_some_and(|before| {
+                before.has_old(edit, field)
+                    || before.content(edit, field) == first.after.content(edit, field)
+            })
+        };
+        let earlier = self
+            .renderings
+            .changes(&steps[own.unwrap_or(0)..], had_value)?;
+        Ok(!earlier.last().is_some_and(had_value))
+    }
+
+    /// Returns whether another edit may have set the old value of a field. Without an applier, no manager shows that.
+    fn may_undo_edit(&self, field: &FieldPath) -> bool {
+        if self.subject.is_applied_by_hand {
+            return self.renderings.git.follows_waiting_edit(field);
+        }
+        let edit = self.subject.edit.filter(|edit| edit.is_watched());
+        let mut old = edit.into_iter().flat_map(Edit::old_values);
+        old.any(|old| old.field.overlaps(field) && matches!(old.old, Old::Value(_)))
     }
 
     /// Returns whether nobody else has changed the field since the base, or since the commit that gave its old value.

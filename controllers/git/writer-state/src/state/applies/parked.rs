@@ -180,9 +180,11 @@ impl Applies {
                     parked.answer,
                     Some(RemovalAnswer::Applied | RemovalAnswer::AppliedByRelease)
                 );
-                // The watch history shows neither who made a removal nor which apply was running.
+                // The watch history shows no author, and any commit without a field explains its removal.
+                let is_deletion = delivery.change.operation() == Operation::Delete;
                 let may_be_edit = parked.answer == Some(RemovalAnswer::Applied)
-                    && (parked.evidence.is_editors || delivery.recovered.is_some())
+                    && (parked.evidence.is_editors
+                        || (delivery.recovered.is_some() && !is_deletion))
                     && delivery.writer != Writer::UnknownMigration;
                 let objection = parked.evidence.objection.filter(|_| is_unexplained);
                 let withheld = objection.or_else(|| may_be_edit.then(|| MAY_BE_PRUNED.to_owned()));
@@ -190,7 +192,7 @@ impl Applies {
                     self.occurrences.push(Occurrence::RemovalWithheld {
                         target: delivery.target.clone(),
                         object: delivery.object_id().clone(),
-                        is_deletion: delivery.change.operation() == Operation::Delete,
+                        is_deletion,
                         cause,
                     });
                 }

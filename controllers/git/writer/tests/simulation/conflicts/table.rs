@@ -132,6 +132,11 @@ fn rows() -> Vec<Row> {
         Row { before: vec![push(APP, "z=theirs"), Apply], adds: "z: one", ..row("a rollback", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
         Row { before: vec![push(APP, "z"), Apply], adds: "z: one", not_on: &[Way::Snapshot], ..row("a rollback of a removal", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
         Row {
+            // Where a cycle runs before the revert, the tip has the new value.
+            before: vec![push(APP, "z=mine"), Notice, Flush], not_on: &[Way::PushOutage, Way::RefusedCommit],
+            ..row("a commit that is deployed by hand, and reverted", APP, "z=mine", &["z=one"], (Some("z=mine"), NoRefusal), Some((Some("z=one"), Yielded)))
+        },
+        Row {
             before: vec![push(APP, "z=theirs"), Apply], edit: vec![edit(APP, "z=hot"), Step::Edit("ben", APP, changes("z=one"))],
             not_on: &[Way::RefusedCommit, Way::Snapshot], ..row("a hotfix and a rollback", APP, "", &[], (Some("z=one"), Nothing), None)
         },
