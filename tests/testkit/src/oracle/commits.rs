@@ -160,11 +160,9 @@ fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
     let mut open: BTreeSet<(usize, &Key)> = record.edits().collect();
     let mut all = Vec::new();
     for (index, commit) in record.our_commits() {
-        if record
-            .actions
-            .iter()
-            .any(|action| action.role != Role::Editor && action.author == commit.author)
-        {
+        let is_applier =
+            |action: &Action| action.role != Role::Editor && action.author == commit.author;
+        if record.has_pipeline && record.actions.iter().any(is_applier) {
             all.push((index, Causes::new()));
             continue;
         }

@@ -220,12 +220,16 @@ impl<G: Git> Rule<'_, '_, G> {
         Ok(!earlier.last().is_some_and(had_value))
     }
 
-    /// Returns whether another edit may have set the old value of a field. Without an applier, no manager shows that.
+    /// Returns whether another edit may have set the old value of a field. Its manager shows that only beside an applier, and not for a removal.
     fn may_undo_edit(&self, field: &FieldPath) -> bool {
-        if self.subject.is_applied_by_hand {
-            return self.renderings.git.follows_waiting_edit(field);
+        if self.renderings.git.follows_waiting_edit(field) {
+            return true;
         }
-        let edit = self.subject.edit.filter(|edit| edit.is_watched());
+        let has_applier = !self.subject.is_applied_by_hand;
+        let edit = self
+            .subject
+            .edit
+            .filter(|edit| has_applier && edit.is_watched());
         let mut old = edit.into_iter().flat_map(Edit::old_values);
         old.any(|old| old.field.overlaps(field) && matches!(old.old, Old::Value(_)))
     }

@@ -127,3 +127,16 @@ fn a_refused_field_that_is_excluded_afterwards_is_not_sent_again() {
     let data = &run.sim.git.objects(run.sim.git.tip())[APP];
     assert_eq!([&data["x"], &data["y"]], ["mine", "one"]);
 }
+
+#[test]
+fn a_late_edit_that_takes_back_a_removal_yields_to_the_commit_of_that_removal() {
+    #[rustfmt::skip]
+    let steps = [
+        Begin(Fault::Outage), edit("ann", APP, "z"), edit("ben", APP, "z=one"), Notice, Flush, Flush, Flush,
+        Push(APP, changes("z")),
+    ];
+    let mut run = play(Setup::default(), &steps);
+
+    assert_eq!(run.finish(), [""; 0]);
+    assert!(!run.sim.git.objects(run.sim.git.tip())[APP].contains_key("z"));
+}
