@@ -60,7 +60,7 @@ impl Cycle<'_> {
             timing,
         });
         let changes = Vec::from_iter(changes);
-        let mut unchanged = std::mem::take(&mut self.unchanged);
+        let mut unchanged = std::mem::take(&mut self.git.unchanged);
         let is_applied = |open: &Open| {
             open.edit
                 .as_ref()
@@ -107,7 +107,7 @@ impl Cycle<'_> {
             }
         }
 
-        self.unchanged = unchanged;
+        self.git.unchanged = unchanged;
 
         for edit in intents.iter_mut().flat_map(Intent::edits_mut) {
             if let Some(rest) = yielding

@@ -136,6 +136,7 @@ pub struct GitContext {
     /// The same for applied commits of shared folders.
     pub(super) earlier_folders: Folders,
     pub(super) changed_objects: super::history::ChangedObjects,
+    pub(super) unchanged: super::history::UnchangedFields,
     /// Earliest time to retry a failed store renewal.
     pub(super) renew_after: Option<Instant>,
     /// Records pushes; `None` disables recording.
@@ -241,6 +242,7 @@ impl GitContext {
             folders: Folders::default(),
             earlier_folders: Folders::default(),
             changed_objects: super::history::ChangedObjects::default(),
+            unchanged: super::history::UnchangedFields::new(),
             renew_after: None,
             ledger: None,
             fence: None,

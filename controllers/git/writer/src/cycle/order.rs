@@ -12,7 +12,7 @@ use writer_state::cycle::Backlog;
 
 use super::cycle_error::{from_remote, from_store, store_is_closed};
 use super::git_context::{BaseCommit, GitContext};
-use super::history::{History, UnchangedFields};
+use super::history::History;
 use super::saves::Saves;
 use super::shared::Queries;
 use super::{CycleError, CycleOutcome, CycleRequest, FetchReason, pull_request};
@@ -38,7 +38,7 @@ pub(super) struct Cycle<'a> {
     pub refs_read: bool,
     /// The types that the cluster of a target failed to convert in this cycle; they are not waited for again.
     pub unconvertible: BTreeSet<(TargetKey, TypeId)>,
-    pub unchanged: UnchangedFields,
+
     /// History depth requested so far.
     depth: NonZeroU32,
     /// The signing key, cached on first use.
@@ -62,9 +62,12 @@ impl GitContext {
         if request.backlog != Backlog::Same {
             self.projection = None;
         }
+        // A backlog can take several cycles. It has ended once fresh edits follow.
+        if !request.drafts.is_empty() && request.drafts.iter().all(|draft| !draft.is_late()) {
+            self.unchanged.clear();
+        }
         let pending = request.pending.clone();
         let mut cycle = Cycle {
-            unchanged: UnchangedFields::new(),
             pull_request: pull_request::CycleState::new(self.proposal.as_deref()),
             saves: Saves::new(std::mem::take(&mut request.saves)),
             git: self,

@@ -23,7 +23,7 @@ pub(in crate::cycle) struct Changed<'a> {
     pub(in crate::cycle) timing: &'a Timing,
 }
 
-/// The fields of this cycle's edits that the tip had already.
+/// The fields of the last edits that the tip had already.
 pub(in crate::cycle) type UnchangedFields = BTreeSet<(ResourceId, FieldPath)>;
 
 /// Where the changes come from.

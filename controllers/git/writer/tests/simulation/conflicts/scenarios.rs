@@ -132,7 +132,7 @@ fn a_refused_field_that_is_excluded_afterwards_is_not_sent_again() {
 fn a_late_edit_that_takes_back_a_removal_yields_to_the_commit_of_that_removal() {
     #[rustfmt::skip]
     let steps = [
-        Begin(Fault::RefusedFolder), Notice, Flush, edit("ann", APP, "z"), edit("ben", APP, "z=one"), Flush, Flush, Flush,
+        Begin(Fault::Outage), edit("ann", APP, "z"), edit("ben", APP, "z=one"), Notice, Flush, Flush, Flush,
         Push(APP, changes("z")),
     ];
     let mut run = play(Setup::default(), &steps);
