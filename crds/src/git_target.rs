@@ -121,7 +121,7 @@ pub struct GitTargetSpec {
     /// How edits of a Helm chart's output are written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub helm: Option<Helm>,
-    /// How to treat a ${VAR} token that the applier substitutes. Refuse stalls the target if a token is not in the
+    /// How to treat a ${VAR} token that the applier substitutes. Refuse stalls a mirror if a token is not in the
     /// live object. Keep leaves the token in place and writes the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Refuse"))]
@@ -148,7 +148,7 @@ pub struct GitTargetSpec {
     #[schemars(length(max = 64))]
     pub exclude: Option<Vec<Exclusion>>,
     /// The tool that applies this folder to the source cluster. Its writes are not mirrored. Auto finds it from the
-    /// labels and annotations of the watched objects. None mirrors every write.
+    /// labels and annotations of the watched objects. None assumes that there is no applier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Auto"))]
     pub applied_by: Option<AppliedBy>,

@@ -200,7 +200,7 @@ spec:
                 x-kubernetes-list-type: atomic
               appliedBy:
                 default: Auto
-                description: 'The tool that applies this folder to the source cluster. Its writes are not mirrored. Auto finds it from the labels and annotations of the watched objects. None mirrors every write. Default: "Auto".'
+                description: 'The tool that applies this folder to the source cluster. Its writes are not mirrored. Auto finds it from the labels and annotations of the watched objects. None assumes that there is no applier. Default: "Auto".'
                 enum:
                 - Auto
                 - Flux
@@ -670,7 +670,7 @@ spec:
                 type: boolean
               substitutions:
                 default: Refuse
-                description: 'How to treat a ${VAR} token that the applier substitutes. Refuse stalls the target if a token is not in the live object. Keep leaves the token in place and writes the other fields. Default: "Refuse".'
+                description: 'How to treat a ${VAR} token that the applier substitutes. Refuse stalls a mirror if a token is not in the live object. Keep leaves the token in place and writes the other fields. Default: "Refuse".'
                 enum:
                 - Refuse
                 - Keep

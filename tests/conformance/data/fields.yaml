@@ -185,6 +185,12 @@ GitTarget:
   - {path: "spec.applierClaimRef", type: "Object", list: field table}
   - {path: "spec.applierClaimRef.kind", type: "string", required: true, enum: ["FluxClaim", "ArgoCDClaim"], list: references}
   - {path: "spec.applierClaimRef.name", type: "string", required: true, list: references}
+  - {path: "spec.appliers", type: "Object", list: field table}
+  - {path: "spec.appliers.cluster", type: "[]string", list: field table}
+  - {path: "spec.appliers.kubeProviderRef", type: "Object", list: field table}
+  - {path: "spec.appliers.kubeProviderRef.name", type: "string", required: true, list: field table}
+  - {path: "spec.appliers.kubeProviderRef.namespace", type: "string", list: field table}
+  - {path: "spec.appliers.roots", type: "[]string", required: true, list: field table}
   - {path: "spec.branch", type: "string", list: refused by name}
   - {path: "spec.commit", type: "Object", list: field table}
   - {path: "spec.commit.message", type: "Object", list: field table}
@@ -278,14 +284,24 @@ GitTarget:
   - {path: "status.sharing", type: "Object", list: status}
   - {path: "status.sharing.appliedCommit", type: "string", list: status}
   - {path: "status.sharing.appliers", type: "[]Object", list: status}
+  - {path: "status.sharing.appliers[].build", type: "Object", list: status}
+  - {path: "status.sharing.appliers[].build.components", type: "[]string", list: status}
+  - {path: "status.sharing.appliers[].build.defaultNamespace", type: "string", list: status}
+  - {path: "status.sharing.appliers[].build.namePrefix", type: "string", list: status}
+  - {path: "status.sharing.appliers[].build.nameSuffix", type: "string", list: status}
+  - {path: "status.sharing.appliers[].build.namespace", type: "string", list: status}
+  - {path: "status.sharing.appliers[].build.recursive", type: "boolean", list: status}
   - {path: "status.sharing.appliers[].kind", type: "string", required: true, list: status}
   - {path: "status.sharing.appliers[].name", type: "string", required: true, list: status}
   - {path: "status.sharing.appliers[].namespace", type: "string", list: status}
   - {path: "status.sharing.appliers[].path", type: "string", list: status}
+  - {path: "status.sharing.appliers[].problem", type: "string", list: status}
   - {path: "status.sharing.appliers[].state", type: "string", required: true, enum: ["Applying", "OtherSource", "Elsewhere", "Gone", "Unreadable"], list: status}
   - {path: "status.sharing.appliers[].substitutes", type: "boolean", list: status}
   - {path: "status.sharing.appliers[].trackingName", type: "string", list: status}
+  - {path: "status.sharing.appliers[].unwatchedTypes", type: "[]string", list: status}
   - {path: "status.sharing.baseCommit", type: "string", list: status}
+  - {path: "status.sharing.folderFound", type: "boolean", list: status}
   - {path: "status.sharing.leftOut", type: "Object", list: status}
   - {path: "status.sharing.leftOut.count", type: "integer", required: true, list: status}
   - {path: "status.sharing.leftOut.objects", type: "[]string", required: true, list: status}
