@@ -428,7 +428,13 @@ fn travels_with(record: &Record, index: usize, key: &Key, edited: &Key, number: 
             .keys()
             .filter(|line| whole(line) == whole(key));
         lines.any(|line| {
-            ![action.before.get(line), action.writes[line].as_ref()].contains(&tip.get(line))
+            // Joined with the last edit, the line goes from this old value to that new one.
+            let last = record.actions[number].writes.get(line);
+            let mut new = last.into_iter().chain([&action.writes[line]]);
+            new.any(|new| {
+                let old = action.before.get(line);
+                old != new.as_ref() && ![old, new.as_ref()].contains(&tip.get(line))
+            })
         })
     };
     key.field.contains('#')
