@@ -18,6 +18,7 @@ pub fn has_label(object: &Map<String, Value>) -> bool {
 
 /// Returns the report about the values that an object got while it was paused.
 pub fn refusal(id: &ResourceId) -> Refusal {
+    let scope = id.namespace.as_ref().map(|name| format!(" -n {name}"));
     Refusal {
         code: RefusalCode::Paused,
         issue: None,
@@ -27,8 +28,10 @@ pub fn refusal(id: &ResourceId) -> Refusal {
         actor: Actor::Author,
         message: "the object has values from a pause, which are not written".to_owned(),
         remedy: format!(
-            "undo them or, to keep them, run kubectl reverser pull {}/{}",
-            id.type_id, id.name
+            "undo them or, to keep them, run kubectl reverser pull {}/{}{}",
+            id.type_id,
+            id.name,
+            scope.unwrap_or_default()
         ),
     }
 }

@@ -288,6 +288,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         unobserved,
         shared,
         unwritten,
+        waiting,
         read_request: _,
         is_publishing: _,
         // These two only move checkpoints.
@@ -303,6 +304,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         && before.stale_recipients == *stale_recipients
         && before.uncompared == *uncompared
         && before.unwritten == *unwritten
+        && before.waiting == *waiting
         && before.collections == *collections
         && before.retention == *retention
         && before.last_commit == *last_commit

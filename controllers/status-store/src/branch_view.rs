@@ -246,6 +246,8 @@ pub struct TargetView {
 
     /// What differs and is not written.
     pub unwritten: Arc<crate::UnwrittenView>,
+    /// Why changes wait for a chart or a build. An applier may have reverted them since.
+    pub waiting: Option<Refusal>,
     /// Set while Git has a change of the folder that is neither compared nor applied.
     pub uncompared: Option<crate::Uncompared>,
     /// Progress of each collection's first snapshot.

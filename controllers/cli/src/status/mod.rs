@@ -99,6 +99,9 @@ fn targets(
         Err(kube::Error::Api(status)) if status.code == 404 => {
             return Err(anyhow!("the cluster has no GitTarget CRD; install the operator").into());
         }
+        Err(kube::Error::Api(status)) => {
+            return Err(anyhow!("cannot list GitTargets: {}", status.message).into());
+        }
         Err(error) => {
             return Err(anyhow::Error::new(error)
                 .context("cannot list GitTargets")

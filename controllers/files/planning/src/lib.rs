@@ -23,7 +23,8 @@ mod secrets;
 mod tests;
 
 pub use charts::{
-    Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, is_helms, is_waiting, release_key,
+    Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, applier_key, is_helms, is_waiting,
+    release_key,
 };
 pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason, leave_out};

@@ -220,6 +220,9 @@ pub struct SharedFolder {
     #[serde(default)]
     pub backlog_base: Option<CommitId>,
     pub leftovers: Vec<Leftover>,
+    /// What an applier had set in the fields that were changed during a pause, by object. No step record has it.
+    #[serde(skip)]
+    pub before_pause: BTreeMap<String, Vec<model::edit::OldValue>>,
     /// The fields whose last edit has yielded to a commit.
     #[serde(default)]
     pub yielded: Vec<Leftover>,

@@ -132,6 +132,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         broken: std::sync::Arc::clone(&target.broken),
         stale_recipients: target.stale_recipients.clone(),
         unwritten: target.record.view(),
+        waiting: state.waiting_cause(key).cloned(),
         uncompared: state.uncompared(key, target),
         collections: target.collections.clone(),
         retention: target.retention(),

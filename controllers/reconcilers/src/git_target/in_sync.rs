@@ -53,6 +53,13 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
         );
         return (False, Reason::ChangesNotWritten, message);
     }
+    if let Some(cause) = view.and_then(|view| view.waiting.as_ref()) {
+        return (
+            False,
+            Reason::ChangesNotWritten,
+            format!("changes wait: {cause}"),
+        );
+    }
     if let Some(stored) = unwritten::status(observed) {
         let message = format!(
             "{} change(s) were not written when the target was last mirrored",
@@ -87,7 +94,7 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
         None => (
             True,
             Reason::Succeeded,
-            "every observed change is in Git or on its way".to_owned(),
+            "no change is known to be left unwritten".to_owned(),
         ),
     }
 }

@@ -911,3 +911,26 @@ fn only_a_wildcard_leaves_out_the_targets_own_credential() {
         assert_eq!(order.config.capture.exclude.objects().len(), excluded);
     }
 }
+
+#[test]
+fn a_waiting_change_is_not_in_sync_although_no_object_differs() {
+    let cause = model::Refusal {
+        code: model::RefusalCode::BuildFailed,
+        issue: None,
+        scope: model::RefusalScope::Folder,
+        object: None,
+        at: None,
+        actor: model::Actor::Author,
+        message: "a file is missing".to_owned(),
+        remedy: "add it".to_owned(),
+    };
+    let view = TargetView {
+        waiting: Some(cause),
+        ..mirrored(CollectionProgress::Published)
+    };
+    let observed = Observed {
+        branch_view: Some(branch_view(view, Publication::Healthy)),
+        ..running()
+    };
+    assert_eq!(shown(&observed, "InSync"), "False ChangesNotWritten");
+}

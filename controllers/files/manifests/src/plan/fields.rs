@@ -104,6 +104,13 @@ impl<'a> RenderedFolder<'a> {
             .any(|one| one.id == *object.id() && matches!(one.decision, Decision::NoChange)))
     }
 
+    /// Returns whether an object's document may be among the files that its application cannot read.
+    pub fn waits_for_build(&self, object: &DesiredObject) -> bool {
+        self.folder
+            .wait_for_build(object.id(), object.applier())
+            .is_some()
+    }
+
     /// Returns the identities of the objects.
     pub fn objects(&self) -> Vec<ResourceId> {
         self.folder.objects().cloned().collect()

@@ -63,6 +63,12 @@ impl Git for ReleaseInGit<'_> {
         live.is_some_and(|live| conflicts::is_marked(&live.yielded, self.edit.id(), field))
     }
 
+    fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
+        let key = (self.edit.id().clone(), field.clone());
+        let live = self.earlier.live;
+        live.is_some_and(|live| live.unchanged.contains(&key))
+    }
+
     fn parent(&mut self, commit: &CommitId) -> Result<Option<CommitId>, Failure> {
         Ok(self
             .earlier
@@ -125,6 +131,9 @@ impl Earlier<'_> {
             );
             let mut rest = Vec::new();
             for (field, verdict) in resolution.verdicts() {
+                if matches!(verdict, Verdict::Unchanged(_)) && !is_listed {
+                    differences.unchanged.insert((id.clone(), field.clone()));
+                }
                 match verdict {
                     _ if verdict.keeps_git() => {
                         differences

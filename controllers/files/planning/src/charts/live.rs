@@ -41,6 +41,8 @@ pub struct Live<'a> {
     pub reported: BTreeSet<ResourceId>,
     /// For a snapshot, the fields whose last edit has yielded to a commit.
     pub yielded: Vec<model::Leftover>,
+    /// The fields of the last edits that the tip had already.
+    pub unchanged: BTreeSet<(ResourceId, model::FieldPath)>,
     /// For a snapshot, the fields that were changed during a pause.
     pub paused: Vec<model::Leftover>,
     /// The applier of each deleted object.
@@ -62,6 +64,7 @@ impl<'a> Live<'a> {
             reported: BTreeSet::new(),
             paused: Vec::new(),
             yielded: Vec::new(),
+            unchanged: BTreeSet::new(),
             deleted: BTreeMap::new(),
 
             waiting: BTreeMap::new(),
@@ -136,12 +139,17 @@ pub fn is_waiting(refusal: &Refusal) -> bool {
 pub fn release_key(object: &DesiredObject) -> String {
     match installed_as(object) {
         Some(name) => format!("{}/{}", name.namespace, name.name),
-        None => object
-            .applier()
-            .map(ToString::to_string)
-            .or_else(|| object.id().namespace.as_ref().map(ToString::to_string))
-            .unwrap_or_default(),
+        None => applier_key(object.id(), object.applier()),
     }
+}
+
+/// Returns the [`release_key`] of an object that is in no release.
+pub fn applier_key(id: &ResourceId, applier: Option<&ApplierOwner>) -> String {
+    let namespace = || id.namespace.as_ref().map(ToString::to_string);
+    applier
+        .map(ToString::to_string)
+        .or_else(namespace)
+        .unwrap_or_default()
 }
 
 pub(super) fn name_fields(refusal: &mut Refusal) {

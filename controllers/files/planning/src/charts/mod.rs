@@ -32,7 +32,7 @@ use self::versions::Versions;
 use crate::Planner;
 use crate::doubts::refusal;
 use earlier::Earlier;
-pub use live::{Live, is_waiting, release_key};
+pub use live::{Live, applier_key, is_waiting, release_key};
 use reduce::Reducer;
 pub use removal::Remover;
 pub use select::is_helms;

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Change, Millis, Now, Refusal, TargetKey};
-use planning::{is_waiting, release_key};
+use model::{Change, Millis, Now, Refusal, RefusalCode, TargetKey};
+use planning::{applier_key, is_waiting, release_key};
 use status_store::{Cause, UnwrittenKind};
 
 use super::changes::Outcome;
@@ -46,6 +46,11 @@ impl WaitingEdits {
 }
 
 impl BranchState {
+    /// Returns why changes of a target wait, if any do.
+    pub(crate) fn waiting_cause(&self, key: &TargetKey) -> Option<&Refusal> {
+        self.waiting.0.get(key)?.releases.values().next()
+    }
+
     /// Returns an unpushed edit that needs no chart, as far as its marks show.
     pub fn unpushed_plain_edit(&self) -> Option<super::WriteId> {
         let is_plain = |draft: &&Arc<Draft>| match &draft.kind {
@@ -114,14 +119,17 @@ impl BranchState {
             return Arc::clone(draft);
         };
         let entries = Vec::from_iter(entries.extract_if(.., |entry| {
-            let (Change::Upsert { object, .. }, Some(refusal)) =
-                (&entry.change, waiting.get(entry.object_id()))
-            else {
+            let Some(refusal) = waiting.get(entry.object_id()) else {
                 return false;
             };
-            queue
-                .releases
-                .insert(release_key(object), Refusal::clone(refusal));
+            let key = match &entry.change {
+                Change::Upsert { object, .. } => release_key(object),
+                Change::Remove { id, .. } if refusal.code == RefusalCode::BuildFailed => {
+                    applier_key(id, entry.applier())
+                }
+                Change::Remove { .. } => return false,
+            };
+            queue.releases.insert(key, Refusal::clone(refusal));
             true
         }));
         let (numbers, others) = self.changes.split(&draft.numbers, &entries);
@@ -185,7 +193,7 @@ impl BranchState {
             if queue
                 .releases
                 .values()
-                .any(|refusal| refusal.code == model::RefusalCode::BuildFailed)
+                .any(|refusal| refusal.code == RefusalCode::BuildFailed)
             {
                 queue.due = Some(now.monotonic);
             }

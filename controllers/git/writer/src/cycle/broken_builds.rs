@@ -3,14 +3,13 @@
 use manifests::plan::{ObjectDecision, RenderedFolder};
 use manifests::{Decision, Intent, Policy, PruneMode};
 use model::{Change, FileTree, Files, Refusal, RefusalCode};
-use planning::release_key;
-use writer_state::applier::Findings;
+use planning::{applier_key, release_key};
 
 use super::CycleError;
 use super::cycle_error::from_read;
 use super::order::Cycle;
 use super::projection::no_projection;
-use crate::state::{Draft, DraftKind};
+use crate::state::Draft;
 
 impl Cycle<'_> {
     /// Takes those changes out of the intents, and returns their refusals. The rule for conflicts would take a broken
@@ -40,46 +39,35 @@ impl Cycle<'_> {
             .entry(draft.target_key().clone())
             .or_default()
             .waiting;
-        let mut refusals = Vec::new();
-        let edits = intents.iter().flat_map(Intent::objects);
-        for edit in edits
+        let edits = intents
+            .iter()
+            .flat_map(Intent::objects)
             .filter(|edit| edit.changed_fields() != Some(&[]) && edit.other_applier().is_none())
-        {
-            // A later edit must not overtake one that waits.
+            .map(|edit| (edit.id(), edit.applier(), release_key(edit)));
+        let deletions = draft
+            .entries()
+            .iter()
+            .filter(|entry| {
+                matches!(entry.change, Change::Remove { .. }) && policy.prune != PruneMode::Never
+            })
+            .map(|entry| (entry.object_id(), entry.applier()))
+            .map(|(id, applier)| (id, applier, applier_key(id, applier)));
+
+        let mut refusals = Vec::new();
+        for (id, applier, key) in edits.chain(deletions) {
+            // A later change must not overtake one that waits.
             let behind = || {
                 let earlier = waiting
-                    .get(&release_key(edit))
+                    .get(&key)
                     .filter(|earlier| earlier.code == RefusalCode::BuildFailed)?;
                 Some(Refusal {
-                    object: Some(edit.id().clone()),
+                    object: Some(id.clone()),
                     ..earlier.clone()
                 })
             };
-            if let Some(refusal) = folder
-                .wait_for_build(edit.id(), edit.applier())
-                .or_else(behind)
-            {
-                waiting.insert(release_key(edit), refusal.clone());
-                refusals.push((edit.id().clone(), refusal));
-            }
-        }
-
-        if let DraftKind::Window { entries, .. } = &draft.kind
-            && policy.prune != PruneMode::Never
-        {
-            for entry in entries
-                .iter()
-                .filter(|entry| matches!(entry.change, Change::Remove { .. }))
-            {
-                refusals.extend(
-                    folder
-                        .wait_for_build(entry.object_id(), entry.applier())
-                        .map(|mut refusal| {
-                            refusal.remedy +=
-                                "; a deletion does not wait, so remove its document in Git";
-                            (entry.object_id().clone(), refusal)
-                        }),
-                );
+            if let Some(refusal) = folder.wait_for_build(id, applier).or_else(behind) {
+                waiting.insert(key, refusal.clone());
+                refusals.push((id.clone(), refusal));
             }
         }
 
@@ -89,35 +77,5 @@ impl Cycle<'_> {
             decision: Decision::refused(refusal),
         };
         Ok(refusals.into_iter().map(refused).collect())
-    }
-
-    /// Drops the marks that a snapshot has set because it took a broken build for a removal. They would refuse the waiting edits.
-    pub(super) fn unmark_broken_builds(
-        &mut self,
-        draft: &Draft,
-        policy: &Policy,
-        findings: &mut Findings,
-    ) {
-        let (DraftKind::Resync(snapshot), Some(base), Some(_)) =
-            (&draft.kind, &draft.base, policy.applications())
-        else {
-            return;
-        };
-        let Ok(folder) = self.git.folders.known(policy.index_key()).accept() else {
-            return;
-        };
-
-        findings.refused_fields.retain(|mark| {
-            let mut marked = snapshot
-                .objects
-                .iter()
-                .filter(|object| object.id().to_string() == mark.object);
-            base.refused.contains(mark)
-                || marked.all(|object| {
-                    folder
-                        .wait_for_build(object.id(), object.applier())
-                        .is_none()
-                })
-        });
     }
 }

@@ -165,6 +165,9 @@ impl Cycle<'_> {
         if let Some(folder) = self.request.shared.get(target) {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
         }
+        if !draft.is_some_and(|draft| matches!(draft.kind, DraftKind::Resync(_))) {
+            live.unchanged.clone_from(&self.git.unchanged);
+        }
         // A save would fail, and nothing plans a replay later.
         if let Some(draft) = draft.filter(|draft| !self.saves.wait_for(std::iter::once(draft.id))) {
             let (queued, own) = (std::sync::Arc::clone(&self.git.inspection), draft.id);

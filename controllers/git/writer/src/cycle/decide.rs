@@ -85,7 +85,11 @@ impl Cycle<'_> {
         };
         let excluded = leave_out_excluded(&mut intents, &target.capture.exclude);
         let held = self.hold_for_builds(draft, &snapshot.files, &policy, &mut intents)?;
-        self.unmark_broken_builds(draft, &policy, &mut findings);
+        findings.refused_fields.extend(self.hidden_before_pause(
+            draft,
+            &snapshot.files,
+            &policy,
+        )?);
         let conflicts = self.resolve_conflicts(
             (&target, &policy, &snapshot.files),
             Some(draft),

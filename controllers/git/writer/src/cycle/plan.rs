@@ -51,6 +51,8 @@ impl Cycle<'_> {
             cycle.plan_once(task, intents, Some(&mut charts), Some(&live))
         })?;
         self.note_releases(task.target, intents, &planned.0);
+        let unchanged = &planned.0.differences.unchanged;
+        self.git.unchanged.extend(unchanged.iter().cloned());
         Ok(planned)
     }
 

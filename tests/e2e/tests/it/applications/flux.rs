@@ -131,11 +131,29 @@ fn a_broken_application_delays_only_its_own_edits(company: &mut Company) -> Resu
         "ada",
         "kubectl set env deploy/worker -n shop SECOND=also-waited",
     )?;
+    company.run_as(
+        "ada",
+        "kubectl create poddisruptionbudget brief -n shop --selector=app=worker --min-available=31",
+    )?;
+    company.wait_for(
+        "kubectl reverser status | grep -q shop/brief && echo waits",
+        "waits",
+    )?;
+    company.run_as("ada", "kubectl delete poddisruptionbudget brief -n shop")?;
+    company.edit(
+        "set env deploy/web -n shop LOG_LEVEL=still-goes-on",
+        "still-goes-on",
+        "apps/web/staging/",
+    )?;
 
     company.push("sed -i /missing.yaml/d apps/worker/staging/kustomization.yaml")?;
     company.run(FETCH)?;
     company.wait_for_commit("has-waited", "apps/worker/staging/")?;
-    company.wait_for_commit("also-waited", "apps/worker/staging/")
+    company.wait_for_commit("also-waited", "apps/worker/staging/")?;
+    company.wait_for(
+        "git pull --quiet; git log --format=%an -S'minAvailable: 31' | xargs",
+        "ada ada",
+    )
 }
 
 fn an_edit_waits_while_its_application_moves(company: &Company) -> Result<()> {
@@ -166,8 +184,6 @@ fn an_edit_waits_while_its_application_moves(company: &Company) -> Result<()> {
     suspend(false)?;
     company.wait_for_commit("while-moving", "post/")?;
 
-    // A snapshot during the move may report a conflict, which must end with the next apply.
-    company.run(FETCH)?;
     company.wait_for("kubectl reverser status > /dev/null; echo fine", "fine")
 }
 
@@ -258,7 +274,7 @@ fn a_team_keeps_its_folder(company: &Company) -> Result<()> {
 fn one_command_covers_staging_and_leaves_production_alone() -> Result<()> {
     let (mut company, _flux) = deploy()?;
     let mut scenario = || {
-        let said = company.init("")?;
+        let said = company.init("--prune")?;
         ensure!(
             said.contains("Kustomization flux-system/mail (apps/worker/staging/mail)")
                 && !said.contains("Not covered"),

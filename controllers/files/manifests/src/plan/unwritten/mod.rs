@@ -38,6 +38,8 @@ pub struct Differences {
     /// For chart output, the first field that an object lacks, since no field manager will point to it. The root stands
     /// for all fields.
     pub remembered: BTreeSet<(ResourceId, model::FieldPath)>,
+    /// The watched edits of chart output that the tip has already.
+    pub unchanged: BTreeSet<(ResourceId, model::FieldPath)>,
     /// The fields in which paused objects differ.
     pub paused: BTreeSet<(ResourceId, model::FieldPath)>,
 }

@@ -22,7 +22,11 @@ impl<'s> Reduction<'s> {
             let has_yielded = || is_marked(yielded, object.id(), &FieldPath::default());
             !is_encrypted && (self.findings.was_stale || may_be_earlier || has_yielded())
         };
-        let objects = self.snapshot.objects.iter();
+        let objects = self
+            .snapshot
+            .objects
+            .iter()
+            .filter(|object| !self.waiting.contains(object.id()));
         let edits = objects.filter_map(|object| Some((&**object, self.edit_of(object)?)));
         edits.filter(is_contested).collect()
     }

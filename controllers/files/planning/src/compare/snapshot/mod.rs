@@ -41,6 +41,8 @@ pub struct Reduction<'s> {
     unapplied: Vec<ResourceId>,
     /// Objects of the base commit that are not live, although no user was seen to delete them.
     absent: Vec<ResourceId>,
+    /// Objects whose build is broken at the tip, which is no removal of their documents.
+    waiting: BTreeSet<ResourceId>,
     doubts: Vec<Doubt>,
     timing: Timing,
     /// Whether the folder has no applier.
@@ -78,7 +80,7 @@ impl<'s> Reduction<'s> {
             new_leftovers: Vec::new(),
             doubts: Vec::new(),
         };
-        let mut writes = BTreeMap::new();
+        let (mut writes, mut waiting) = (BTreeMap::new(), BTreeSet::new());
         let mut findings = Findings::default();
         let (mut at_base, mut texts) = (BTreeMap::new(), Vec::new());
         if let Some(earlier) = &mut comparison.earlier {
@@ -104,6 +106,9 @@ impl<'s> Reduction<'s> {
                 .extend(comparison.lasting_marks(object));
             if let Write::Fields(fields) = &write {
                 texts.extend(Text::among(fields, object, &mut comparison.tip)?);
+            }
+            if !matches!(write, Write::Nothing) && comparison.tip.waits_for_build(object) {
+                waiting.insert(object.id().clone());
             }
             writes.insert(object.id().clone(), write);
         }
@@ -136,6 +141,7 @@ impl<'s> Reduction<'s> {
             at_base,
             unapplied,
             absent,
+            waiting,
             doubts: comparison.doubts,
             texts,
             timing: Timing::late(root),
@@ -425,7 +431,7 @@ impl Comparison<'_> {
         if self.base.refused.is_empty()
             || object.applier().is_none()
             || object.other_applier().is_some()
-            || !self.tip.contains(object.id())
+            || !(self.tip.contains(object.id()) || self.tip.waits_for_build(object))
         {
             return Vec::new();
         }

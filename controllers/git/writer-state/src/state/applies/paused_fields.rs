@@ -33,6 +33,10 @@ impl PausedFields {
         self.marks.iter()
     }
 
+    pub(super) fn applied_values(&self) -> &BTreeMap<String, Vec<OldValue>> {
+        &self.applied
+    }
+
     /// Returns whether a change is part of a pause, as both halves of `kubectl replace --force` are.
     pub(in crate::state) fn note_change(&mut self, delivery: &Delivery) -> bool {
         let is_paused = delivery.writer == Writer::Paused;

@@ -112,6 +112,10 @@ impl Applies {
                     .filter(|commit| known.insert(*commit))
                     .cloned()
                     .collect(),
+                before_pause: observed
+                    .clone()
+                    .flat_map(|observed| observed.paused.applied_values().clone())
+                    .collect(),
                 backlog_base: applier.backlog_base.clone(),
                 yielded: applier.yielded.iter().cloned().collect(),
                 leftovers: applier.leftovers.iter().cloned().collect(),

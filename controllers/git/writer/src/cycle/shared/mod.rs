@@ -5,6 +5,7 @@
 //! [`SharedEdits`] finds out which edited values Git supplies.
 
 mod edits;
+mod pauses;
 mod queries;
 mod snapshot;
 

@@ -7,10 +7,10 @@ use super::parallel::{Played, play_all};
 use super::run::Run;
 
 const STEPS: usize = 24;
-/// One seed for each fault of the product that the first ones miss. A change of [`Draw`] must keep their histories.
-const FOUND: [u64; 24] = [
+/// One seed for each fault that the first ones miss. A change of [`Draw`] must keep their histories.
+const FOUND: [u64; 26] = [
     518, 538, 972, 1437, 1588, 1872, 1987, 1990, 2315, 2677, 2824, 2924, 3032, 3423, 3646, 4108,
-    4166, 4389, 4443, 5314, 6538, 6700, 7231, 8817,
+    4166, 4389, 4443, 5314, 6538, 6700, 7231, 8817, 20528, 20534,
 ];
 
 #[test]

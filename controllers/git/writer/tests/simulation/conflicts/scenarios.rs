@@ -143,20 +143,34 @@ fn a_late_edit_that_takes_back_a_removal_yields_to_the_commit_of_that_removal() 
 
 #[test]
 fn a_hidden_value_that_is_put_back_after_a_pause_stays_out_of_git() {
-    let mut run = Run::new(Setup {
-        hidden: Some(HIDDEN_ITEM),
-        ..Setup::default()
-    });
-    run.sim.sharing.builds.clear();
-    run.sim.configure();
+    let restart = [Kill { after_push: false }, Start(Recovery::History), Flush];
+    for between in [&[][..], &restart] {
+        let mut run = Run::new(Setup {
+            hidden: Some(HIDDEN_ITEM),
+            ..Setup::default()
+        });
+        run.sim.sharing.builds.clear();
+        run.sim.configure();
 
-    #[rustfmt::skip]
-    let steps = [
-        Step::Pause(WEB), edit("ann", WEB, "env.TOKEN=temporary"), Step::Resume(WEB), Flush,
-        edit("ann", WEB, &format!("env.TOKEN={SECRET}")), Flush, Flush, Kill { after_push: false }, Start(Recovery::Snapshot), Flush,
-    ];
-    for step in &steps {
-        run.take(step);
+        #[rustfmt::skip]
+        let pause = [
+            Step::Pause(WEB), edit("ann", WEB, "env.TOKEN=temporary; env.A=temporary"), Step::Resume(WEB), Flush, Step::Pass(80_000), Flush,
+        ];
+        #[rustfmt::skip]
+        let afterwards = [
+            edit("ann", WEB, &format!("env.TOKEN={SECRET}")), Flush, Flush, Kill { after_push: false }, Start(Recovery::Snapshot), Flush,
+        ];
+        for step in pause.iter().chain(between).chain(&afterwards) {
+            run.take(step);
+        }
+        assert_eq!(run.sim.git.tip(), 0);
+
+        run.take(&edit("ann", WEB, "env.A=lasting"));
+        run.take(&Flush);
+        let data = &run.sim.git.objects(run.sim.git.tip())[WEB];
+        assert!(
+            data["env.A"] == "lasting" && !data.contains_key("env.TOKEN"),
+            "{data:?}"
+        );
     }
-    assert_eq!(run.sim.git.tip(), 0);
 }
