@@ -291,7 +291,7 @@ fn applier_hint(applier: &ApplierOwner) -> String {
         }
         ApplierOwner::ArgoCd { instance } => {
             format!(
-                "argocd app set {} --sync-policy none",
+                "argocd app set {} --sync-policy none (a parent or an ApplicationSet may restore the policy)",
                 instance.replacen('_', "/", 1)
             )
         }

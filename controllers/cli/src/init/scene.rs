@@ -106,6 +106,9 @@ impl Scene<'_> {
         if !arguments.prune && !arguments.pull_request {
             target.spec["prune"]["mode"] = "Never".into();
             script.note("A deletion removes no document, because people delete objects to have them recreated; --prune changes that.");
+        } else if arguments.prune {
+            // It is the default, but a second run has to find the difference.
+            target.spec["prune"]["mode"] = "OnEvent".into();
         }
         Ok((target, self.hub(&survey)))
     }
