@@ -173,7 +173,11 @@ fn causes(record: &Record) -> Vec<(usize, Causes<'_>)> {
         // An edit that has had its outcome comes back only with a snapshot, which names nobody.
         let is_named = commit.author != OPERATOR;
         let is_over = |number: usize| match record.actions[number].receipt {
-            Some(receipt) => receipt.tip < index || is_reported(record, number, "DocumentChanged"),
+            Some(receipt) => {
+                let is_anothers =
+                    receipt.earliest > index && record.actions[number].author != commit.author;
+                receipt.tip < index || is_anothers || is_reported(record, number, "DocumentChanged")
+            }
             None => is_reported(record, number, "HistoryUnavailable"),
         };
         let is_restoring = |key: &Key| adds(commit, &key.object);

@@ -268,7 +268,20 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
                 .filter(|edit| edit.role == Role::Editor)
                 .flat_map(|edit| edit.writes.keys());
             // Writing a field of a list item that Git lacks would copy the rest of the live item.
-            let is_item = |key: &Key| key.field.contains("env.") && lacks(key);
+            let is_removed_unpushed = |key: &Key| {
+                joined(record, number)
+                    .any(|edit| !std::ptr::eq(edit, action) && edit.writes.get(key) == Some(&None))
+            };
+            let is_item =
+                |key: &Key| key.field.contains("env.") && (lacks(key) || is_removed_unpushed(key));
+            // Beside a Secret, a value that Git has removed and that is still deployed may have moved there.
+            let may_have_moved = |key: &Key| {
+                !record.secrets.is_empty()
+                    && report.text.contains("or Git has removed it")
+                    && record.commits[..=tip]
+                        .iter()
+                        .any(|commit| commit.changes.get(key) == Some(&None))
+            };
             // After an upgrade, a release is compared with another deployed state than the edit replaced.
             let is_upgraded = |key: &Key| {
                 let mut later = record.actions[number..until].iter();
@@ -284,7 +297,10 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
             };
             keys.any(|other| {
                 other.object == key.object
-                    && (record.supplied.contains(other) || is_item(other) || is_upgraded(other))
+                    && (record.supplied.contains(other)
+                        || is_item(other)
+                        || may_have_moved(other)
+                        || is_upgraded(other))
             })
         }
         _ => false,

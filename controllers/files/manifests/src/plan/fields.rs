@@ -111,6 +111,13 @@ impl<'a> RenderedFolder<'a> {
             .is_some()
     }
 
+    /// Returns whether a faulty file or build leaves it open if the folder has an object. A missing path does not.
+    pub fn is_unreadable(&self, id: &ResourceId, applier: Option<&model::ApplierOwner>) -> bool {
+        self.folder
+            .wait_for_build(id, applier)
+            .is_some_and(|refusal| refusal.at.is_some())
+    }
+
     /// Returns the identities of the objects.
     pub fn objects(&self) -> Vec<ResourceId> {
         self.folder.objects().cloned().collect()

@@ -3,7 +3,7 @@
 
 use helm::{DeployedValues, Failure};
 use manifests::text_check::{TextCheck, all_text, scalars};
-use model::{DesiredObject, Edit, FieldPath};
+use model::{Edit, FieldPath};
 use serde_json::Value;
 
 use super::select::Group;
@@ -54,9 +54,12 @@ impl Group {
         check.allow_hidden_in(&self.release.text_in_git());
         check.allow_hidden_in(&format!("{}/{}", self.name.namespace, self.name.name));
 
-        let is_live =
-            |object: &DesiredObject| check.is_secret_in(&all_text(&object.value().into()));
-        if self.versions.get().is_some() || self.objects.iter().any(|object| is_live(object)) {
+        // A merge can give a text that is not live.
+        let may_repeat = |edit: &Edit| {
+            check.is_secret_in(&all_text(&edit.value().into()))
+                || (check.has_secrets() && edit.replaced_texts().next().is_some())
+        };
+        if self.versions.get().is_some() || self.objects.iter().any(|edit| may_repeat(edit)) {
             for version in versions.of(self) {
                 check.allow_hidden_in(&version.release.text_in_git());
             }

@@ -13,6 +13,10 @@ pub fn explains_removal(
     folder: &mut RenderedFolder<'_>,
     delivery: &Delivery,
 ) -> Result<Option<bool>, ReadError> {
+    // No applier can apply such a commit.
+    if folder.is_unreadable(delivery.object_id(), delivery.applier()) {
+        return Ok(Some(false));
+    }
     let rendered = folder.value(delivery.object_id())?;
     Ok(match (&delivery.change, rendered) {
         (Change::Upsert { object, .. }, Some(rendered))

@@ -53,7 +53,12 @@ impl Cycle<'_> {
         }
 
         let sources = SharedEdits::new(&target.key, policy, &self.request, &self.outcome);
+        let entries = window.map(Draft::entries).unwrap_or_default().iter();
+        let appliers = BTreeMap::from_iter(
+            entries.filter_map(|entry| Some((entry.object_id(), entry.applier()?))),
+        );
         let changes = open.iter().map(|Open { id, edit, timing }| Changed {
+            deleted_from: appliers.get(id).copied(),
             id,
             edit: edit.as_deref(),
             timing,
@@ -181,10 +186,12 @@ impl Cycle<'_> {
         policy: &Policy,
     ) -> Result<bool, CycleError> {
         let mut intents = [Intent::Replay(write.actions.clone())];
-        for Open { id, timing, .. } in
+        for Open { id, edit, timing } in
             open_changes(&write.target, write.window.as_deref(), &mut intents)
         {
-            if timing.is_late() {
+            // A pipeline may have applied one of their commits, which a later one reverts.
+            let is_applied = edit.is_some_and(|edit| !edit.applied_by_kubectl().is_empty());
+            if timing.is_late() || is_applied {
                 let range = self.history().range_since(&timing)?;
                 if range.has_gap
                     || !self

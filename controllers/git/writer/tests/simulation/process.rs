@@ -144,9 +144,9 @@ impl Process {
                 .flat_map(versions),
         );
         if outcome.refused.is_some() {
-            self.news.push(News::Refused(all.clone()));
-        }
-        if outcome.cycle_error.is_some() {
+            self.news.push(News::Refused(all));
+        } else if outcome.cycle_error.is_some() {
+            // After a refusal only the held edits wait, and their reports say so.
             self.news.push(News::Delayed(all));
         }
         for (draft, decided) in request.drafts.iter().zip(&outcome.drafts) {

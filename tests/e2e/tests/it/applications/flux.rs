@@ -114,7 +114,13 @@ fn each_edit_reaches_its_own_folder(company: &Company) -> Result<()> {
 }
 
 fn a_broken_application_delays_only_its_own_edits(company: &mut Company) -> Result<()> {
+    company.run(FETCH)?;
+    company.wait_for(r"kubectl get pdb budget -n shop -o jsonpath='{.metadata.labels.kustomize\.toolkit\.fluxcd\.io/name}'", "worker")?;
     company.push("echo '  - missing.yaml' > more; sed -i '/^resources:/r more' apps/worker/staging/kustomization.yaml; rm more")?;
+    // The failed apply of that commit explains no deletion.
+    company.run(FETCH)?;
+    company.wait_for(r#"kubectl get kustomization worker -n flux-system -o jsonpath='{.status.conditions[?(@.type=="Ready")].reason}'"#, "BuildFailed")?;
+    company.run_as("ada", "kubectl delete poddisruptionbudget budget -n shop")?;
     company.run_as(
         "ada",
         "kubectl set env deploy/worker -n shop LOG_LEVEL=has-waited",
@@ -150,6 +156,10 @@ fn a_broken_application_delays_only_its_own_edits(company: &mut Company) -> Resu
     company.run(FETCH)?;
     company.wait_for_commit("has-waited", "apps/worker/staging/")?;
     company.wait_for_commit("also-waited", "apps/worker/staging/")?;
+    company.wait_for(
+        "git pull --quiet; git log --format=%an -S'minAvailable: 23' | xargs",
+        "ada ada",
+    )?;
     company.wait_for(
         "git pull --quiet; git log --format=%an -S'minAvailable: 31' | xargs",
         "ada ada",

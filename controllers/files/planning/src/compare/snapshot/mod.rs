@@ -109,6 +109,14 @@ impl<'s> Reduction<'s> {
             }
             if !matches!(write, Write::Nothing) && comparison.tip.waits_for_build(object) {
                 waiting.insert(object.id().clone());
+                // No plan can show whether these still differ.
+                let name = object.id().to_string();
+                findings.paused.extend(
+                    base.paused
+                        .iter()
+                        .filter(|mark| mark.object == name)
+                        .cloned(),
+                );
             }
             writes.insert(object.id().clone(), write);
         }

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::plan::RenderedFolder;
 use manifests::{Encryption, EncryptionContext, Policy};
-use model::{CommitId, Delay, Edit, FieldPath, Files, Leftover, ReadError, ResourceId, Timing};
+use model::{
+    ApplierOwner, CommitId, Delay, Edit, FieldPath, Files, Leftover, ReadError, ResourceId, Timing,
+};
 use planning::conflicts::{self, Git, Range, Rendering, Resolution, Step, Subject};
 use rand::Rng as _;
 
@@ -21,6 +23,19 @@ pub(in crate::cycle) struct Changed<'a> {
     pub(in crate::cycle) id: &'a ResourceId,
     pub(in crate::cycle) edit: Option<&'a Edit>,
     pub(in crate::cycle) timing: &'a Timing,
+    /// The applier of a deleted object.
+    pub(in crate::cycle) deleted_from: Option<&'a ApplierOwner>,
+}
+
+impl Changed<'_> {
+    /// A new object is absent from a commit, whatever that cannot build.
+    fn is_unreadable_in(self, folder: &RenderedFolder<'_>) -> bool {
+        match self.edit.map(|edit| edit.applier()) {
+            Some(None) => false,
+            Some(applier) => folder.is_unreadable(self.id, applier),
+            None => folder.is_unreadable(self.id, self.deleted_from),
+        }
+    }
 }
 
 /// The fields of the last edits that the tip had already.
@@ -214,7 +229,10 @@ impl Batch<'_, '_> {
         let origin = self.origin;
         let rendered = self.history.read_at(commit, self.policy, |folder| {
             let changes = waiting.iter().map(|document| document.changed);
-            let renderings = changes.map(|changed| origin.render(folder, changed));
+            let renderings = changes.map(|changed| match changed.is_unreadable_in(folder) {
+                true => Ok(None),
+                false => origin.render(folder, changed).map(Some),
+            });
             renderings.collect::<Result<Vec<_>, _>>()
         })?;
 
@@ -222,7 +240,7 @@ impl Batch<'_, '_> {
         for document in waiting {
             document
                 .renderings
-                .insert(commit.clone(), renderings.next());
+                .insert(commit.clone(), renderings.next().flatten());
         }
         Ok(())
     }

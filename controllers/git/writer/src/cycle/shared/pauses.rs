@@ -36,7 +36,7 @@ impl Cycle<'_> {
         let sources = SharedEdits::new(key, policy, &self.request, &self.outcome);
         let mut history = self.history();
         history.compare_pending(policy, files, None, |tip, _| {
-            edits.retain(|edit| tip.contains(edit.id()));
+            edits.retain(|edit| tip.contains(edit.id()) || tip.waits_for_build(edit));
             Ok(())
         })?;
         let hidden = sources.not_from_git(&mut history, files, &Vec::from_iter(&edits))?;

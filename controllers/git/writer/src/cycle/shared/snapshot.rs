@@ -179,7 +179,12 @@ impl<'a> SnapshotReducer<'a> {
         let timing = &reduction.timing().clone();
         let changes = edits.iter().map(|(_, edit)| (edit.id(), Some(edit)));
         let changes = changes.chain(removals.iter().map(|id| (id, None)));
-        let changes = Vec::from_iter(changes.map(|(id, edit)| Changed { id, edit, timing }));
+        let changes = Vec::from_iter(changes.map(|(id, edit)| Changed {
+            id,
+            edit,
+            timing,
+            deleted_from: None,
+        }));
         if changes.is_empty() {
             return Ok(());
         }

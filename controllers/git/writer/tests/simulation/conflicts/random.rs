@@ -8,9 +8,10 @@ use super::run::Run;
 
 const STEPS: usize = 24;
 /// One seed for each fault that the first ones miss. A change of [`Draw`] must keep their histories.
-const FOUND: [u64; 26] = [
+const FOUND: [u64; 32] = [
     518, 538, 972, 1437, 1588, 1872, 1987, 1990, 2315, 2677, 2824, 2924, 3032, 3423, 3646, 4108,
-    4166, 4389, 4443, 5314, 6538, 6700, 7231, 8817, 20528, 20534,
+    4166, 4389, 4443, 5314, 6538, 6700, 7231, 8817, 20528, 20534, 30012, 30302, 30545, 31416,
+    31729, 32235,
 ];
 
 #[test]
