@@ -5,7 +5,7 @@ use model::{Change, Delivery, Edit, FieldPath, ReadError, ResourceId, Writer};
 use serde_json::Value;
 
 /// Returns whether applying the folder has the effect of a removal, or of a write that may be Argo CD's.
-/// Returns `None` if that depends on encrypted values.
+/// Returns `None` if that depends on encrypted values or on a broken build.
 ///
 /// # Errors
 /// Fails if file content cannot be read.
@@ -13,9 +13,9 @@ pub fn explains_removal(
     folder: &mut RenderedFolder<'_>,
     delivery: &Delivery,
 ) -> Result<Option<bool>, ReadError> {
-    // No applier can apply such a commit.
+    // An applier may build what we cannot, so only the author shows that it has not pruned the object.
     if folder.is_unreadable(delivery.object_id(), delivery.applier()) {
-        return Ok(Some(false));
+        return Ok(delivery.author.is_person().then_some(false));
     }
     let rendered = folder.value(delivery.object_id())?;
     Ok(match (&delivery.change, rendered) {

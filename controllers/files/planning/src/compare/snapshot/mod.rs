@@ -370,6 +370,7 @@ impl Comparison<'_> {
             });
             self.base.finds_leftovers
                 && was_there
+                && !self.tip.waits_for_build(object)
                 && (is_opaque || !fields.iter().any(|edit| edit.overlaps(field)))
         };
         let mut left = match &at_tip {
