@@ -26,6 +26,9 @@ use super::Deploy;
 use super::client::condition;
 use crate::rng::Rng;
 
+/// Part of the report about an edit whose chart renders slowly. That depends on the machine, and is no outcome.
+const SEARCHING: &str = "the search for its value goes on";
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Capture {
     Edits,
@@ -198,6 +201,10 @@ impl<'a> Team<'a> {
         self.site.read_commits(&mut self.record);
         self.announce();
         self.site.read_reports(&mut self.record)?;
+        let reports = &mut self.record.reports;
+        let searches = reports.extract_if(.., |report| report.text.contains(SEARCHING));
+        let running = searches.filter(|report| report.is_current).count();
+        ensure!(running == 0, "a chart's edit waits");
         ensure!(self.record.tip() == before, "there was another commit");
         if let Some(folder) = self.site.applied {
             let (applier, object) = (&folder.suite.applier, folder.applier());
