@@ -174,6 +174,21 @@ impl Census {
         found
     }
 
+    /// Returns whether a newly forbidden list may be why an applier or ApplicationSet of `earlier` is missing.
+    pub fn hides_any_of(&self, earlier: &Self) -> bool {
+        let is_new = |denial| !earlier.denials.contains(denial);
+        self.denials.iter().any(is_new) && !earlier.names().is_subset(&self.names())
+    }
+
+    fn names(&self) -> BTreeSet<Name> {
+        let appliers = self
+            .appliers
+            .iter()
+            .map(|listed| Name::from(&listed.shape.applier));
+        let sets = self.sets.iter().map(|set| set.name.clone());
+        appliers.chain(sets).collect()
+    }
+
     /// Returns whether both give the same coverage at one commit.
     pub fn has_shape_of(&self, other: &Self) -> bool {
         let [own, others] =
@@ -444,4 +459,41 @@ fn has_applied_source(object: &Value) -> bool {
         };
         value.is_null() || entries.iter().any(is_owner)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn census(names: &str, denials: &str) -> Census {
+        let listed = |name| {
+            let object = json!({"metadata": {"namespace": "apps", "name": name}});
+            Listed::of(ApplierKind::Flux, &object, &FluxSource::default())
+        };
+        Census {
+            appliers: names.split_whitespace().map(listed).collect(),
+            denials: denials.split_whitespace().map(str::to_owned).collect(),
+            sets: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn only_a_new_denial_hides_a_missing_applier() {
+        let earlier = census("shop blog", "old");
+        for (names, denials, is_hidden) in [
+            ("shop", "old new", true),
+            ("shop wiki", "old new", true),
+            ("shop", "new", true),
+            ("shop", "old", false),
+            ("shop blog", "old new", false),
+        ] {
+            assert_eq!(
+                census(names, denials).hides_any_of(&earlier),
+                is_hidden,
+                "{names}; {denials}"
+            );
+        }
+    }
 }

@@ -172,10 +172,7 @@ impl Observer {
 
         if let Some(known) = &mut self.listing {
             // Edits of the appliers that it hides would be ignored.
-            let has_lost_appliers = census.denials.len() > known.census.denials.len()
-                && (census.appliers.len() < known.census.appliers.len()
-                    || census.sets.len() < known.census.sets.len());
-            if has_lost_appliers {
+            if census.hides_any_of(&known.census) {
                 return Err(Unread::Failed(census.denials.join("; ")));
             }
             let may_differ =
