@@ -291,7 +291,7 @@ fn applier_hint(applier: &ApplierOwner) -> String {
         }
         ApplierOwner::ArgoCd { instance } => {
             format!(
-                "argocd app set {} --sync-policy none (a parent or an ApplicationSet may restore the policy)",
+                "argocd app set {} --sync-policy none",
                 instance.replacen('_', "/", 1)
             )
         }
@@ -299,7 +299,11 @@ fn applier_hint(applier: &ApplierOwner) -> String {
             return format!("The {applier} may still revert your edits.");
         }
     };
-    format!("{applier} may still revert your edits. To stop that: {command}")
+    let caveat = match applier {
+        ApplierOwner::ArgoCd { .. } => ", unless a parent or an ApplicationSet restores the policy",
+        _ => "",
+    };
+    format!("{applier} may still revert your edits. To stop that{caveat}: {command}")
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ use toolchain::{Tool, Tools};
 #[derive(Debug, Parser)]
 #[command(
     bin_name = "cargo xtask bench",
-    after_help = "--suite NAME measures with the fixtures of the tests instead: flux, argocd, capture, pull-requests or views."
+    after_help = "--suite NAME measures with the fixtures of the tests instead: flux, argocd, applications, authors, capture, pull-requests or views."
 )]
 struct Arguments {
     /// Measure what it costs to commit and push instead, beside the `git` command line.
