@@ -177,8 +177,11 @@ fn namespaces(folder: &Folder) -> BTreeSet<Namespace> {
         .collect()
 }
 
-/// Returns the group, kind and version of every document and rendered object.
-fn kinds(folder: &Folder) -> BTreeSet<(&str, &str, &str)> {
+/// Each has a group, a kind and a version.
+type Kinds<'a> = BTreeSet<(&'a str, &'a str, &'a str)>;
+
+/// Returns the kinds of all documents and rendered objects.
+fn kinds(folder: &Folder) -> Kinds<'_> {
     let written = folder.documents().map(|document| {
         let api_version = &*document.api_version;
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
@@ -221,15 +224,8 @@ impl Selection {
             .collect();
 
         let is_export = kinds.is_empty() && build.only.is_none() && !has_releases;
-        if is_export && flags.operands.len() > 1 {
-            return Err(
-                "the folder has no documents; pass it alone to export into it"
-                    .to_owned()
-                    .into(),
-            );
-        }
-        if is_export && run.releases.is_some() {
-            return Err(NO_RELEASE.to_owned().into());
+        if is_export {
+            check_export(run)?;
         }
 
         let reads_all_types = is_export
@@ -303,25 +299,13 @@ impl Selection {
             }
         }
 
-        let mut unknown = kinds.clone();
-        unknown.retain(|(group, kind, _)| policy.catalog.find(group, kind).is_none());
-        let names: BTreeSet<_> = unknown.iter().map(|(_, kind, _)| *kind).collect();
-        notes.extend((!names.is_empty()).then(|| {
-            format!(
-                "the cluster does not serve these kinds, which are not compared: {}",
-                listed(names)
-            )
-        }));
-
-        let mut stale: BTreeSet<_> = cluster.discovery.stale_groups().collect();
-        stale.retain(|group| {
-            *group != model::VIEWS_GROUP
-                && (reads_all_types
-                    || unknown
-                        .iter()
-                        .any(|(unknown_group, _, _)| *unknown_group == *group))
+        let unknown = unknown_kinds(&kinds, policy, notes);
+        let stale = stale_groups(cluster, |group| {
+            reads_all_types
+                || unknown
+                    .iter()
+                    .any(|(unknown_group, _, _)| *unknown_group == group)
         });
-
         if collections.is_empty() && stale.is_empty() && !has_releases {
             let problem = nothing_to_compare(only);
             return Err(Problem::Input(
@@ -344,6 +328,43 @@ impl Selection {
             undiscovered: undiscovered.collect(),
         })
     }
+}
+
+/// Fails if a folder without documents cannot be filled from the cluster.
+fn check_export(run: &Run<'_>) -> Result<(), Problem> {
+    if run.flags.operands.len() > 1 {
+        return Err(
+            "the folder has no documents; pass it alone to export into it"
+                .to_owned()
+                .into(),
+        );
+    }
+    if run.releases.is_some() {
+        return Err(NO_RELEASE.to_owned().into());
+    }
+    Ok(())
+}
+
+/// Returns the kinds that the cluster does not serve, and adds a note on them.
+fn unknown_kinds<'a>(kinds: &Kinds<'a>, policy: &Policy, notes: &mut Vec<String>) -> Kinds<'a> {
+    let mut unknown = kinds.clone();
+    unknown.retain(|(group, kind, _)| policy.catalog.find(group, kind).is_none());
+    let names: BTreeSet<_> = unknown.iter().map(|(_, kind, _)| *kind).collect();
+    notes.extend((!names.is_empty()).then(|| {
+        format!(
+            "the cluster does not serve these kinds, which are not compared: {}",
+            listed(names)
+        )
+    }));
+    unknown
+}
+
+/// Returns the wanted groups whose discovery has failed.
+fn stale_groups(cluster: &Cluster, is_wanted: impl Fn(&str) -> bool) -> BTreeSet<&str> {
+    let groups = cluster.discovery.stale_groups();
+    groups
+        .filter(|group| *group != model::VIEWS_GROUP && is_wanted(group))
+        .collect()
 }
 
 /// Returns the message for a folder of which nothing is selected.

@@ -16,7 +16,9 @@ use super::planner::Planner;
 use super::refuse;
 use super::wanted::without_defaults;
 use crate::folder::{is_kustomization, renamed};
-use crate::placement::{NewDocuments, Occupant, RenderRoot, Site, Subject, admit_all, place_flat};
+use crate::placement::{
+    NewDocuments, Occupant, Placed, RenderRoot, Site, Subject, admit_all, place_flat,
+};
 use kustomize::Affixes;
 use kustomize::register::governing;
 
@@ -103,6 +105,7 @@ impl<'a> Planner<'a, '_> {
         } else {
             Value::Object(value.clone())
         };
+
         let build = match (home, roots.as_slice()) {
             (Some(Home::Build(root)), _) => Some(*root),
             (Some(Home::Directory(_)), _) | (None, []) => None,
@@ -113,45 +116,13 @@ impl<'a> Planner<'a, '_> {
             },
         };
         let root = build.or_else(|| self.makes_root().then_some(&self.policy.folder));
-        let is_taken = |path: &RepoPath| {
-            self.tree.files.get(path).is_some()
-                || self.tree.files.is_folder(path)
-                || self.newcomers.contains_key(path)
-        };
-        let site = Site {
-            folder: &self.policy.folder,
-            root: root.map(|folder| RenderRoot {
-                folder,
-                taken: &is_taken,
-            }),
-        };
+
         let place = |as_id: &ResourceId| {
             let subject = Subject {
                 id: as_id,
                 ..Subject::of(object, &value)
             };
-            let mut placed = self.policy.placement.place(subject, site);
-            let directories = match &placed {
-                Ok(it) if it.source == PlacementSource::Builtin => match home {
-                    Some(home) => vec![home.path()],
-                    None => self.better_directories(id, &it.path),
-                },
-                _ => Vec::new(),
-            };
-            match directories[..] {
-                [] => {}
-                [folder] => {
-                    placed = place_flat(
-                        RenderRoot {
-                            folder,
-                            taken: &is_taken,
-                        },
-                        subject,
-                    );
-                }
-                _ => return Err(Decision::refused(refuse::ambiguous(id, &directories))),
-            }
-            placed.map_err(|why| Decision::refused(why.refusal(id)))
+            self.choose_path(id, subject, root, home)
         };
         let mut placed = match place(id) {
             Ok(placed) => placed,
@@ -165,19 +136,21 @@ impl<'a> Planner<'a, '_> {
         if let Some(refusal) = self.refuse_new_template(id, &whole, at) {
             return Some(Decision::refused(refusal));
         }
+
         let unrenamed = match self.without_renames(id, &whole, build, &placed.path) {
             Ok(unrenamed) => unrenamed,
             Err(refusal) => return Some(Decision::refused(*refusal)),
         };
         let name = unrenamed
             .as_ref()
-            .and_then(|it| it["metadata"]["name"].as_str());
+            .and_then(|document| document["metadata"]["name"].as_str());
         if let Some(written) = name.and_then(|name| renamed(id, name)) {
             placed = match place(&written) {
                 Ok(placed) => placed,
                 Err(refused) => return Some(refused),
             };
         }
+
         let has_left_home = match home {
             Some(Home::Directory(directory)) => !directory.contains(&placed.path),
             _ => false,
@@ -196,18 +169,10 @@ impl<'a> Planner<'a, '_> {
         if let Some(refused) = self.refuse_unapplied(id, &placed.path, root.is_some()) {
             return Some(refused);
         }
-        if let Some(chart) = self.folder.chart_around(&placed.path) {
-            let refusal = refuse::inside_chart(id, &placed.path, &chart.parent());
+        if let Some(refusal) = self.refuse_foreign_path(id, &placed.path) {
             return Some(Decision::refused(refusal));
         }
-        if let Some(reader) = self.folder.outside_reader(&placed.path) {
-            let refusal = refuse::foreign_patch(id, &placed.path, reader);
-            return Some(Decision::refused(refusal));
-        }
-        if let Some(shadow) = self.folder.shadow(&placed.path) {
-            let refusal = refuse::shadowed(id, &placed.path, &shadow);
-            return Some(Decision::refused(refusal));
-        }
+
         self.newcomers
             .entry(placed.path.clone())
             .or_default()
@@ -217,6 +182,63 @@ impl<'a> Planner<'a, '_> {
             self.unrenamed.insert(id.clone(), unrenamed);
         }
         None
+    }
+
+    /// Returns the path of a new document. `subject` has the name that the document will have.
+    fn choose_path(
+        &self,
+        id: &ResourceId,
+        subject: Subject<'_>,
+        root: Option<&FolderPath>,
+        home: Option<&Home<'a>>,
+    ) -> Result<Placed, Decision> {
+        let is_taken = |path: &RepoPath| {
+            self.tree.files.get(path).is_some()
+                || self.tree.files.is_folder(path)
+                || self.newcomers.contains_key(path)
+        };
+        let site = Site {
+            folder: &self.policy.folder,
+            root: root.map(|folder| RenderRoot {
+                folder,
+                taken: &is_taken,
+            }),
+        };
+
+        let mut placed = self.policy.placement.place(subject, site);
+        let directories = match &placed {
+            Ok(placed) if placed.source == PlacementSource::Builtin => match home {
+                Some(home) => vec![home.path()],
+                None => self.better_directories(id, &placed.path),
+            },
+            _ => Vec::new(),
+        };
+        match directories[..] {
+            [] => {}
+            [folder] => {
+                placed = place_flat(
+                    RenderRoot {
+                        folder,
+                        taken: &is_taken,
+                    },
+                    subject,
+                );
+            }
+            _ => return Err(Decision::refused(refuse::ambiguous(id, &directories))),
+        }
+        placed.map_err(|why| Decision::refused(why.refusal(id)))
+    }
+
+    /// Refuses a path that a chart or another build would read, or that is ignored.
+    fn refuse_foreign_path(&self, id: &ResourceId, path: &RepoPath) -> Option<Refusal> {
+        if let Some(chart) = self.folder.chart_around(path) {
+            return Some(refuse::inside_chart(id, path, &chart.parent()));
+        }
+        if let Some(reader) = self.folder.outside_reader(path) {
+            return Some(refuse::foreign_patch(id, path, reader));
+        }
+        let shadow = self.folder.shadow(path)?;
+        Some(refuse::shadowed(id, path, &shadow))
     }
 
     /// Returns the build that would read a new file, if there is exactly one.
