@@ -164,6 +164,9 @@ pub struct RemovalQuery {
     /// Whether the removal of something applied is withheld anyway, so that the answer only decides about a report.
     #[serde(default)]
     pub is_withheld: bool,
+    /// Whether its author is an editor whose name is not taken for an applier's.
+    #[serde(default)]
+    pub has_trusted_author: bool,
 }
 
 /// What the commits of a [`RemovalQuery`] say about it.
@@ -180,6 +183,8 @@ pub enum RemovalAnswer {
     AppliedByRelease,
     /// It is chart output, and the revisions of its release do not tell.
     UnreadRelease,
+    /// One of them has a build that cannot be read, and the author does not tell.
+    UnreadBuild,
 }
 
 /// Asks what a target's folder has at `from` and lacks at `to`.

@@ -1,35 +1,49 @@
 //! What applying a commit removes from the cluster.
 
 use manifests::plan::RenderedFolder;
-use model::{Change, Delivery, Edit, FieldPath, ReadError, ResourceId, Writer};
+use model::{Change, Delivery, Edit, FieldPath, Operation, ReadError, ResourceId, Writer};
 use serde_json::Value;
 
+/// Whether applying a commit has the effect of a removal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Explains {
+    No,
+    /// The object's build cannot be read. An applier may build what we cannot.
+    Unknown,
+    /// It depends on encrypted values, and the applier's is the likelier write during a sync.
+    Probably,
+    Yes,
+}
+
 /// Returns whether applying the folder has the effect of a removal, or of a write that may be Argo CD's.
-/// Returns `None` if that depends on encrypted values or on a broken build.
 ///
 /// # Errors
 /// Fails if file content cannot be read.
 pub fn explains_removal(
     folder: &mut RenderedFolder<'_>,
     delivery: &Delivery,
-) -> Result<Option<bool>, ReadError> {
-    // An applier may build what we cannot, so only the author shows that it has not pruned the object.
+) -> Result<Explains, ReadError> {
     if folder.is_unreadable(delivery.object_id(), delivery.applier()) {
-        return Ok(delivery.author.is_person().then_some(false));
+        return Ok(Explains::Unknown);
     }
+
     let rendered = folder.value(delivery.object_id())?;
-    Ok(match (&delivery.change, rendered) {
+    let has_effect = match (&delivery.change, rendered) {
         (Change::Upsert { object, .. }, Some(rendered))
             if delivery.writer == Writer::UnknownMigration =>
         {
-            let live = folder.matching(&rendered, object);
-            rendered
-                .get("sops")
-                .is_none()
-                .then(|| sets_rendered(object, &live, &rendered))
+            if rendered.get("sops").is_some() {
+                return Ok(Explains::Probably);
+            }
+            sets_rendered(object, &folder.matching(&rendered, object), &rendered)
         }
-        (Change::Remove { id, .. }, _) if folder.supersedes(id) => Some(true),
-        (_, rendered) => Some(rendered.is_none_or(|rendered| explains(&rendered, delivery))),
+        (Change::Remove { id, .. }, _) if folder.supersedes(id) => true,
+        (_, rendered) => rendered.is_none_or(|rendered| explains(&rendered, delivery)),
+    };
+    Ok(if has_effect {
+        Explains::Yes
+    } else {
+        Explains::No
     })
 }
 
@@ -47,10 +61,13 @@ pub(crate) fn sets_rendered(object: &Edit, live: &Value, rendered: &Value) -> bo
 
 /// Returns whether the commits that an applier may have applied unseen explain a removal, given [`explains_removal`] of
 /// each, oldest first. An applier prunes only what an earlier commit gave it, but it removes any field that it took over.
-pub fn range_explains(delivery: &Delivery, explains: impl IntoIterator<Item = bool>) -> bool {
-    let mut explains = explains.into_iter();
-    let is_deletion = matches!(delivery.change, Change::Remove { .. });
-    (!is_deletion || explains.any(|lacks| !lacks)) && explains.any(|lacks| lacks)
+pub fn range_explains(operation: Operation, range: &[Explains]) -> Explains {
+    let mut range = range.iter().copied();
+    let may_have_object = |commit| matches!(commit, Explains::No | Explains::Unknown);
+    if operation == Operation::Delete && !range.any(may_have_object) {
+        return Explains::No;
+    }
+    range.max().unwrap_or(Explains::No)
 }
 
 /// Returns the objects that `new` lacks, or may lack fields of.
@@ -136,6 +153,24 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn an_unreadable_commit_may_have_an_object_or_lack_it() {
+        use Explains::{No, Unknown, Yes};
+        for (range, expected) in [
+            ([No, Yes, No], Yes),
+            ([Yes, No, No], No),
+            ([Unknown, Yes, No], Yes),
+            ([No, Unknown, No], Unknown),
+            ([Unknown, No, No], No),
+        ] {
+            assert_eq!(
+                range_explains(Operation::Delete, &range),
+                expected,
+                "{range:?}"
+            );
+        }
+    }
 
     #[test]
     fn a_document_may_have_a_removed_key_as_a_token() {

@@ -15,8 +15,8 @@ mod unapplied;
 mod working_copy;
 
 pub use base::{Findings, SnapshotBase};
+pub use history::{Explains, explains_removal, range_explains, reduced_objects};
 pub(crate) use history::{explains, sets_rendered};
-pub use history::{explains_removal, range_explains, reduced_objects};
 pub use objects::{changed_objects, operation};
 pub use snapshot::{Difference, Reduction, distrust_lists};
 pub(crate) use tip::Overwritten;

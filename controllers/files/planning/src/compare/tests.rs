@@ -389,3 +389,38 @@ fn a_snapshot_reports_a_closed_edit_and_writes_any_other() {
         assert_eq!(planned, (is_written.then(|| json!({"a": live})), reported));
     }
 }
+
+#[test]
+fn the_marks_of_a_pause_outlast_a_build_that_only_the_applier_can_read() {
+    let mut case = Case::of(&[("a", "old", ARGO_CD), ("b", "temporary", "kubectl-edit")]);
+    let owner = case.base.verified[0].clone();
+    let object = Arc::make_mut(&mut case.snapshot.objects[0]);
+    *object = object.clone().with_applier(Some(owner.clone()));
+    case.base.paused = vec![model::Leftover {
+        object: object.id().to_string(),
+        field: ".data.b".to_owned(),
+        manager: String::new(),
+    }];
+    let applications = model::applications::Applications {
+        are_known: true,
+        ..Default::default()
+    };
+    case.policy.sharing = Some(Sharing {
+        builds: vec![model::ApplierBuild::new(owner, path().parent())],
+        applications: Some(applications.into()),
+        ..Sharing::default()
+    });
+
+    let mut files = commit(&json!({"a": "old"}));
+    files.put(
+        &RepoPath::new("apps/kustomization.yaml").unwrap(),
+        b"resources: [web.yaml]\nbuildMetadata: [managedByLabel]\n".to_vec(),
+    );
+    let mut folder = Folder::new(path().parent());
+    let tip = RenderedFolder::read(&mut folder, files.tree(), &case.policy)
+        .unwrap()
+        .unwrap();
+
+    let reduction = Reduction::of(&case.snapshot, &case.base, tip, None, None).unwrap();
+    assert_eq!(reduction.finish().1.paused, case.base.paused);
+}

@@ -26,6 +26,7 @@ use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidde
 use super::unapplied::unapplied_objects;
 use super::{Findings, SnapshotBase};
 use crate::Doubt;
+use crate::pause::is_paused;
 
 pub use overruled::Difference;
 use texts::Text;
@@ -107,7 +108,10 @@ impl<'s> Reduction<'s> {
             if let Write::Fields(fields) = &write {
                 texts.extend(Text::among(fields, object, &mut comparison.tip)?);
             }
-            if !matches!(write, Write::Nothing) && comparison.tip.waits_for_build(object) {
+            if (!matches!(write, Write::Nothing)
+                || is_paused(object, &FieldPath::default(), &base.paused))
+                && comparison.tip.waits_for_build(object)
+            {
                 waiting.insert(object.id().clone());
                 // No plan can show whether these still differ.
                 let name = object.id().to_string();

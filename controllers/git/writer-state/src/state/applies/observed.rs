@@ -83,6 +83,8 @@ pub(super) struct Evidence {
     pub(super) is_complete: bool,
     /// Whether its author is an editor, so that it waits for no running apply. An applier may have such a name too.
     pub(super) is_editors: bool,
+    /// Whether it is a deletion whose author may be an applier in another cluster, which has an ordinary username.
+    pub(super) may_be_remote_prune: bool,
     /// Whether it is a recovered write that only a sync could explain, and none has run since the checkpoint.
     pub(super) follows_last_sync: bool,
     /// The commits that may have caused it; `None` if no apply can have.
@@ -90,6 +92,12 @@ pub(super) struct Evidence {
     pub(super) since: Vec<CommitId>,
     /// Why it is not written even if no commit explains it.
     pub(super) objection: Option<String>,
+}
+
+impl Evidence {
+    pub(super) fn has_trusted_author(&self) -> bool {
+        self.is_editors && !self.may_be_remote_prune
+    }
 }
 
 impl Observed {
@@ -219,9 +227,9 @@ impl Observed {
         // Appliers delete only what they have applied.
         let is_applied = !delivery.writer.is_user();
         let is_running = is_applied && appliers.iter().any(|(_, seen)| seen.reading.is_running);
-        // From another cluster, an applier has an ordinary username.
-        let may_be_appliers = is_deletion && !self.capture.names(&delivery.author);
         let is_remote = appliers.iter().any(|(_, seen)| seen.reading.is_remote);
+        evidence.may_be_remote_prune =
+            is_remote && is_deletion && !self.capture.names(&delivery.author);
         let objections: Option<Vec<String>> = (appliers.iter())
             .map(|(owner, seen)| seen.objection(owner, delivery, is_running, &self.capture))
             .collect();
@@ -232,8 +240,7 @@ impl Observed {
         if delivery.writer != Writer::UnknownMigration {
             evidence.objection = evidence.objection.take().or(objection);
         }
-        evidence.is_complete =
-            !is_running || (evidence.is_editors && !(is_remote && may_be_appliers));
+        evidence.is_complete = !is_running || evidence.has_trusted_author();
         if !evidence.is_complete || !is_applied {
             return;
         }

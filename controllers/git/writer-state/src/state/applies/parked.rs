@@ -100,6 +100,13 @@ impl Parked {
         waits
     }
 
+    /// Has the removal reported in place of written. Returns the writer that it then counts as.
+    pub(super) fn withhold(&mut self, cause: &str) -> Writer {
+        self.evidence.objection = Some(cause.to_owned());
+        self.answer = Some(RemovalAnswer::Unexplained);
+        Writer::Applier
+    }
+
     pub(super) fn needs_query(&self) -> bool {
         self.attempted.is_some() && self.answer.is_none()
     }
@@ -112,6 +119,7 @@ impl Parked {
             delivery: accepted.delivery.clone(),
             commits: self.attempted.clone()?,
             since: self.evidence.since.clone(),
+            has_trusted_author: self.evidence.has_trusted_author(),
             is_withheld: self.evidence.objection.is_some() && !accepted.delivery.writer.is_user(),
         })
     }

@@ -9,6 +9,10 @@ use model::{Change, Delivery, Millis, Operation, Writer};
 use super::parked::{Item, Parked, WAIT};
 use super::{Applier, Control, Phase};
 use crate::applier::{OperationFacts, RemovalAnswer};
+
+const UNREAD_RELEASE: &str =
+    "the revisions of its Helm release cannot be read, or one of them may have removed it";
+const UNREAD_BUILD: &str = "the apply of a commit whose build cannot be read may have caused that";
 use crate::message::Accepted;
 
 /// How late a watch is assumed to be at most, where no fence tells.
@@ -129,11 +133,8 @@ impl Applier {
             && !self.edits.contains_key(&key);
         Some(match parked.answer? {
             RemovalAnswer::EditOfRelease => Writer::User,
-            RemovalAnswer::UnreadRelease => {
-                parked.evidence.objection = Some("the revisions of its Helm release cannot be read, or one of them may have removed it".to_owned());
-                parked.answer = Some(RemovalAnswer::Unexplained);
-                Writer::Applier
-            }
+            RemovalAnswer::UnreadRelease => parked.withhold(UNREAD_RELEASE),
+            RemovalAnswer::UnreadBuild => parked.withhold(UNREAD_BUILD),
             _ if operation.is_none()
                 && !is_withheld
                 && parked.answer == Some(RemovalAnswer::NotInGit) =>

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{CommitId, ResourceId};
-use planning::compare::{explains_removal, range_explains, reduced_objects};
+use planning::compare::{Explains, explains_removal, range_explains, reduced_objects};
 use writer_state::applier::{
     HistoryAnswers, HistoryQueries, RangeQuery, RemovalAnswer, RemovalQuery,
 };
@@ -69,37 +69,41 @@ impl<'a> Queries<'a> {
             &[Arc::clone(delivery.change.served())],
         );
         let read = |this: &mut Self, commit: &CommitId| {
-            this.history
-                .read_at(commit, &policy, |folder| explains_removal(folder, delivery))
+            let found = this
+                .history
+                .read_at(commit, &policy, |folder| explains_removal(folder, delivery));
+            found.map(|explains| explains.unwrap_or(Explains::No))
         };
-        // Encrypted values cannot be compared here, and the applier's is the likelier write during a sync.
-        let explains = |this: &mut Self, commit: &CommitId| {
-            read(this, commit).map(|it| it.is_some_and(|explains| explains != Some(false)))
-        };
-        let mut is_applied = false;
+
+        let mut applied = Explains::No;
         for commit in &query.commits {
-            is_applied = is_applied || explains(self, commit)?;
+            if applied < Explains::Probably {
+                applied = applied.max(read(self, commit)?);
+            }
             for since in query.since.iter().filter(|since| *since != commit) {
-                if !is_applied {
+                if applied < Explains::Probably {
                     let between = self.history.commits_between(since, commit)?;
                     let range = [since].into_iter().chain(between.iter().rev());
-                    let range: Result<Vec<_>, _> =
-                        range.map(|commit| explains(self, commit)).collect();
-                    is_applied = range_explains(delivery, range?);
+                    let range: Result<Vec<_>, _> = range.map(|commit| read(self, commit)).collect();
+                    applied = applied.max(range_explains(delivery.change.operation(), &range?));
                 }
             }
         }
-        if !is_applied && !query.commits.is_empty() && !query.is_withheld {
-            return Ok(RemovalAnswer::Unexplained);
-        }
+
+        let answer = match applied {
+            Explains::Yes | Explains::Probably => RemovalAnswer::Applied,
+            Explains::Unknown if !query.has_trusted_author => RemovalAnswer::UnreadBuild,
+            _ if query.commits.is_empty() || query.is_withheld => RemovalAnswer::Unexplained,
+            _ => return Ok(RemovalAnswer::Unexplained),
+        };
         let is_in_git = match self.history.tip() {
-            Some(tip) => read(self, &tip)?.flatten() != Some(true),
+            Some(tip) => read(self, &tip)? != Explains::Yes,
             None => false,
         };
-        Ok(match (is_in_git, is_applied) {
-            (false, _) => RemovalAnswer::NotInGit,
-            (true, true) => RemovalAnswer::Applied,
-            (true, false) => RemovalAnswer::Unexplained,
+        Ok(if is_in_git {
+            answer
+        } else {
+            RemovalAnswer::NotInGit
         })
     }
 

@@ -1,11 +1,15 @@
 //! The Git job in a folder that is shared with an applier.
 
+use model::applications::Applications;
 use model::fields::Ownership;
 use model::observation::Inventory;
-use model::{Applier, ApplierKind, ClaimKey, DesiredObject, FieldPath, Snapshot};
+use model::{
+    Applier, ApplierBuild, ApplierKind, ApplierOwner, ClaimKey, DesiredObject, FieldPath, Snapshot,
+};
 use serde_json::{Value, json};
 use writer::applier::{
-    Coordination, HistoryQueries, RecordedState, RemovalAnswer, SharedFolder, SnapshotBase,
+    Coordination, HistoryQueries, RecordedState, RemovalAnswer, RemovalQuery, SharedFolder,
+    SnapshotBase,
 };
 
 use super::*;
@@ -281,30 +285,55 @@ fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
     }
 }
 
-fn answer_deletion(
-    fixture: &mut Fixture,
-    name: &str,
-    applied: CommitId,
-    since: Vec<CommitId>,
-) -> RemovalAnswer {
+fn deletion_query(name: &str, applied: CommitId, since: Vec<CommitId>) -> RemovalQuery {
     let apps = shared();
     let window = draft(1, &apps, remove(name));
     let DraftKind::Window { entries, .. } = &window.kind else {
         unreachable!("a window was asked for");
     };
-    let mut request = request(&[&apps], Vec::new());
-    request
-        .history
-        .removals
-        .push(writer::applier::RemovalQuery {
-            is_withheld: false,
-            number: writer_state::journal::DeliveryNumber(1),
-            target: apps,
-            delivery: entries[0].clone(),
-            commits: vec![applied],
-            since,
-        });
+    RemovalQuery {
+        is_withheld: false,
+        has_trusted_author: false,
+        number: writer_state::journal::DeliveryNumber(1),
+        target: apps,
+        delivery: entries[0].clone(),
+        commits: vec![applied],
+        since,
+    }
+}
+
+fn answer(fixture: &mut Fixture, query: RemovalQuery) -> RemovalAnswer {
+    let mut request = request(&[&query.target], Vec::new());
+    request.history.removals.push(query);
     fixture.run(request).history.removals.pop_first().unwrap().1
+}
+
+#[test]
+fn only_its_author_tells_a_deletion_from_the_prune_of_an_unreadable_build() {
+    let mut fixture = Fixture::new(None);
+    let applied = fixture
+        .server(|server| server.commit("apps/kustomization.yaml", "resources: [missing.yaml]\n"));
+    let mut query = deletion_query("x", applied, Vec::new());
+
+    let owner = ApplierOwner::ArgoCd {
+        instance: "apps".to_owned(),
+    };
+    let applications = Applications {
+        are_known: true,
+        namespaces: [("team-a".to_owned(), vec![owner.clone()])].into(),
+        ..Applications::default()
+    };
+    let target = Arc::make_mut(&mut query.target);
+    let sharing = &mut target.coordination.as_mut().unwrap().sharing;
+    sharing.builds = vec![ApplierBuild::new(owner, target.folder.clone())];
+    sharing.applications = Some(applications.into());
+
+    assert_eq!(
+        answer(&mut fixture, query.clone()),
+        RemovalAnswer::UnreadBuild
+    );
+    query.has_trusted_author = true;
+    assert_eq!(answer(&mut fixture, query), RemovalAnswer::Unexplained);
 }
 
 #[test]
@@ -312,7 +341,10 @@ fn deleting_an_earlier_output_of_a_generator_is_a_prune() {
     let mut fixture = Fixture::new(None);
     let generator = "namespace: team-a\nconfigMapGenerator:\n- name: g\n  literals: [v=two]\n";
     let applied = fixture.server(|server| server.commit("apps/kustomization.yaml", generator));
-    let answer = answer_deletion(&mut fixture, "g-2bc4fg5hk6", applied, Vec::new());
+    let answer = answer(
+        &mut fixture,
+        deletion_query("g-2bc4fg5hk6", applied, Vec::new()),
+    );
     assert_eq!(answer, RemovalAnswer::NotInGit);
 }
 
@@ -322,6 +354,6 @@ fn commits_before_a_rollback_explain_no_deletion() {
     fixture.server(|server| server.commit("apps/y.yaml", &document("y", "1", "")));
     let [older, newer] =
         ["1", "2"].map(|it| fixture.server(|server| server.commit(X, &document("x", it, ""))));
-    let answer = answer_deletion(&mut fixture, "x", older, vec![newer]);
+    let answer = answer(&mut fixture, deletion_query("x", older, vec![newer]));
     assert_eq!(answer, RemovalAnswer::Unexplained);
 }
