@@ -85,9 +85,12 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
             "the folder has not been compared with the current objects".to_owned(),
         );
     };
-    let is_mirror = view.shared.is_none() && !gates::captures_edits(observed);
     match &view.uncompared {
-        Some(uncompared) => (Unknown, Reason::GitAhead, describe(uncompared, is_mirror)),
+        Some(uncompared) => (
+            Unknown,
+            Reason::GitAhead,
+            describe(uncompared, view.shared.is_some()),
+        ),
         None => (
             True,
             Reason::Succeeded,
@@ -96,7 +99,7 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
     }
 }
 
-fn describe(uncompared: &Uncompared, is_mirror: bool) -> String {
+fn describe(uncompared: &Uncompared, is_shared: bool) -> String {
     let what = match &uncompared.first {
         Some(first) => format!(
             "changes of {} object(s) that were not seen applied (first: {first})",
@@ -104,9 +107,9 @@ fn describe(uncompared: &Uncompared, is_mirror: bool) -> String {
         ),
         None => "commits that were not seen applied".to_owned(),
     };
-    match is_mirror {
-        false => format!("Git has {what}"),
-        true => format!(
+    match is_shared {
+        true => format!("Git has {what}"),
+        false => format!(
             "Git has {what}; apply them, or set the annotation reconcile.configbutler.ai/requestedAt to write the live state over them"
         ),
     }

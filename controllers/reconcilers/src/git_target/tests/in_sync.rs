@@ -110,26 +110,3 @@ fn a_large_record_keeps_the_status_small_and_reaches_the_next_branch_writer() {
         Some(restore)
     );
 }
-
-#[test]
-fn only_a_mirror_is_offered_to_overwrite_a_commit() {
-    for (capture, is_offered) in [
-        (None, true),
-        (Some(crds::git_target::Capture::Edits), false),
-    ] {
-        let mut observed = with(|view| {
-            view.uncompared = Some(Uncompared {
-                count: 0,
-                first: None,
-            });
-        });
-        Arc::make_mut(&mut observed.subject.object).spec.capture = capture;
-
-        let conditions = decision(&observed).status.conditions;
-        let ahead = conditions
-            .iter()
-            .find(|condition| condition.reason == "GitAhead")
-            .unwrap();
-        assert_eq!(ahead.message.contains("requestedAt"), is_offered);
-    }
-}
