@@ -43,6 +43,8 @@ pub(super) fn install<C: Cluster>(env: &TestEnv<C>) -> Result<()> {
         "kubeProviderRef": {"name": "local", "namespace": OPERATOR_NAMESPACE},
         "path": OVERLAY,
         "capture": "Edits",
+        // The Helm release in this namespace has a target of its own.
+        "exclude": [{"resources": ["deployments"], "names": ["shop"]}],
         "serializeNamespace": false,
         "kustomize": {"patches": "Author"},
         "commit": {"window": {"idleTimeout": "1s"}},

@@ -23,7 +23,14 @@ pub(super) fn show<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> R
 pub(super) fn show_changes<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
     heading("Did each edit reach Git?");
     let commit: String = tip(env)?.chars().take(7).collect();
-    show_when(env, interrupt, "get gitchanges", &commit)
+    show_when(env, interrupt, "get gitchanges", &commit)?;
+
+    let states = kubectl(env, "get gitchanges -o jsonpath={.items[*].status.state}")?;
+    ensure!(
+        states.split_whitespace().all(|state| state == "Pushed"),
+        "every change should be pushed, and the states are: {states}"
+    );
+    Ok(())
 }
 
 fn preview<C: Cluster>(env: &mut TestEnv<C>, interrupt: &Interrupt) -> Result<()> {
