@@ -18,7 +18,7 @@ use crate::cycle::{CycleError, CycleOutcome, CycleRequest};
 
 /// How many commits are read if none is known to be applied.
 const RECENT_COMMITS: usize = 50;
-/// How many are read besides if the deployed build is known.
+/// How many are read besides if the deployed build is known, and before the base of a late edit.
 const LAST_COMMITS: usize = 8;
 /// How many of the commits since a known one are read.
 const MAX_READ: usize = 250;
@@ -253,7 +253,7 @@ impl<'a> SharedEdits<'a> {
         }
         if is_open(edited) {
             let mut commits = self.recent_commits(history)?;
-            // An edit from the journal may be older than the recorded commit. The planner still refuses what the build overrides.
+            // The planner still refuses what the build overrides.
             if policy
                 .sharing
                 .iter()
@@ -263,6 +263,26 @@ impl<'a> SharedEdits<'a> {
             }
             for commit in commits {
                 history.read_at(&commit, policy, |applied| keep_supplied(edited, applied))?;
+            }
+        }
+
+        // An edit from the journal may be older than the recorded commit.
+        let late = edited
+            .iter_mut()
+            .filter(|edit| edit.timing.is_late() && is_open(std::slice::from_ref(edit)));
+        let mut by_base = BTreeMap::<_, Vec<&mut Edit>>::new();
+        for edit in late {
+            if let Some(base) = edit.timing.base.clone() {
+                by_base.entry(base).or_default().push(edit);
+            }
+        }
+        for (base, mut edits) in by_base {
+            let later = history.commits_since(&base)?.len();
+            for commit in last_commits(history, later + LAST_COMMITS)?
+                .iter()
+                .skip_while(|commit| **commit != base)
+            {
+                history.read_at(commit, policy, |applied| keep_supplied(&mut edits, applied))?;
             }
         }
         Ok(())

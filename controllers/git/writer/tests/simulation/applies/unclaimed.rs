@@ -699,3 +699,25 @@ fn after_a_suspension_a_reverted_field_is_a_leftover_and_a_rollback_is_written()
     );
     assert_eq!(sim.shared_view().leftovers.len(), 1);
 }
+
+#[test]
+fn an_edit_from_the_journal_may_replace_a_value_from_before_the_recorded_commit() {
+    let mut sim = start_simulation();
+    sim.cluster.edit("app", "image", Some("2".to_owned()));
+    sim.watch_all();
+    reconcile(&mut sim);
+    assert_eq!(sim.cluster.state()["app"]["image"], "1");
+
+    sim.fail_pushes(true);
+    sim.cluster.edit("app", "image", Some("3".to_owned()));
+    let expected = sim.cluster.state();
+    sim.watch_all();
+    sim.artifact = sim.git.tip();
+    reconcile(&mut sim);
+
+    sim.record_status();
+    assert_eq!(sim.status.base_commit, Some(sim.git.id(sim.git.tip())));
+    sim.fail_pushes(false);
+    sim.start();
+    assert_settles_at(&mut sim, &expected);
+}
