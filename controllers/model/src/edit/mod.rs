@@ -118,11 +118,7 @@ impl Edit {
             changed,
         );
 
-        // The paths of a sensitive object end before list items.
-        let lists = changed.iter().filter(|_| !after.is_sensitive());
-        self.reorders = lists
-            .filter_map(|list| Reorder::of(list, [&old, &new], &owners))
-            .collect();
+        self.reorders = self.find_reorders([&old, &new], &owners);
         let is_set_by_apply = |field: &FieldPath| {
             field.get(&new).is_some()
                 && !self.reorders(field)
@@ -134,6 +130,28 @@ impl Edit {
         self.old = old::replaced_in(before, &old, &earlier_owners, changed);
         self.write = Some(Box::new(write));
         self
+    }
+
+    /// Like [`Self::observed`] for an applier's write, of which only the reordered lists matter.
+    pub(crate) fn applied(mut self, before: Option<&DesiredObject>, after: &DesiredObject) -> Self {
+        if let Some(before) = before {
+            let [old, new] = [before, after].map(DesiredObject::value_with_withheld);
+            self.reorders = self.find_reorders([&old, &new], &after.ownership());
+        }
+        self
+    }
+
+    fn find_reorders(
+        &self,
+        states: [&Value; 2],
+        owners: &crate::fields::Ownership,
+    ) -> Vec<Reorder> {
+        // The paths of a sensitive object end before list items.
+        let changed = self.changed_fields().filter(|_| !self.is_sensitive());
+        let lists = changed.unwrap_or_default().iter();
+        lists
+            .filter_map(|list| Reorder::of(list, states, owners))
+            .collect()
     }
 
     /// Returns the live object.

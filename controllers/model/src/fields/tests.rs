@@ -110,6 +110,19 @@ fn keyed_items_change_alone_and_a_new_order_is_a_users_change_of_the_list() {
 }
 
 #[test]
+fn an_appliers_new_order_stands_only_for_the_order() {
+    let keys = json!({"f:env": {"k:{\"name\":\"a\"}": {".": {}}, "k:{\"name\":\"b\"}": {".": {}}}});
+    let env = |names: [&str; 2], second| {
+        let items = names.map(|name| json!({"name": name}));
+        object(json!({"env": items}), &[(FLUX, second, keys.clone())])
+    };
+
+    let (writer, edit) = classify_change(Some(&env(["a", "b"], 1)), &env(["b", "a"], 2)).unwrap();
+    assert_eq!(writer, Writer::Applier);
+    assert!(edit.reorders(&FieldPath::of_keys(&["spec", "env"])));
+}
+
+#[test]
 fn changed_fields_are_set_on_a_document_that_changed_otherwise() {
     let keys = json!({"f:ports": {"k:{\"port\":1,\"protocol\":\"TCP\"}": {}}});
     let merged = |old: Value, new: Value, document: Value| {

@@ -48,7 +48,7 @@ fn classify_content(
         .map(|_| vec![FieldPath::default()]);
     let fields = fields.or(copy);
     if writer == Writer::Applier {
-        return Some((writer, Edit::of(after, fields)));
+        return Some((writer, Edit::of(after, fields).applied(before, after)));
     }
 
     let own = after.keeping_injected(fields.as_deref());

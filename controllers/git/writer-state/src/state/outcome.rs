@@ -66,6 +66,15 @@ impl BranchState {
             if let Some(target) = self.targets.get_mut(&key) {
                 objects.retain(|id| !target.config.capture.exclude.excludes_object(id));
                 target.note_changed_by_others(&objects, outcome.agreeing.get(&key));
+
+                // A snapshot of a broken build could not report the values from a pause.
+                if !target.broken.is_empty()
+                    && let Some(paused) = self.applies.paused_fields(&key)
+                {
+                    for id in objects.iter().filter(|id| paused.has_marks(id)) {
+                        target.request_snapshot_of(id);
+                    }
+                }
             }
         }
         for scan in &outcome.folders {

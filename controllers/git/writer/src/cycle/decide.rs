@@ -366,9 +366,14 @@ impl Cycle<'_> {
         if let (Some(unobserved), Ok(folder)) =
             (self.request.unobserved.get(&target.key), folder.accept())
         {
+            let is_readable = |id: &ResourceId| match id.namespace {
+                Some(_) => folder.wait_for_build(id, None).is_none(),
+                None => scan.broken.is_empty(),
+            };
             // Before discovery, no document belongs to an object.
-            let is_removed =
-                |id: &&ResourceId| policy.catalog.knows(&id.type_id) && !folder.contains(id);
+            let is_removed = |id: &&ResourceId| {
+                policy.catalog.knows(&id.type_id) && !folder.contains(id) && is_readable(id)
+            };
             scan.removed
                 .extend(unobserved.iter().filter(is_removed).cloned());
         }

@@ -98,10 +98,14 @@ impl Applier {
     }
 
     /// Records a write of the applier, and returns whether it overwrote an edit.
-    pub(super) fn withhold(&mut self, key: &(TargetKey, ResourceId), fields: &[FieldPath]) -> bool {
+    pub(super) fn withhold(
+        &mut self,
+        key: &(TargetKey, ResourceId),
+        replaced: &super::Replaced,
+    ) -> bool {
         let mut is_overwrite = false;
         for edit in self.edits.get_mut(key).into_iter().flatten() {
-            if fields.iter().any(|field| field.overlaps(&edit.field)) {
+            if replaced.overlaps(&edit.field) {
                 edit.is_overwritten = true;
                 is_overwrite = true;
             }

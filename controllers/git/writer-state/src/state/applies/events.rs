@@ -8,6 +8,7 @@ use model::{Change, Delivery, FieldPath, Millis, Operation, Writer};
 use super::edits::fields_of;
 use super::observed::Observed;
 use super::parked::Item;
+use super::replaced::Replaced;
 use super::writers::{UNFENCED, is_doubtful};
 use super::{Applier, Applies, Phase, orphans};
 use crate::journal::DeliveryNumber;
@@ -157,27 +158,27 @@ impl Applies {
     pub(in crate::state) fn decide(&mut self, now: Millis, change: &Classified) -> Decision {
         let (delivery, writer) = (&change.accepted.delivery, change.writer);
         let key = (delivery.target.clone(), delivery.object_id().clone());
-        let fields = fields_of(&delivery.change);
-        if fields.is_empty() {
+        if fields_of(&delivery.change).is_empty() {
             return Decision::Ignore;
         }
         let mut is_overwrite = false;
         if let Some(applier) = self.of_target(&delivery.target) {
+            let replaced = Replaced::by(&delivery.change);
             if let Some(observed) = applier.observed.get_mut(&delivery.target) {
                 observed.note_left_out(&delivery.change, writer);
                 if !writer.is_user() {
                     observed.round_trips.note_appliers_write(&delivery.change);
                 }
                 if writer == Writer::Applier {
-                    observed.clear_marks(&delivery.change);
+                    observed.clear_marks(&delivery.change, &replaced);
                 }
                 if writer == Writer::Applier || delivery.change.operation() == Operation::Delete {
-                    observed.paused.forget(delivery.object_id(), &fields);
+                    observed.paused.forget(delivery.object_id(), &replaced);
                 }
             }
-            applier.forget_leftovers(delivery, writer, &fields);
+            applier.forget_leftovers(delivery, writer, &replaced);
             if !writer.is_user() {
-                is_overwrite = applier.withhold(&key, &fields);
+                is_overwrite = applier.withhold(&key, &replaced);
             } else if applier.window_of(delivery, now).is_some() {
                 applier.exposed_until = now + UNFENCED;
             }
@@ -191,7 +192,7 @@ impl Applies {
 
 impl Observed {
     /// Forgets the refused fields that the applier has written again.
-    fn clear_marks(&mut self, change: &Change) {
+    fn clear_marks(&mut self, change: &Change, replaced: &Replaced) {
         let (Change::Upsert { object, .. }, false) = (change, self.refused_fields.is_empty())
         else {
             return;
@@ -200,9 +201,9 @@ impl Observed {
             return;
         }
 
-        let (name, written) = (object.id().to_string(), fields_of(change));
+        let name = object.id().to_string();
         // What surrounds a written field may still have an editor's values.
-        let is_written = |mark: &str| written.iter().any(|field| field.contains_text(mark));
+        let is_written = |mark: &str| replaced.ends(mark, FieldPath::contains_text);
         self.refused_fields.retain(|mark| {
             mark.object != name || mark.field.is_empty() || !is_written(&mark.field)
         });
@@ -237,12 +238,12 @@ impl Observed {
 
 impl Applier {
     /// Forgets the leftovers and the yielded fields that a change has replaced or removed.
-    fn forget_leftovers(&mut self, delivery: &Delivery, writer: Writer, fields: &[FieldPath]) {
+    fn forget_leftovers(&mut self, delivery: &Delivery, writer: Writer, replaced: &Replaced) {
         if self.leftovers.is_empty() && self.yielded.is_empty() {
             return;
         }
         let object = delivery.object_id().to_string();
-        let touches = |left: &str| fields.iter().any(|field| field.overlaps_text(left));
+        let touches = |left: &str| replaced.ends(left, FieldPath::overlaps_text);
         self.yielded
             .retain(|mark| mark.object != object || !touches(&mark.field));
         // An applier that changes a leftover object has not removed it.

@@ -18,6 +18,7 @@ mod overflow;
 mod parked;
 mod past_bases;
 mod paused_fields;
+mod replaced;
 mod round_trips;
 mod snapshots;
 mod view;
@@ -38,6 +39,7 @@ pub(super) use events::{Admission, Classified, Decision};
 use observed::Observed;
 use parked::Parked;
 pub(super) use parked::Released;
+pub(super) use replaced::Replaced;
 
 /// How long an applier is remembered after its last target, so that its hand-back can ask for a flush.
 const LINGER: Millis = 60_000;

@@ -6,6 +6,7 @@ use model::edit::OldValue;
 use model::pause::{has_parts, may_depend};
 use model::{Change, Collection, Delivery, Edit, FieldPath, Leftover, ResourceId, Writer};
 
+use super::replaced::Replaced;
 use super::snapshots::names_object_of;
 use crate::cycle::Verdict;
 use crate::state::WriteId;
@@ -31,6 +32,11 @@ impl PausedFields {
 
     pub(super) fn marks(&self) -> impl Iterator<Item = &Leftover> + Clone {
         self.marks.iter()
+    }
+
+    pub(in crate::state) fn has_marks(&self, id: &ResourceId) -> bool {
+        let name = id.to_string();
+        self.marks.iter().any(|mark| mark.object == name)
     }
 
     pub(super) fn applied_values(&self) -> &BTreeMap<String, Vec<OldValue>> {
@@ -129,28 +135,29 @@ impl PausedFields {
                 edit.old_value(field)
                     .is_none_or(|old| Some(old) != field.get(&live))
             });
-            self.forget(edit.id(), &ended);
+            self.forget(edit.id(), &Replaced::only_values(ended));
         }
 
         marks.retain(|mark| !is_replaced(mark, &replaced));
         (marks, dependent)
     }
 
-    /// Forgets these fields of an object, and those inside them.
-    pub(super) fn forget(&mut self, id: &ResourceId, fields: &[FieldPath]) {
+    /// Forgets the replaced fields of an object, and those inside them.
+    pub(super) fn forget(&mut self, id: &ResourceId, replaced: &Replaced) {
         if self.marks.is_empty() {
             return;
         }
         let name = id.to_string();
         if let Some(applied) = self.applied.get_mut(&name) {
-            applied.retain(|old| !fields.iter().any(|field| old.field.starts_with(field)));
-        }
-        self.marks.retain(|mark| {
-            mark.object != name
-                || !fields
+            applied.retain(|old| {
+                !replaced
+                    .values
                     .iter()
-                    .any(|field| surely_contains(field, &mark.field))
-        });
+                    .any(|field| old.field.starts_with(field))
+            });
+        }
+        self.marks
+            .retain(|mark| mark.object != name || !replaced.ends(&mark.field, surely_contains));
     }
 
     /// Takes a planned snapshot. An object keeps its marks while it has a report, or if the snapshot has `skipped` it.

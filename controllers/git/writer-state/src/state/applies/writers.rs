@@ -9,11 +9,11 @@ use model::{Change, Delivery, Millis, Operation, Writer};
 use super::parked::{Item, Parked, WAIT};
 use super::{Applier, Control, Phase};
 use crate::applier::{OperationFacts, RemovalAnswer};
+use crate::message::Accepted;
 
 const UNREAD_RELEASE: &str =
     "the revisions of its Helm release cannot be read, or one of them may have removed it";
 const UNREAD_BUILD: &str = "the apply of a commit whose build cannot be read may have caused that";
-use crate::message::Accepted;
 
 /// How late a watch is assumed to be at most, where no fence tells.
 pub(super) const UNFENCED: Millis = 60_000;

@@ -57,10 +57,12 @@ impl TargetState {
                 (UnwrittenKind::Deletion, Change::Upsert { .. })
                 | (UnwrittenKind::Fields, Change::Remove { .. }) => true,
                 (UnwrittenKind::Fields, Change::Upsert { object, .. }) => {
-                    let changed = object.changed_fields().unwrap_or_default();
+                    let replaced = super::applies::Replaced::by(&delivery.change);
                     let is_changed =
-                        |field: &String| changed.iter().any(|it| it.overlaps_text(field));
-                    !entry.fields.is_empty() && entry.fields.iter().all(is_changed)
+                        |field: &String| replaced.ends(field, model::FieldPath::overlaps_text);
+                    object.changed_fields().is_some()
+                        && !entry.fields.is_empty()
+                        && entry.fields.iter().all(is_changed)
                 }
                 _ => false,
             }
