@@ -305,3 +305,101 @@ fn one_command_covers_staging_and_leaves_production_alone() -> Result<()> {
     let result = scenario();
     company.explain(result)
 }
+
+/// Waits until Flux has applied the tip to the application `worker`.
+fn apply_worker(company: &Company) -> Result<()> {
+    let tip = company.run("git pull --quiet; git rev-parse HEAD")?;
+    company.run(FETCH)?;
+    company.wait_for(
+        "kubectl get kustomization worker -n flux-system -o jsonpath={.status.lastAppliedRevision}",
+        &format!("main@sha1:{}", tip.trim()),
+    )
+}
+
+fn wait_for_refusals(company: &Company, reason: &str, names: &str) -> Result<()> {
+    let path = format!(r#"{{.items[?(@.status.reason=="{reason}")].spec.object.name}}"#);
+    company.wait_for(
+        &format!("kubectl get refusals -n {OPERATOR_NAMESPACE} -o jsonpath='{path}'"),
+        names,
+    )
+}
+
+fn a_reorder_leaves_a_value_from_a_pause_unwritten(company: &mut Company) -> Result<()> {
+    // Flux would revert what kubectl's own field managers add.
+    company.run_as(
+        "ada",
+        "kubectl reverser pause deploy/worker -n shop
+        kubectl set env deploy/worker -n shop TRACE=from-the-pause --field-manager=k9s
+        kubectl reverser resume deploy/worker -n shop",
+    )?;
+    company.edit(
+        "set env deploy/worker -n shop NEXT=for-good",
+        "for-good",
+        "apps/worker/staging/",
+    )?;
+
+    // The overlay's patch puts the base's item last.
+    apply_worker(company)?;
+    company.wait_for(
+        "kubectl get deploy/worker -n shop -o jsonpath={..env[2].name}",
+        "LOG_LEVEL",
+    )?;
+    company.edit(
+        "scale deploy/worker -n shop --replicas=41",
+        "41",
+        "apps/worker/staging/",
+    )?;
+    company.restart()?;
+    wait_for_refusals(company, "Paused", "worker")
+}
+
+fn reports_outlast_a_build_that_only_flux_reads(company: &mut Company) -> Result<()> {
+    company.edit(
+        "create poddisruptionbudget budget -n shop --selector=app=worker --min-available=23",
+        "minAvailable: 23",
+        "apps/worker/staging/",
+    )?;
+    company
+        .push("echo 'buildMetadata: [managedByLabel]' >> apps/worker/staging/kustomization.yaml")?;
+    apply_worker(company)?;
+    company.wait_for_row("worker", "BuildFailed")?;
+    company.restart()?;
+    company.wait_for_row("worker", "BuildFailed")?;
+
+    company.edit(
+        "set env deploy/web -n shop LOG_LEVEL=is-watched",
+        "is-watched",
+        "apps/web/staging/",
+    )?;
+    company.run("kubectl delete pdb budget -n shop --as=system:serviceaccount:tools:cleaner --as-group=system:masters")?;
+    company.push("touch unrelated")?;
+    company.edit(
+        "set env deploy/web -n shop LOG_LEVEL=is-scanned",
+        "is-scanned",
+        "apps/web/staging/",
+    )?;
+    company.wait_for(
+        "kubectl reverser status | grep -q shop/budget && echo reported",
+        "reported",
+    )?;
+
+    company.push("sed -i /buildMetadata/d apps/worker/staging/kustomization.yaml")?;
+    apply_worker(company)?;
+    wait_for_refusals(company, "Paused", "worker")
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn what_is_not_written_stays_reported_across_applies() -> Result<()> {
+    let (mut company, _flux) = deploy()?;
+    let mut scenario = || {
+        company.init("--prune")?;
+        company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
+
+        a_reorder_leaves_a_value_from_a_pause_unwritten(&mut company)?;
+        reports_outlast_a_build_that_only_flux_reads(&mut company)?;
+        company.assert_unwritten("from-the-pause")
+    };
+    let result = scenario();
+    company.explain(result)
+}
