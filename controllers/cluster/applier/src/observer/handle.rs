@@ -9,7 +9,7 @@ use model::{
     RepositoryId, Sharing, TargetKey,
 };
 use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::Findings;
 
@@ -18,6 +18,9 @@ const OTHER_VALID_FOR: Duration = Duration::from_secs(10);
 
 /// The same for one that has applied the folder, and may be back after a rollback.
 const FORMER_VALID_FOR: Duration = Duration::from_secs(1);
+
+/// How long a watch waits for the observer before it asks again, or goes on with the last known role.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The folder to observe. Another one needs another observer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +75,8 @@ pub(super) struct State {
     pub(super) sharing: Option<Sharing>,
     /// Whether the recorded appliers wait for their first read, which shows their builds.
     pub(super) is_starting: bool,
+    /// Whether a lookup has timed out since the observer last answered all of them.
+    pub(super) is_overdue: bool,
     pub(super) ignores_appliers: bool,
     pub(super) edits_helm_values: bool,
     pub(super) has_roots: bool,
@@ -80,7 +85,7 @@ pub(super) struct State {
 /// The other end of an observer, which ends when this is dropped.
 pub struct Handle {
     pub(super) state: watch::Sender<State>,
-    /// Unbounded, because each watch waits for its answer.
+    /// Unbounded, because the observer empties it in each round.
     pub(super) lookups: mpsc::UnboundedSender<ApplierOwner>,
     pub secrets: std::sync::Arc<super::SecretReader>,
 }
@@ -112,6 +117,20 @@ impl State {
                 .former
                 .get(owner)
                 .is_some_and(|at| *at + FORMER_VALID_FOR < asked_at)
+    }
+
+    /// Returns the role for a watch that asked at this time, unless it has to wait.
+    fn answer(
+        &self,
+        owner: &ApplierOwner,
+        asked_at: Instant,
+        is_shared: bool,
+    ) -> Option<ApplierRole> {
+        // With an outdated role, a shared folder refuses an edit until the next read. A mirror would commit an apply.
+        let accepts_outdated = is_shared && self.is_overdue;
+        let is_usable = accepts_outdated || !self.needs_read(owner, asked_at);
+        self.role(owner)
+            .filter(|_| is_usable && self.is_ordered(owner, is_shared))
     }
 
     /// Returns whether the last order reflects the findings, and a watch in this mode belongs to it.
@@ -200,22 +219,84 @@ impl Handle {
     }
 
     /// Returns the role of an applier, once the target is mirrored accordingly by a watch in this mode.
+    ///
+    /// An unknown role is never guessed, because either guess can lose an edit. The watch reports that wait.
     pub async fn role(&self, owner: &ApplierOwner, is_shared: bool) -> ApplierRole {
         let (asked_at, mut changes) = (Instant::now(), self.state.subscribe());
-        let mut has_asked = false;
         loop {
-            {
-                let state = changes.borrow_and_update();
-                if state.needs_read(owner, asked_at) {
-                    has_asked = has_asked || self.lookups.send(owner.clone()).is_ok();
-                } else if let Some(role) = state
-                    .role(owner)
-                    .filter(|_| state.is_ordered(owner, is_shared))
-                {
-                    return role;
-                }
+            if self.state.borrow().needs_read(owner, asked_at) {
+                let _ended = self.lookups.send(owner.clone());
             }
-            let _never_closed = changes.changed().await;
+
+            let mut role = None;
+            let answered = changes.wait_for(|state| {
+                role = state.answer(owner, asked_at, is_shared);
+                role.is_some()
+            });
+            let _timed_out = timeout(LOOKUP_TIMEOUT, answered).await.is_err();
+            if let Some(role) = role {
+                return role;
+            }
+
+            self.state.send_if_modified(|state| {
+                state.needs_read(owner, asked_at) && !std::mem::replace(&mut state.is_overdue, true)
+            });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+    use crate::observer::SecretReader;
+
+    const LONG: Duration = Duration::from_secs(600);
+
+    /// Returns the handle of a shared folder whose observer answers nothing, and the lookups that it gets.
+    fn unanswered() -> (Handle, mpsc::UnboundedReceiver<ApplierOwner>) {
+        let state = watch::Sender::new(State::default());
+        let (lookups, asked) = mpsc::unbounded_channel();
+        let secrets = SecretReader::new(state.subscribe(), None).into();
+        let handle = Handle {
+            state,
+            lookups,
+            secrets,
+        };
+        handle.confirm(Some(&Sharing::default()));
+        (handle, asked)
+    }
+
+    fn owner() -> ApplierOwner {
+        ApplierOwner::ArgoCd {
+            instance: "other".to_owned(),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_known_role_outlasts_an_observer_that_does_not_answer() {
+        let ((handle, _asked), owner) = (unanswered(), owner());
+        handle
+            .state
+            .send_modify(|state| state.others.extend([(owner.clone(), Instant::now())]));
+        tokio::time::advance(LONG).await;
+
+        assert_eq!(handle.role(&owner, true).now_or_never(), None);
+        assert_eq!(
+            timeout(LONG, handle.role(&owner, true)).await,
+            Ok(ApplierRole::Other)
+        );
+        assert_eq!(
+            handle.role(&owner, true).now_or_never(),
+            Some(ApplierRole::Other)
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unknown_role_is_asked_for_again() {
+        let (handle, asked) = unanswered();
+        assert!(timeout(LONG, handle.role(&owner(), true)).await.is_err());
+        assert!(asked.len() > 1);
     }
 }

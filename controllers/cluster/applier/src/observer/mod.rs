@@ -251,16 +251,32 @@ impl Observer {
                 }
             }
         }
+        self.answer_lookups().await.and(reported)
+    }
+
+    /// Answers the watches. A mark that cannot be looked up stays asked, and holds up no other.
+    async fn answer_lookups(&mut self) -> Result<(), Unread> {
+        let mut result = Ok(());
         for owner in self.asked.clone() {
-            if self.state.borrow().needs_read(&owner, Instant::now()) {
-                if self.subject.edits_helm_values {
-                    self.look_up_release(&owner).await?;
-                }
-                self.look_up(&owner).await?;
+            match self.look_up_if_outdated(&owner).await {
+                Ok(()) => drop(self.asked.remove(&owner)),
+                Err(unread) => result = Err(unread),
             }
-            self.asked.remove(&owner);
+            // This wakes the watch, whichever read has found its answer.
+            self.state
+                .send_modify(|state| state.is_overdue &= !self.asked.is_empty());
         }
-        reported
+        result
+    }
+
+    async fn look_up_if_outdated(&mut self, owner: &ApplierOwner) -> Result<(), Unread> {
+        if !self.state.borrow().needs_read(owner, Instant::now()) {
+            return Ok(());
+        }
+        if self.subject.edits_helm_values {
+            self.look_up_release(owner).await?;
+        }
+        self.look_up(owner).await
     }
 
     async fn look_up(&mut self, owner: &ApplierOwner) -> Result<(), Unread> {
@@ -369,10 +385,6 @@ impl Observer {
             state.findings.appliers.insert(owner.clone(), found);
             is_new
         });
-        if reading.state == ApplierState::Elsewhere {
-            // Watches wait for this read even if it finds nothing new.
-            self.state.send_modify(|_| ());
-        }
         match reading.state {
             ApplierState::Gone => drop(self.gone.entry(owner.clone()).or_insert_with(Instant::now)),
             _ => drop(self.gone.remove(owner)),

@@ -16,9 +16,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
             return Ok(ApplierRole::Own);
         };
         let is_shared = self.appliers.is_shared;
+        let role = self.waiting_for(
+            "the read of an object's applier",
+            lookup.0.role(owner, is_shared),
+        );
         tokio::select! {
             biased;
-            role = lookup.0.role(owner, is_shared) => Ok(if is_shared { role } else { ApplierRole::Own }),
+            role = role => Ok(if is_shared { role } else { ApplierRole::Own }),
             () = self.stop.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
         }
     }

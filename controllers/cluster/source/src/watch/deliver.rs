@@ -26,6 +26,7 @@ use crate::sink::{Acceptance, Handover};
 const INTAKE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How many changes of one watch may wait to be accepted. A disk is synced once for all of them.
 const MAX_IN_FLIGHT: usize = 64;
+const WRITER: &str = "the branch writer";
 
 /// The session and its deliveries that are not accepted yet.
 pub(super) struct Pipeline {
@@ -142,8 +143,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         };
         pipeline.held.released(&id);
         pipeline.in_flight.push_back(
-            acceptance
-                .0
+            self.waiting_for("the journal", acceptance.0)
                 .map(move |result| (result, ticket, outcome))
                 .boxed(),
         );
@@ -292,7 +292,8 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 Box::pin(self.all_accepted(pipeline)).await?;
             }
             let (target, collection) = (self.target.clone(), self.collection.clone());
-            let sending = self.sink.adoption(target, collection, adoption);
+            let sending =
+                self.waiting_for(WRITER, self.sink.adoption(target, collection, adoption));
             let result = self.cancel.run_until_cancelled(sending).await;
             self.check(result.ok_or(Ended::Terminal(WatchEnd::Stopped))?)?;
         }
@@ -300,7 +301,8 @@ impl<A: CollectionApi> CollectionWatch<A> {
     }
 
     /// Waits for a call to the sink, and reports the watch as blocked while intake is paused.
-    async fn await_sink<T>(&self, mut handover: BoxFuture<'_, T>) -> Flow<T> {
+    async fn await_sink<T: Send>(&self, handover: BoxFuture<'_, T>) -> Flow<T> {
+        let mut handover = self.waiting_for(WRITER, handover);
         let before = self.progress.state();
         let mut check = tokio::time::interval(INTAKE_POLL_INTERVAL);
         let result = loop {

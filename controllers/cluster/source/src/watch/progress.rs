@@ -2,15 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use model::{Millis, TargetKey};
 use status_store::{StreamState, StreamView};
 use tokio::sync::{Notify, watch};
 
+use crate::actor::Clock;
 use crate::api_error::{ApiError, ApiErrorKind};
 
 /// Replay progress is published once per this many objects, to limit wakeups.
 const REPORT_EVERY: usize = 200;
+/// How long a watch waits for another actor before it counts as stalled.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The targets with a watch whose status changed since the source actor last looked.
 #[derive(Debug, Default)]
@@ -34,11 +38,52 @@ impl ChangedTargets {
 }
 
 /// The writing end of a watch's status. Only the last value is kept; each update wakes the source actor.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Progress {
     view: watch::Sender<StreamView>,
+    /// Shared with the deliveries that are in flight.
+    facts: Arc<Mutex<Facts>>,
     target: TargetKey,
     changed: Arc<ChangedTargets>,
+}
+
+/// What the published status follows from.
+#[derive(Debug)]
+struct Facts {
+    view: StreamView,
+    /// The overdue waits, oldest first: what each is for, and when it became overdue.
+    stalls: Vec<(&'static str, Millis)>,
+}
+
+impl Facts {
+    /// Every other state already says that changes do not arrive.
+    fn published(&self) -> StreamView {
+        let mut view = self.view.clone();
+        if let (StreamState::Streaming, Some((what, since))) = (&view.state, self.stalls.first()) {
+            view.state = StreamState::Blocked {
+                reason: "WatchError".to_owned(),
+                message: format!(
+                    "the watch is stalled: it has waited over {} seconds for {what}",
+                    STALL_TIMEOUT.as_secs()
+                ),
+                since: *since,
+            };
+        }
+        view
+    }
+}
+
+/// Ends the report of an overdue wait when it is dropped.
+struct Stall(Progress, (&'static str, Millis));
+
+impl Drop for Stall {
+    fn drop(&mut self) {
+        self.0.update(|facts| {
+            if let Some(position) = facts.stalls.iter().position(|stall| *stall == self.1) {
+                facts.stalls.remove(position);
+            }
+        });
+    }
 }
 
 impl Progress {
@@ -49,7 +94,11 @@ impl Progress {
             left_out: BTreeMap::new(),
         };
         Self {
-            view: watch::Sender::new(pending),
+            view: watch::Sender::new(pending.clone()),
+            facts: Arc::new(Mutex::new(Facts {
+                view: pending,
+                stalls: Vec::new(),
+            })),
             target,
             changed,
         }
@@ -71,10 +120,7 @@ impl Progress {
 
     /// Reports that the snapshot is delivered, and what it left out.
     pub(super) fn snapshot(&self, left_out: BTreeMap<String, u64>) {
-        self.update(|view| StreamView {
-            state: view.state.clone(),
-            left_out,
-        });
+        self.update(|facts| facts.view.left_out = left_out);
     }
 
     /// Reports that live events follow.
@@ -101,17 +147,31 @@ impl Progress {
         self.blocked("BranchIntakePaused", message, now);
     }
 
-    /// Returns the currently reported state.
+    /// Awaits another actor, and reports the watch as stalled while that is overdue. Giving up would lose a change.
+    pub(super) async fn reporting_stall<T>(
+        self,
+        clock: Clock,
+        what: &'static str,
+        mut wait: impl Future<Output = T> + Unpin,
+    ) -> T {
+        if let Ok(result) = tokio::time::timeout(STALL_TIMEOUT, &mut wait).await {
+            return result;
+        }
+        let stall = (what, clock().wall);
+        self.update(|facts| facts.stalls.push(stall));
+        let _reported = Stall(self, stall);
+        wait.await
+    }
+
+    /// Returns the state, apart from stalls.
     pub(super) fn state(&self) -> StreamState {
-        self.view.borrow().state.clone()
+        let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
+        facts.view.state.clone()
     }
 
     /// Restores a previously reported state.
     pub(super) fn set(&self, state: StreamState) {
-        self.update(|view| StreamView {
-            state,
-            left_out: view.left_out.clone(),
-        });
+        self.update(|facts| facts.view.state = state);
     }
 
     fn blocked(&self, reason: &str, message: &str, now: Millis) {
@@ -130,9 +190,11 @@ impl Progress {
         });
     }
 
-    fn update(&self, change: impl FnOnce(&StreamView) -> StreamView) {
+    fn update(&self, change: impl FnOnce(&mut Facts)) {
+        let mut facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut facts);
         let changed = self.view.send_if_modified(|view| {
-            let next = change(view);
+            let next = facts.published();
             let changed = *view != next;
             *view = next;
             changed

@@ -342,6 +342,16 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
     }
 
+    /// Wraps every wait for another actor, so that the status shows a stalled watch.
+    pub(super) fn waiting_for<'a, T: Send + 'a>(
+        &self,
+        what: &'static str,
+        wait: BoxFuture<'a, T>,
+    ) -> BoxFuture<'a, T> {
+        let (progress, clock) = (self.progress.clone(), Arc::clone(&self.clock));
+        Box::pin(progress.reporting_stall(clock, what, wait))
+    }
+
     /// Waits for the first byte of a response.
     pub(super) async fn await_response<T>(
         &self,

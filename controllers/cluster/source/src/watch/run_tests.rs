@@ -654,6 +654,21 @@ async fn a_paused_intake_is_shown_and_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stalled_watch_is_shown_until_it_goes_on() {
+    let mut fixture = WatchFixture::start([Answer::Stream(vec![end(1), added("a", 2)])]);
+    *fixture.branch.waiting.lock().unwrap() = Some(Vec::new());
+    let state = fixture.state(is_blocked("WatchError")).await;
+    assert!(format!("{state:?}").contains("stalled"), "{state:?}");
+
+    let waiting = fixture.branch.waiting.lock().unwrap().take();
+    waiting.unwrap().remove(0).send(()).unwrap();
+    fixture
+        .state(|state| *state == StreamState::Streaming)
+        .await;
+    assert_eq!(fixture.api.requests(), ["replay"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_watch_ends_with_its_branch() {
     let mut fixture = WatchFixture::start([Answer::Stream(vec![added("a", 1), end(2)])]);
     fixture.branch.closed.store(true, Ordering::SeqCst);
