@@ -40,6 +40,9 @@ pub struct Reading {
     pub synced_at: Option<crate::Millis>,
     /// The objects that it applies, if it lists them.
     pub inventory: Option<Arc<Inventory>>,
+    /// Those of them that it is known to have created, if it may not have created all. Argo CD only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<Arc<Inventory>>,
     /// Whether its last apply failed before it pruned, so that the inventory may lack new objects.
     pub is_incomplete: bool,
     /// Whether it has applied nothing from its path yet, so that objects with its mark are from a predecessor or another path.
@@ -50,6 +53,13 @@ pub struct Reading {
     /// Whether it applies to another cluster, where it may have any username.
     #[serde(default)]
     pub is_remote: bool,
+}
+
+impl Reading {
+    /// Returns the objects that have existed, so that the absence of one means that somebody has deleted it.
+    pub fn created_objects(&self) -> Option<&Arc<Inventory>> {
+        self.created.as_ref().or(self.inventory.as_ref())
+    }
 }
 
 /// An applier's current or last apply.
@@ -92,6 +102,10 @@ impl Inventory {
             let (name, group) = rest.rsplit_once('_')?;
             Some([group, kind, namespace, name])
         })
+    }
+
+    pub fn has_entry(&self, entry: &str) -> bool {
+        self.0.contains(entry)
     }
 
     /// Returns whether it has the object of this kind.

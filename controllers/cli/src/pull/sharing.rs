@@ -131,7 +131,7 @@ impl Appliers {
             .map(|build| &build.reading)
             .filter(|reading| !reading.is_new && !reading.lacks_commit);
         readings
-            .filter_map(|reading| reading.inventory.as_ref())
+            .filter_map(|reading| reading.created_objects())
             .any(|inventory| inventory.contains(id, kind))
     }
 

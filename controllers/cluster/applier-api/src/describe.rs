@@ -196,13 +196,22 @@ fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
     let has_moved = has_new_source(application, index);
     let is_matched =
         status["sync"]["status"] == "Synced" || (is_whole && synced == compared && !has_moved);
+    let inventory = status["resources"]
+        .as_array()
+        .map(|compared| Arc::new(argocd_inventory(compared, state)));
+    let last_full_sync = items(&status["history"]).last();
+    let is_of_comparison = |sync: &Value| {
+        let has_same = |key: &str| sync[key] == status["sync"]["comparedTo"][key];
+        revision(sync) == compared && has_same(if index.is_some() { "sources" } else { "source" })
+    };
+    let has_created_all = is_matched || last_full_sync.is_some_and(is_of_comparison);
     Reading {
         is_running: argocd::is_busy(application),
         is_stopped: hold::is_stopped(ApplierKind::ArgoCd, application),
         force: argocd::is_forced(application),
         applied: compared.filter(|_| is_matched),
         synced_at: text(&state["finishedAt"]).and_then(model::time::parse_timestamp),
-        last_full_sync: items(&status["history"]).last().and_then(|it| {
+        last_full_sync: last_full_sync.and_then(|it| {
             text(&it["deployedAt"])
                 .and_then(model::time::parse_timestamp)
                 .zip(revision(it))
@@ -212,11 +221,25 @@ fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
             commits,
             started_at: text(&state["startedAt"]).map(str::to_owned),
         },
-        inventory: status["resources"]
-            .as_array()
-            .map(|compared| Arc::new(argocd_inventory(compared, state))),
+        created: inventory
+            .as_deref()
+            .filter(|_| !has_created_all)
+            .map(|all| Arc::new(argocd_created(all, status))),
+        inventory,
         ..Reading::default()
     }
+}
+
+/// A comparison also lists what the API server has rejected, and what no sync has come to.
+fn argocd_created(inventory: &Inventory, status: &Value) -> Inventory {
+    let state = &status["operationState"];
+    let is_dry_run = state["operation"]["sync"]["dryRun"] == true;
+    items(&status["resources"])
+        .chain(items(&state["syncResult"]["resources"]).filter(|_| !is_dry_run))
+        .filter(|resource| resource["status"] == "Synced")
+        .map(argocd_entry)
+        .filter(|entry| inventory.has_entry(entry))
+        .collect()
 }
 
 /// The comparison lags behind a sync, so the sync's result counts too.
@@ -368,6 +391,37 @@ mod tests {
                 "{application}"
             );
         }
+    }
+
+    #[test]
+    fn a_failed_sync_has_created_only_what_it_has_synced() {
+        let resource = |name, status| json!({"name": name, "status": status});
+        let compared =
+            ["deleted", "later-wave", "rejected"].map(|name| resource(name, "OutOfSync"));
+        let results = [
+            resource("deleted", "Synced"),
+            resource("rejected", "SyncFailed"),
+        ];
+        let mut application = json!({"status": {
+            "sync": {"status": "OutOfSync", "revision": commit("a")},
+            "resources": compared,
+            "operationState": {"phase": "Failed", "syncResult": {"revision": commit("a"), "resources": results}},
+        }});
+        let created = |application: &Value| {
+            let reading = argocd_reading(application, None);
+            let objects = reading.created_objects().unwrap().objects();
+            Vec::from_iter(objects.map(|[.., name]| name.to_owned()))
+        };
+        assert_eq!(created(&application), ["deleted"]);
+
+        application["status"]["history"] = json!([{"revision": commit("a")}]);
+        assert_eq!(created(&application), ["deleted", "later-wave", "rejected"]);
+
+        application["status"]["history"][0]["source"] = json!({"path": "earlier"});
+        assert_eq!(created(&application), ["deleted"]);
+
+        application["status"]["operationState"]["operation"] = json!({"sync": {"dryRun": true}});
+        assert_eq!(created(&application), [""; 0]);
     }
 
     #[test]

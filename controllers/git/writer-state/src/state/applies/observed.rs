@@ -310,7 +310,8 @@ impl Observed {
         for (owner, seen) in self.applying() {
             if self.overdue.is_empty() && !seen.reading.is_new && !seen.reading.lacks_commit {
                 base.verified.extend([owner.clone()]);
-                base.inventories.extend(seen.reading.inventory.clone());
+                base.inventories
+                    .extend(seen.reading.created_objects().cloned());
             }
             if is_claimed && seen.reading.is_stopped {
                 continue;
