@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use manifests::plan::Omission;
-use manifests::{Decision, Outcome};
+use manifests::plan::{Omission, ShownValue};
+use manifests::{Decision, Mode, Outcome};
 use model::applications::Applications;
 use model::{ApplierBuild, ApplierOwner, Edit, FolderPath, RefusalCode, Sharing};
 
@@ -237,4 +237,27 @@ fn nothing_is_planned_before_the_appliers_are_known() {
         change(&mut repo, "mail", "apps/mail").folder.issues()[0].code,
         RefusalCode::AppliersUnknown
     );
+}
+
+#[test]
+fn the_explanation_of_a_refusal_shows_no_withheld_password() {
+    for withholds in [false, true] {
+        let mut repo = company();
+        repo.policy.kustomize = manifests::kustomize::WriteOptions::default();
+        Arc::make_mut(&mut repo.policy.capture).withholds_passwords = withholds;
+        let changed = edit(
+            &repo,
+            &config("web", "k: one"),
+            &config("web", "password: q7Lm2x"),
+        );
+
+        let outcome = repo.plan(&event(changed), Mode::Explain);
+        let explanation = outcome.explanations.objects.values().next().unwrap();
+        let password = ShownValue::Value("q7Lm2x".into());
+        let is_shown = explanation
+            .differences
+            .iter()
+            .any(|difference| difference.live == password);
+        assert_eq!(is_shown, !withholds);
+    }
 }

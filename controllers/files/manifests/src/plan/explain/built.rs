@@ -9,7 +9,9 @@ use super::super::intent::Intent;
 use super::super::wanted::comparable_in;
 use super::difference::{Difference, Gap, ShownValue, gaps};
 use super::fix::Fixes;
-use super::{Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted};
+use super::{
+    Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted, has_withheld_password,
+};
 use crate::folder::{AcceptedFolder, Made};
 use crate::yaml::{self, Step};
 use kustomize::change::way_in;
@@ -53,7 +55,8 @@ pub(super) fn explain_made(
     let hides_live = has_secret
         || (has_remote_base && held.to_string().contains("$("))
         || rendered.node.has_piece(&PieceSource::Unknown)
-        || has_substituted(ground.policy, &held, &live);
+        || has_substituted(ground.policy, &held, &live)
+        || has_withheld_password(ground.policy, &held, object);
     let fix = if hides_live || has_remote_base {
         None
     } else {

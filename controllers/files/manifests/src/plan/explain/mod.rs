@@ -18,7 +18,9 @@ mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{FileTree, IssueKind, Namespace, ReadError, Refusal, RepoPath, ResourceId};
+use model::{
+    DesiredObject, FileTree, IssueKind, Namespace, ReadError, Refusal, RepoPath, ResourceId,
+};
 use serde_json::Value;
 
 use super::desired_changes::{DesiredChange, DesiredChanges};
@@ -28,6 +30,7 @@ use super::policy::Policy;
 use super::texts::{OpenFile, Texts};
 use super::wanted::comparable;
 use crate::folder::{AcceptedFolder, Document, Folder};
+use crate::text_check::passwords;
 use crate::yaml::FieldPath;
 pub(super) use difference::first_gap;
 pub use difference::{Difference, ShownValue};
@@ -208,9 +211,13 @@ fn explain_object(
         values: compared.as_ref().map(|(held, live)| (*held, live)),
     };
     let mut differences = differences(&case);
-    let hides_live = case
-        .values
-        .is_some_and(|(held, live)| has_substituted(ground.policy, held, live));
+    let hides_live = match (case.values, wish) {
+        (Some((held, live)), DesiredChange::Upsert(object)) => {
+            has_substituted(ground.policy, held, live)
+                || has_withheld_password(ground.policy, held, object)
+        }
+        _ => false,
+    };
     if hides_live {
         differences.iter_mut().for_each(|one| one.live.withhold());
     }
@@ -242,6 +249,11 @@ fn has_substituted(policy: &Policy, held: &Value, live: &Value) -> bool {
     tokens
         .iter()
         .any(|it| it.is_reference || policy.is_substituted())
+}
+
+/// Whether any field of an object has a credential that stays out of Git. The refused fields may repeat it.
+fn has_withheld_password(policy: &Policy, held: &Value, object: &DesiredObject) -> bool {
+    policy.capture.withholds_passwords && passwords::is_added(held, &object.value().into())
 }
 
 /// Returns the fields that a refusal concerns. Sensitive and encrypted content is not broken down by field.
