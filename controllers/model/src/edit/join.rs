@@ -92,6 +92,20 @@ impl Edit {
         self.map_object(|object| object.with_value(&value))
     }
 
+    /// Adds the next edit of the watch history to [`last_state`](Self::last_state), if it changes the same fields.
+    pub fn note_later(&mut self, later: &Self) {
+        let [own, following] =
+            [&*self, later].map(|edit| edit.changed_fields().unwrap_or_default());
+        if own
+            .iter()
+            .any(|field| following.iter().any(|path| path.overlaps(field)))
+        {
+            let mut value = Value::Object(self.last_state.as_ref().unwrap_or(&self.object).value());
+            later.copy_changes(&mut value, &later.value().into());
+            self.last_state = Some(self.with_value(&value).into());
+        }
+    }
+
     /// Returns the old values of both edits. A field keeps its first one, unless an applier has set it in between.
     fn old_values_before(&self, later: &Self) -> Vec<OldValue> {
         let ended = self.value_with_withheld();

@@ -51,6 +51,9 @@ pub struct Edit {
     /// The object's fields that had values from a pause when the edit arrived, in their display form.
     #[serde(skip)]
     pub paused_fields: Vec<String>,
+    /// For an edit from the watch history, the object after the later edits of that history.
+    #[serde(skip)]
+    pub last_state: Option<Arc<DesiredObject>>,
 }
 
 impl<T: Into<Arc<DesiredObject>>> From<T> for Edit {
@@ -64,6 +67,7 @@ impl<T: Into<Arc<DesiredObject>>> From<T> for Edit {
             write: None,
             timing: Timing::default(),
             paused_fields: Vec::new(),
+            last_state: None,
         }
     }
 }

@@ -56,6 +56,7 @@ impl From<StoredEdit> for Edit {
             write: None,
             timing: stored.timing,
             paused_fields: Vec::new(),
+            last_state: None,
         };
         for StoredValue { field, value } in stored.replaced {
             let old = value.map_or(Old::NotFromGit, Old::Applied);

@@ -71,6 +71,16 @@ impl LastEdits {
             reordered.drain(..own);
             is_left
         });
+        // Any other change may yet turn out to be the applier's, or be refused for its writer.
+        if let ((Writer::User, None), Change::Upsert { object: later, .. }) =
+            (&source, &admitted.change)
+        {
+            for earlier in edits.iter_mut() {
+                if let Change::Upsert { object, .. } = &mut earlier.delivery.change {
+                    Arc::make_mut(object).note_later(later);
+                }
+            }
+        }
         // A creation that includes later edits may have several authors.
         let query = query.filter(|_| delivery.change.operation() == admitted.change.operation());
         edits.push(Entry {

@@ -142,6 +142,7 @@ impl Earlier<'_> {
                             .or_insert_with(|| may_be_ahead(edit, field));
                         continue;
                     }
+                    Verdict::Superseded => continue,
                     Verdict::Unchanged(_) if is_listed && self.live.is_some() => continue,
                     Verdict::Merged(text) | Verdict::Unchanged(Some(text)) => {
                         work.merged.push((id.clone(), field.clone(), text.clone()));

@@ -18,6 +18,8 @@ pub struct Rendering {
     pub(super) new: Rc<Value>,
     /// The same before the edit.
     old: Rc<Value>,
+    /// The same after the later edits of the watch history, if there are any.
+    last: Option<Rc<Value>>,
 }
 
 /// What a commit has in one field, as far as an edit of that field depends on it.
@@ -53,6 +55,10 @@ impl Rendering {
         let stored = Rc::new(stored);
         Self {
             new: Rc::new(matching(rendered, edit)),
+            last: edit
+                .last_state
+                .as_ref()
+                .map(|state| Rc::new(matching(rendered, state))),
             old: match is_as_before {
                 true => Rc::clone(&stored),
                 false => Rc::new(matching(rendered, &edit.before())),
@@ -140,6 +146,16 @@ impl Rendering {
                 edit.is_some() && (is_same(value, field.get(&self.new)) || has_lines())
             }
         }
+    }
+
+    /// Returns whether the commit has the value that later edits of the watch history give a field.
+    pub(super) fn has_last(&self, edit: &Edit, field: &FieldPath) -> bool {
+        let (Some(document), Some(last)) = (&self.document, &self.last) else {
+            return false;
+        };
+        // A later text may lack the lines of this edit only because an apply has reverted them.
+        let is_text = edit.replaced_texts().any(|(text, _)| text == field);
+        !is_text && is_same(field.get(document), field.get(last))
     }
 
     /// Returns whether the commit is known to have the old value of a field.

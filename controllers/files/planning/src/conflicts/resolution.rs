@@ -15,6 +15,8 @@ pub enum Verdict {
     NotFromGit,
     /// The tip has the new value, or this text, which includes the changed lines.
     Unchanged(Option<String>),
+    /// The tip has the value of a later edit, so this one was pushed before a restart, or is undone.
+    Superseded,
     /// It has the value, or some lines, of an earlier commit, and nothing shows that an editor wanted them back.
     EarlierCommit,
     /// Somebody has taken the edit out of Git again.
@@ -31,6 +33,11 @@ pub enum Verdict {
 
 impl Verdict {
     /// Returns whether the field is taken out of the edit.
+    pub fn is_skipped(&self) -> bool {
+        self.keeps_git() || *self == Self::Superseded
+    }
+
+    /// Returns whether it is taken out and reported.
     pub fn keeps_git(&self) -> bool {
         matches!(self, Self::EarlierCommit | Self::Reverted | Self::GitStays)
     }
@@ -109,6 +116,13 @@ impl Resolution {
         self.verdicts.iter().any(|(_, verdict)| verdict.keeps_git())
     }
 
+    /// Returns whether some of the change does not go to the planner.
+    pub fn skips_fields(&self) -> bool {
+        self.verdicts
+            .iter()
+            .any(|(_, verdict)| verdict.is_skipped())
+    }
+
     /// Returns the commits whose values the change replaces, although its author has not seen them.
     pub fn overwritten(&self) -> impl Iterator<Item = &CommitId> {
         self.verdicts
@@ -121,13 +135,13 @@ impl Resolution {
 
     /// Returns the part of the edit that goes to the planner, if there is one.
     pub fn rest_of(&self, edit: &Edit) -> Option<Edit> {
-        if !self.keeps_git() {
+        if !self.skips_fields() {
             return Some(edit.clone());
         }
         let rest = self
             .verdicts
             .iter()
-            .filter(|(_, verdict)| !verdict.keeps_git());
+            .filter(|(_, verdict)| !verdict.is_skipped());
         let rest = Vec::from_iter(rest.map(|(field, _)| field.clone()));
         (!rest.is_empty()).then(|| edit.only(rest))
     }

@@ -73,6 +73,9 @@ impl<G: Git> Rule<'_, '_, G> {
                 edit.and_then(|edit| tip.merged(edit, field)),
             ));
         }
+        if edit.is_some_and(|edit| tip.has_last(edit, field)) {
+            return Ok(Verdict::Superseded);
+        }
         if self.applies_earlier_commit(field)? || self.has_earlier_lines(field)? {
             return Ok(Verdict::EarlierCommit);
         }

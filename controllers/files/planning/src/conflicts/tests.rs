@@ -107,6 +107,7 @@ fn verdict(history: &str, edit: &Edit) -> String {
 
     match &resolution.verdicts()[0].1 {
         Verdict::NotFromGit => "refused".to_owned(),
+        Verdict::Superseded => "superseded".to_owned(),
         Verdict::Unchanged(_) => "unchanged".to_owned(),
         Verdict::EarlierCommit => "earlier".to_owned(),
         Verdict::Reverted => "reverted".to_owned(),

@@ -102,11 +102,13 @@ impl Cycle<'_> {
             );
             if let Some(report) = resolution.report(id) {
                 found.leftovers.extend(resolution.leftovers(id));
-                yielding.insert(id, resolution);
                 match edit {
                     Some(_) => drop(found.reports.insert(id.clone(), report)),
                     None => drop(found.kept.insert(id.clone())),
                 }
+            }
+            if resolution.skips_fields() {
+                yielding.insert(id, resolution);
             }
         }
 

@@ -1,8 +1,9 @@
 //! Performs the steps of people, the applier and the operator on a simulation, and records them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use model::{Millis, Recovered, Writer};
+use model::{Change, Delivery, Millis, Recovered, Writer};
 use status_store::Publication;
 use testkit::oracle;
 use testkit::oracle::record::{Role, Timing};
@@ -225,7 +226,8 @@ impl Run {
             delivery.filter(|delivery| since.is_none() || delivery.writer != Writer::Applier);
         self.watched = self.watched.max(version);
 
-        if let Some(delivery) = delivery {
+        if let Some(mut delivery) = delivery {
+            self.note_later_edits(version, &mut delivery);
             let (base, timing) = match since {
                 Some(_) => (since, Timing::LateAfter(self.sim.git.tip())),
                 None if self.known_tip().is_some() => (self.known_tip(), Timing::Fresh),
@@ -235,6 +237,23 @@ impl Run {
                 .accept(self.sim.now, &version.to_string(), base, timing);
             self.sim.deliver(delivery);
             self.observe();
+        }
+    }
+
+    /// Tells an edit from the watch history what users did to its object afterwards.
+    fn note_later_edits(&self, version: u64, delivery: &mut Delivery) {
+        let Change::Upsert { object: edit, .. } = &mut delivery.change else {
+            return;
+        };
+        for (_, (event, user)) in self.history.range(version + 1..) {
+            if let Some(later) = watch::delivery(event, &self.sim.capture, author(user), None)
+                && later.writer == Writer::User
+                && self.sim.capture.unlisted(&later).is_none()
+                && let Change::Upsert { object, .. } = &later.change
+                && object.id() == edit.id()
+            {
+                Arc::make_mut(edit).note_later(object);
+            }
         }
     }
 

@@ -174,3 +174,26 @@ fn a_hidden_value_that_is_put_back_after_a_pause_stays_out_of_git() {
         );
     }
 }
+
+#[test]
+fn pushed_edits_are_not_committed_again_after_the_journal_is_lost() {
+    for layout in [Layout::Plain, Layout::Helm] {
+        #[rustfmt::skip]
+        let steps = [
+            Begin(Fault::PushOutage), edit("ann", APP, "x=two"), Flush, edit("ben", APP, "x=three"), Flush, Flush,
+            Step::End(Fault::PushOutage), Kill { after_push: true },
+        ];
+        let mut run = play(
+            Setup {
+                layout,
+                ..Setup::default()
+            },
+            &steps,
+        );
+        assert_eq!(run.sim.git.tip(), 2);
+
+        run.take(&Start(Recovery::History));
+        run.drain();
+        assert_eq!(run.sim.git.tip(), 2);
+    }
+}
