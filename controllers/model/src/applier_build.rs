@@ -22,6 +22,22 @@ pub struct ApplierBuild {
     pub ignored: Vec<IgnoredFields>,
     /// A setting whose effect on the output is not known.
     pub unmodelled: Option<String>,
+    #[serde(default)]
+    pub decryption: Decryption,
+    /// The Secret with which it fetches the repository.
+    #[serde(default)]
+    pub git_credential: Option<ResourceId>,
+}
+
+/// Whether an applier decrypts SOPS documents.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Decryption {
+    /// It may, with keys that are not known.
+    #[default]
+    Unknown,
+    Off,
+    /// It does, with the keys in this Secret of the cluster that it deploys to.
+    WithSecret(ResourceId),
 }
 
 /// Which files below its path an applier reads.
@@ -95,6 +111,8 @@ impl ApplierBuild {
             overrides: Overrides::default(),
             ignored: Vec::new(),
             unmodelled: None,
+            decryption: Decryption::Unknown,
+            git_credential: None,
         }
     }
 

@@ -53,6 +53,10 @@ vocabulary!(
         RenderDoesNotMatchLive = "RenderDoesNotMatchLive",
         /// The object is sensitive, but encryption is not configured.
         EncryptionNotConfigured = "EncryptionNotConfigured",
+        /// The applier could not decrypt the document, and would fail on it.
+        ApplierCannotDecrypt = "ApplierCannotDecrypt",
+        /// The applier needs the Secret before it can read the repository.
+        ApplierCredential = "ApplierCredential",
         /// A user changed an object that an applier does not take from a document of the folder.
         AppliedElsewhere = "AppliedElsewhere",
         /// A user changed a field whose value the applier does not take from the folder.

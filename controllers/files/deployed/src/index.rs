@@ -119,7 +119,7 @@ impl Index {
         let objects = built(tree, &indexed.documents)?;
         let mut declared = Vec::new();
         for (file, object) in of_kinds(&objects, &[KUSTOMIZATION.1, APPLICATION.1]) {
-            let deployments = match type_of(object) {
+            let mut deployments = match type_of(object) {
                 KUSTOMIZATION => {
                     let kustomization = Kustomization::read(object);
                     let source = source_of(&kustomization, file, &objects);
@@ -127,6 +127,13 @@ impl Index {
                 }
                 _ => Application::read(object).deployments(),
             };
+            // Only the live applier shows this, because its parent often patches it in.
+            for build in deployments
+                .iter_mut()
+                .flat_map(|deployment| &mut deployment.build)
+            {
+                build.decryption = model::applier_build::Decryption::Unknown;
+            }
             declared.extend(
                 deployments
                     .into_iter()

@@ -7,7 +7,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use manifests::plan::{in_other_versions, with_live_generations, with_manual_scaling};
+use manifests::plan::{
+    in_other_versions, with_applier_keys, with_live_generations, with_manual_scaling,
+};
 use manifests::{Intent, Outcome, Policy};
 use model::applier::SubstitutedSecrets;
 use model::{ApplierOwner, DesiredObject, Namespace, Refusal, ResourceId, ServedType};
@@ -79,15 +81,18 @@ pub(crate) enum Question {
     ApiVersions,
     /// Whether an autoscaler targets a workload that would gain a replica count.
     NewCounts,
+    /// Whether the applier of a new encrypted document has a key for it.
+    ApplierKeys,
 }
 
 impl Question {
     /// Each is asked about the outcome that the earlier answers gave.
-    pub(crate) const IN_ORDER: [Self; 4] = [
+    pub(crate) const IN_ORDER: [Self; 5] = [
         Self::Autoscalers,
         Self::Generations,
         Self::ApiVersions,
         Self::NewCounts,
+        Self::ApplierKeys,
     ];
 
     /// Answers the question if the outcome raises it. Returns whether that changed the inputs.
@@ -142,7 +147,17 @@ impl Question {
                 intents.len() > before
             }
             (Self::NewCounts, _) => autoscalers::leave_out_new_counts(planner, outcome, inputs)?,
-            (Self::Autoscalers | Self::Generations | Self::ApiVersions, None) => false,
+            (Self::ApplierKeys, Some(cluster)) => {
+                let answered =
+                    with_applier_keys(policy, outcome, &mut |served, namespace, name| {
+                        cluster.list(served, namespace, name)
+                    });
+                replace(policy, answered)
+            }
+            (
+                Self::Autoscalers | Self::Generations | Self::ApiVersions | Self::ApplierKeys,
+                None,
+            ) => false,
         })
     }
 }

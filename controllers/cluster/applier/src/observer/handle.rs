@@ -198,6 +198,8 @@ impl Handle {
                         .and_then(|found| found.build.as_mut())
                     {
                         (build.overrides, build.files) = (live.overrides, live.files);
+                        (build.decryption, build.git_credential) =
+                            (live.decryption, live.git_credential);
                     }
                 });
             }

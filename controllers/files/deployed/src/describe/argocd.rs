@@ -1,7 +1,7 @@
 //! Describes the sources of an Application.
 
 use kustomize::ImageReference;
-use model::applier_build::{FileSelection, IgnoredFields, Overrides};
+use model::applier_build::{Decryption, FileSelection, IgnoredFields, Overrides};
 use model::{ApplierBuild, Naming};
 use serde_json::{Value, json};
 
@@ -50,9 +50,10 @@ impl Application {
             return Err(Deployment::HELM_SOURCE);
         }
 
+        let has_plugin = self.source_type(index) == "Plugin" || source.plugin.is_some();
         let unmodelled = match self.source_type(index) {
             _ if self.spec.hydrator.is_some() => Some(ApplierBuild::HYDRATOR.to_owned()),
-            found if found == "Plugin" || source.plugin.is_some() => Some("a plugin".to_owned()),
+            _ if has_plugin => Some("a plugin".to_owned()),
             found if found == "Helm" || source.helm.is_some() => {
                 Some(ApplierBuild::CHART.to_owned())
             }
@@ -85,6 +86,11 @@ impl Application {
                 .flat_map(ignored_fields)
                 .collect(),
             unmodelled,
+            decryption: if has_plugin {
+                Decryption::Unknown
+            } else {
+                Decryption::Off
+            },
             ..ApplierBuild::new(self.owner(), directory(path)?)
         };
         add_components(&mut build, &kustomize.components);

@@ -1,10 +1,12 @@
 //! Describes a Kustomization.
 
-use model::applier_build::{IgnoredFields, Overrides};
-use model::{ApplierBuild, ApplierOwner, FolderPath, Naming};
+use model::applier_build::{Decryption, IgnoredFields, Overrides};
+use model::{
+    ApplierBuild, ApplierOwner, FolderPath, Namespace, Naming, ObjectName, ResourceId, TypeId,
+};
 
 use super::{Deployment, add_components, artifact, directory, literal, pointer_keys};
-use crate::spec::flux::{GeneratedArtifact, GitRepository, IgnoreRule, Kustomization};
+use crate::spec::flux::{GeneratedArtifact, GitRepository, IgnoreRule, KeyRef, Kustomization};
 
 /// Where the files of a Kustomization come from, as far as that could be read.
 #[derive(Clone, Default)]
@@ -44,6 +46,24 @@ impl Kustomization {
         }
     }
 
+    fn decryption(&self) -> Decryption {
+        let Some(decryption) = &self.spec.decryption else {
+            return Decryption::Off;
+        };
+        self.local_secret(&self.metadata.namespace, &decryption.secret)
+            .map_or(Decryption::Unknown, Decryption::WithSecret)
+    }
+
+    /// Returns a Secret of Flux's cluster, if that is where the objects go too.
+    fn local_secret(&self, namespace: &str, secret: &KeyRef) -> Option<ResourceId> {
+        let id = ResourceId {
+            type_id: TypeId::new("", "secrets"),
+            namespace: Some(Namespace::new(namespace).ok()?),
+            name: ObjectName::new(&secret.name).ok()?,
+        };
+        self.spec.kube_config.is_none().then_some(id)
+    }
+
     fn build(&self, source: &FluxSource) -> Result<ApplierBuild, &'static str> {
         let spec = &self.spec;
         let mut build = ApplierBuild {
@@ -62,12 +82,15 @@ impl Kustomization {
             },
             ignored: spec.ignore.iter().map(ignored_fields).collect(),
             unmodelled: self.unmodelled.clone(),
+            decryption: self.decryption(),
             ..ApplierBuild::new(self.owner(), directory(&spec.path)?)
         };
         build.files.is_recursive = true;
 
         if let Some(repository) = &source.repository {
             build.files.ignore.clone_from(&repository.spec.ignore);
+            build.git_credential =
+                self.local_secret(&repository.metadata.namespace, &repository.spec.secret);
             build.files.directories = repository
                 .spec
                 .sparse_checkout

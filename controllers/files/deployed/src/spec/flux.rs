@@ -26,7 +26,7 @@ fields! {
         "patches" => patches: Vec<Value>,
         "ignore" => ignore: Vec<IgnoreRule>,
         "postBuild" => post_build: Option<PostBuild>,
-        "decryption" => decryption: Option<()>,
+        "decryption" => decryption: Option<DecryptionSpec>,
         "force" => force: bool,
         "interval" => interval: String,
         no_effect: [
@@ -34,6 +34,11 @@ fields! {
             "retryInterval", "serviceAccountName", "suspend", "timeout", "wait",
         ],
         unknown: ["buildMetadata"],
+    }
+
+    DecryptionSpec {
+        "secretRef" => secret: KeyRef,
+        no_effect: ["provider", "serviceAccountName"],
     }
 
     KubeConfig {
@@ -73,7 +78,8 @@ fields! {
         "ref" => git_ref: GitRef,
         "ignore" => ignore: String,
         "sparseCheckout" => sparse_checkout: Vec<String>,
-        no_effect: ["interval", "provider", "proxySecretRef", "secretRef", "serviceAccountName", "suspend", "timeout", "verify"],
+        "secretRef" => secret: KeyRef,
+        no_effect: ["interval", "provider", "proxySecretRef", "serviceAccountName", "suspend", "timeout", "verify"],
         unknown: ["include", "recurseSubmodules"],
     }
 

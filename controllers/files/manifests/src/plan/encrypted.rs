@@ -300,7 +300,12 @@ impl Planner<'_, '_> {
             .as_ref()
             .map(|(open, at)| (at, open.text.as_deref().unwrap_or_default()));
         match encryption_context.create(object, &value, path, read) {
-            Ok(bytes) => drop(self.encrypted.insert(path.clone(), (id.clone(), bytes))),
+            Ok(bytes) => {
+                if let Some(refusal) = self.refuse_undecryptable(id, path, &bytes) {
+                    return Ok(Some(refusal));
+                }
+                self.encrypted.insert(path.clone(), (id.clone(), bytes));
+            }
             Err(why) => {
                 let message = encrypt::about(id, &why);
                 let at = why.config.map(|path| Location {

@@ -30,6 +30,7 @@ mod check;
 mod choose_application;
 mod choose_build;
 mod compare;
+mod decryption;
 pub mod defaults;
 mod dependent;
 mod deployed;
@@ -80,6 +81,7 @@ use explain::PlanContext;
 use planner::Planner;
 
 pub use affinity::Affinity;
+pub use decryption::with_applier_keys;
 pub use defaults::Defaults;
 pub use encrypt::{Encryption, EncryptionContext};
 pub use explain::{

@@ -55,6 +55,8 @@ pub struct Policy {
     pub kustomize: kustomize::WriteOptions,
     /// What the cluster has of hashed ConfigMaps, beyond the objects of the batch.
     pub live: LiveGenerations,
+    /// The public keys in the appliers' decryption Secrets, as far as those were read.
+    pub applier_keys: BTreeMap<model::ResourceId, BTreeSet<sops::Recipient>>,
 }
 
 impl Policy {
@@ -79,6 +81,7 @@ impl Policy {
             bootstrap: false,
             kustomize: kustomize::WriteOptions::default(),
             live: LiveGenerations::default(),
+            applier_keys: BTreeMap::new(),
         }
     }
 

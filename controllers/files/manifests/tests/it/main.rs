@@ -7,6 +7,7 @@
 )]
 
 mod applications;
+mod decryption;
 mod defaults;
 mod deployed_builds;
 mod edits;

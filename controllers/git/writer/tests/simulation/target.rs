@@ -121,6 +121,8 @@ pub(crate) fn build(hidden: Option<(&str, &str)>) -> ApplierBuild {
         },
         ignored: Vec::new(),
         unmodelled: None,
+        decryption: model::applier_build::Decryption::Unknown,
+        git_credential: None,
     }
 }
 

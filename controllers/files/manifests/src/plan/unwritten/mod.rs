@@ -40,6 +40,8 @@ pub struct Differences {
     pub remembered: BTreeSet<(ResourceId, model::FieldPath)>,
     /// The watched edits of chart output that the tip has already.
     pub unchanged: BTreeSet<(ResourceId, model::FieldPath)>,
+    /// The Secrets with which appliers would decrypt the new documents, and whose keys the policy lacks.
+    pub unread_keys: BTreeSet<ResourceId>,
     /// The fields in which paused objects differ.
     pub paused: BTreeSet<(ResourceId, model::FieldPath)>,
 }

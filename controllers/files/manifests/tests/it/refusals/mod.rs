@@ -101,6 +101,8 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::Autoscaled
         | RefusalCode::ClusterGenerated => Some("unwritten changes"),
         RefusalCode::NoDocument
+        | RefusalCode::ApplierCannotDecrypt
+        | RefusalCode::ApplierCredential
         | RefusalCode::UnreadableFile
         | RefusalCode::FolderRemoved
         | RefusalCode::AmbiguousTarget => Some("owned folders"),
