@@ -142,6 +142,9 @@ pub struct Snapshot {
     /// Set if changes before the snapshot may have been missed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gap: Option<Gap>,
+    /// Whether every edit since the collection's last snapshot was delivered, by this process or an earlier one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_complete_history: bool,
 }
 
 /// News about which objects of a collection are not mirrored, because a controller owns them or they are malformed.

@@ -219,6 +219,8 @@ pub struct PushView {
 /// Which edits of a collection a later watch has to read again, by resourceVersion.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UnpublishedEdits {
+    /// Whether a snapshot that may write every object is due, or not pushed yet.
+    pub needs_snapshot: bool,
     /// The oldest edit that has not reached Git.
     pub oldest: Option<u64>,
     /// The oldest of those that the branch writer still has.

@@ -272,6 +272,7 @@ fn a_key_that_git_removed_from_an_encrypted_document_is_a_leftover() {
         protected: Vec::new(),
         resource_version: "1".to_owned(),
         gap: None,
+        has_complete_history: false,
     };
     let catalog: TypeCatalog = [served("v1")].iter().collect();
     let policy = Policy::new(FolderPath::new("apps").unwrap(), catalog);

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use model::{
     Applier, ClaimKey, Collection, CommitId, Delivery, Millis, ResourceId, Sharing, TargetKey,
 };
-pub use planning::compare::{Findings, SnapshotBase};
+pub use planning::compare::{Findings, SnapshotBase, Writable};
 use serde::{Deserialize, Serialize};
 use status_store::Leftover;
 

@@ -100,6 +100,8 @@ pub enum BranchMessage {
 pub enum RecordRequest {
     /// A user has seen the entries that no comparison can end.
     Acknowledge,
+    /// A user has asked for a resync or changed settings, so the snapshots that follow write what differs.
+    WriteSnapshots,
     /// The status has kept these entries, and counted `unnamed` more. Only the first such request has an effect.
     Restore {
         entries: Vec<status_store::Unwritten>,

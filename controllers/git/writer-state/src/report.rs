@@ -145,7 +145,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
             .config
             .coordination
             .as_ref()
-            .map(|_| state.unpublished.edits(key))
+            .map(|_| state.unpublished_edits(target))
             .unwrap_or_default(),
         gaps: state.open_gaps(key, target),
         unobserved: target.unobserved.clone(),

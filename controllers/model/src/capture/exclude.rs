@@ -104,6 +104,15 @@ impl Exclusions {
         &self.objects
     }
 
+    /// Returns whether these have every entry of some others.
+    pub(super) fn include(&self, others: &Self) -> bool {
+        self.objects.is_superset(&others.objects)
+            && others
+                .entries
+                .iter()
+                .all(|entry| self.entries.contains(entry))
+    }
+
     /// Returns whether every object of the type is excluded, so that it needs no watch.
     pub fn excludes_type(&self, type_id: &TypeId) -> bool {
         self.of_type(type_id)

@@ -40,6 +40,17 @@ pub struct Capture {
     pub withholds_passwords: bool,
 }
 
+impl Capture {
+    /// Returns whether these settings may capture a change that earlier ones left out.
+    pub fn may_exceed(&self, earlier: &Self) -> bool {
+        let apart_from_exclusions = Self {
+            exclude: earlier.exclude.clone(),
+            ..self.clone()
+        };
+        apart_from_exclusions != *earlier || !self.exclude.include(&earlier.exclude)
+    }
+}
+
 /// The kind of folder for which an object is sanitized.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FolderKind {

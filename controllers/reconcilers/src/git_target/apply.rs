@@ -94,12 +94,23 @@ pub(super) async fn drain(
     }
 }
 
+/// Returns whether the spec or `requestedAt` has changed since the status was written.
+fn has_unhandled_request(observed: &Observed) -> bool {
+    let target = &observed.subject.object;
+    let seen = target
+        .status
+        .as_ref()
+        .and_then(|status| status.observed_generation);
+    seen.is_some() && (observed.request.is_some() || seen != target.metadata.generation)
+}
+
 async fn bring_about(
     context: &Context,
     observed: &Observed,
     decision: &Decision,
     memory: &mut Memory,
 ) -> Result<(), Failure> {
+    memory.has_missed_request |= memory.order.is_none() && has_unhandled_request(observed);
     match &decision.mirror {
         Mirror::Unchanged => {}
         Mirror::Start(order) => {
@@ -137,6 +148,15 @@ async fn bring_about(
             .update_record(&observed.key, RecordRequest::Acknowledge)
             .await?;
         context.supervisor.refresh(&order.branch).await?;
+    }
+    // The first snapshots of a mirror write anyway.
+    let is_running_owned = memory.order.is_some()
+        && super::gates::target_view(observed).is_some_and(|view| view.shared.is_some());
+    if (is_running_owned && std::mem::take(&mut memory.has_missed_request)) || decision.ls_remote {
+        context
+            .supervisor
+            .update_record(&observed.key, RecordRequest::WriteSnapshots)
+            .await?;
         context.supervisor.resync(&observed.key, None).await?;
     }
     // A request that has been served must not delay the next one.

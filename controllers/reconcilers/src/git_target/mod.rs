@@ -60,6 +60,8 @@ pub(crate) struct Memory {
     autoscaled: autoscaled::Recheck,
     /// Whether the supervisor was told to stop the watches.
     is_paused: bool,
+    /// Whether a user changed the spec or asked for a resync while the target was not running.
+    has_missed_request: bool,
 }
 
 impl Kind for GitTargets {

@@ -61,6 +61,15 @@ pub(crate) struct ResumePoint {
     pub(crate) checkpoint: Checkpoint,
 }
 
+impl ResumePoint {
+    /// Returns whether the history from here has every edit of a collection that is still to be written.
+    pub(crate) fn continues(&self, collection: &Collection) -> bool {
+        self.collection == *collection
+            && self.checkpoint.published.is_some()
+            && !self.checkpoint.needs_snapshot
+    }
+}
+
 impl Checkpoints {
     /// Adds stored checkpoints.
     pub fn restore(&self, stored: BTreeMap<Uid, TargetCheckpoints>) {

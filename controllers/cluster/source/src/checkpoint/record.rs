@@ -48,6 +48,9 @@ pub(crate) struct Checkpoint {
     /// The resourceVersions of later changes that have their outcome, and must not be replayed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) settled: BTreeSet<u64>,
+    /// Whether earlier edits wait for a snapshot that writes them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) needs_snapshot: bool,
 }
 
 /// A resourceVersion, with the wall time and the branch's commit when a watch was there.
@@ -199,6 +202,7 @@ impl Checkpoint {
                 None => published.commit.or(commit),
             },
             matched: published.matched,
+            needs_snapshot: published.edits.needs_snapshot,
             gap: Gap::covering(earlier_gap.into_iter().chain(published.gap)),
             objects: cursor.objects.filter(|_| held_at.is_none()),
             ..Self::default()

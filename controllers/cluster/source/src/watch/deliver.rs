@@ -270,6 +270,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 protected: set.protected,
                 resource_version,
                 gap: history.gap,
+                has_complete_history: history.has_all_edits,
             };
             let result = self.await_sink(self.sink.snapshot(snapshot)).await?;
             self.check(result)?;

@@ -39,6 +39,8 @@ const MIN_STREAM_DURATION: Duration = Duration::from_secs(HISTORY_SECONDS as u64
 pub(super) struct HistoryOutcome {
     /// Whether the sink already has every object in the state of the snapshot.
     pub(super) is_delivered: bool,
+    /// Whether it has every edit, so that the snapshot has none to add.
+    pub(super) has_all_edits: bool,
     pub(super) gap: Option<Gap>,
 }
 
@@ -142,16 +144,19 @@ impl<A: CollectionApi> CollectionWatch<A> {
         // Later, a CRD that is gone could not be told from a type that has none.
         self.read_parent(Parent::Definition).await?;
         let mut gaps = self.recover_deletions(pipeline, listed, until).await?;
+        let mut has_all_edits = false;
         if self.appliers.is_shared {
             for point in pipeline.resume.clone() {
-                gaps.extend(
-                    self.recover_edits(pipeline, &point, listed, waiting)
-                        .await?,
-                );
+                let gap = self
+                    .recover_edits(pipeline, &point, listed, waiting)
+                    .await?;
+                has_all_edits = gap.is_none() && point.continues(&self.collection);
+                gaps.extend(gap);
             }
         }
         Ok(HistoryOutcome {
             is_delivered: false,
+            has_all_edits,
             gap: Gap::covering(gaps),
         })
     }
@@ -180,8 +185,8 @@ impl<A: CollectionApi> CollectionWatch<A> {
             }
         }
         let is_delivered = different.is_empty();
-        let lacks_edits = self.appliers.is_shared && different.iter().any(|id| listed.contains(id));
-        let lacks_edits = lacks_edits && history.is_unavailable;
+        let has_all_edits = !different.iter().any(|id| listed.contains(id));
+        let lacks_edits = self.appliers.is_shared && !has_all_edits && history.is_unavailable;
         let mut vanished = different;
         vanished.retain(|id| !listed.contains(id));
         if history.is_expired && !vanished.is_empty() {
@@ -190,6 +195,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
         Ok(HistoryOutcome {
             is_delivered,
+            has_all_edits,
             gap: (!vanished.is_empty())
                 .then(|| self.gap_since(interrupted_at))
                 .or_else(|| lacks_edits.then(|| self.gap_in_edits(interrupted_at))),

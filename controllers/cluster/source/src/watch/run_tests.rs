@@ -163,6 +163,8 @@ struct RecordingSink {
     paused: AtomicBool,
     resumed: Notify,
     closed: AtomicBool,
+    /// As the last snapshot has it.
+    has_complete_history: AtomicBool,
     /// Changes that are enqueued and not accepted; `None` accepts at once.
     waiting: Mutex<Option<Vec<oneshot::Sender<()>>>>,
 }
@@ -227,6 +229,8 @@ impl Sink for RecordingSink {
             .iter()
             .map(|object| object.id().name.to_string())
             .collect();
+        self.has_complete_history
+            .store(snapshot.has_complete_history, Ordering::SeqCst);
         let version = snapshot.resource_version;
         let gap = snapshot.gap.map_or("", |_| " after a gap");
         self.take(format!("snapshot [{}] at {version}{gap}", names.join(" ")))
@@ -290,6 +294,7 @@ impl WatchFixture {
             paused: AtomicBool::new(false),
             resumed: Notify::new(),
             closed: AtomicBool::new(false),
+            has_complete_history: AtomicBool::new(false),
             waiting: Mutex::new(None),
         });
         let namespace = Namespace::new("a").unwrap();

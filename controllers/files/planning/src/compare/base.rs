@@ -1,5 +1,6 @@
 //! The input and the result of reducing a snapshot.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::observation::Inventory;
@@ -39,6 +40,72 @@ pub struct SnapshotBase {
     /// How many entries `leftovers` and `refused` lack. What may be among them is held back.
     #[serde(default)]
     pub unlisted: model::applier::Unlisted,
+    #[serde(default)]
+    pub writable: Writable,
+    /// The refused edits that it tries again, each with its fields in their display form. None stands for all.
+    #[serde(default)]
+    pub retried: Vec<(ResourceId, Vec<String>)>,
+}
+
+/// The objects that a snapshot has a reason to write. It only compares the others.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub enum Writable {
+    #[default]
+    All,
+    Only(BTreeSet<ResourceId>),
+}
+
+impl Writable {
+    pub const NONE: Self = Self::Only(BTreeSet::new());
+
+    pub fn contains(&self, id: &ResourceId) -> bool {
+        match self {
+            Self::All => true,
+            Self::Only(objects) => objects.contains(id),
+        }
+    }
+
+    pub fn add(&mut self, more: Self) {
+        match (&mut *self, more) {
+            (Self::Only(objects), Self::Only(more)) => objects.extend(more),
+            _ => *self = Self::All,
+        }
+    }
+}
+
+impl SnapshotBase {
+    /// Returns whether the snapshot has a reason to write an object that differs in these fields.
+    pub fn may_write(&self, id: &ResourceId, fields: &[String]) -> bool {
+        let covers = |refused: &[String]| {
+            let is_refused = |field: &String| {
+                refused
+                    .iter()
+                    .any(|known| is_within(field, known) || is_within(known, field))
+            };
+            refused.is_empty() || fields.iter().all(is_refused)
+        };
+        self.writable.contains(id)
+            || self
+                .retried
+                .iter()
+                .any(|(of, refused)| of == id && covers(refused))
+    }
+
+    /// Returns the report about an object that it has no reason to write.
+    pub fn report(id: &ResourceId) -> Refusal {
+        crate::doubts::refusal(
+            RefusalCode::GitMayBeAhead,
+            id,
+            "Git is not known to have what an editor set, and no new edit explains that, so Git may be ahead",
+            "if Git is right, change or delete the object; otherwise use kubectl reverser pull, with --new if it has no document",
+        )
+    }
+}
+
+fn is_within(field: &str, parent: &str) -> bool {
+    field
+        .strip_prefix(parent)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// What planning a draft of a shared folder found out.

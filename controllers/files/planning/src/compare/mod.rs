@@ -14,7 +14,7 @@ mod tip;
 mod unapplied;
 mod working_copy;
 
-pub use base::{Findings, SnapshotBase};
+pub use base::{Findings, SnapshotBase, Writable};
 pub use history::{Explains, explains_removal, range_explains, reduced_objects};
 pub(crate) use history::{explains, sets_rendered};
 pub use objects::{changed_objects, operation};

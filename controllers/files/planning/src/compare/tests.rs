@@ -115,6 +115,7 @@ impl Case {
             protected: Vec::new(),
             resource_version: "1".to_owned(),
             gap: None,
+            has_complete_history: false,
         };
         let base = SnapshotBase {
             commit: CommitId::new("1".repeat(40)).ok(),

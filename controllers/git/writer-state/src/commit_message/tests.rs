@@ -135,6 +135,7 @@ fn snapshot(resource_version: &str, scope: Scope) -> Snapshot {
         protected: Vec::new(),
         resource_version: resource_version.to_owned(),
         gap: None,
+        has_complete_history: false,
     }
 }
 

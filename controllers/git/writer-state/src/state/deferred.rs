@@ -12,6 +12,7 @@ use status_store::{Cause, FolderState};
 
 use super::changes::Outcome;
 use super::{BranchState, CycleState, Draft, DraftKind, WriteId};
+use crate::applier::Writable;
 use crate::effect::DropReason;
 
 const SAVE_DEFERRED: &str =
@@ -57,11 +58,10 @@ impl BranchState {
         let mut edits = draft.clone();
         edits.mark_late();
         edits.numbers = self.defer_removals(key, &draft.numbers);
-        for collection in draft.collections() {
-            self.targets.note_lost(key, collection);
-        }
+        self.targets
+            .request_snapshots(key, draft.collections(), &Writable::NONE);
         let DraftKind::Window { entries, .. } = &mut edits.kind else {
-            return;
+            return self.leave_to_snapshot(draft);
         };
         entries.retain(|entry| entry.change.operation() != Operation::Delete);
         // The earlier changes of a deleted object are in no entry any more.
@@ -90,6 +90,7 @@ impl BranchState {
                 return;
             }
         }
+        self.leave_to_snapshot(&edits);
         self.settle(edits.numbers, &refused);
     }
 
@@ -144,6 +145,7 @@ impl BranchState {
             if draft.target.folder != *folder {
                 self.let_go(key, draft.numbers, DropReason::FolderChanged);
             } else if Some(draft.id) < newest {
+                self.leave_to_snapshot(&draft);
                 self.settle(draft.numbers, &queue.refused);
             } else {
                 self.queue_again(draft);
@@ -161,6 +163,7 @@ impl BranchState {
     fn drop_edits(&mut self, key: &TargetKey, why: DropReason) {
         let queue = self.deferred.targets.remove(key);
         for draft in queue.into_iter().flat_map(|it| it.drafts.into_values()) {
+            self.leave_to_snapshot(&draft);
             self.let_go(key, draft.numbers, why);
         }
     }

@@ -26,6 +26,7 @@ mod retry;
 mod saves;
 mod sharing;
 mod shutdown;
+mod snapshots;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -426,6 +427,7 @@ impl BranchState {
                 self.take_held_request(&key, &mut request);
                 match (self.targets.get_mut(&key), request) {
                     (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
+                    (Some(target), RecordRequest::WriteSnapshots) => target.allow_snapshot_writes(),
                     (Some(target), RecordRequest::Restore { entries, unnamed }) => {
                         self.ls_remote_wanted |= target.restore(now, entries, unnamed);
                     }
@@ -447,9 +449,7 @@ impl BranchState {
                 self.carry_out(now, requests);
             }
             BranchMessage::Observed(target, observation) => {
-                let requests =
-                    self.applies
-                        .take_observation(now, &target, *observation, &self.targets);
+                let requests = self.applies.take_observation(now, &target, *observation);
                 self.carry_out(now, requests);
             }
             BranchMessage::PushNotice => {

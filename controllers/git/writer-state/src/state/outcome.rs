@@ -15,6 +15,7 @@ use super::deferred::refused_folder;
 use super::unwritten::{Additions, entries};
 use super::writes::{Draft, PendingWrite, WriteSource};
 use super::{Base, BranchState, CycleState};
+use crate::applier::Writable;
 use crate::cycle::{
     CycleError, CycleOutcome, DraftOutcome, DraftResult, ProvedBase, Published, Replay, Verdict,
 };
@@ -231,9 +232,11 @@ impl BranchState {
                 }
                 let numbers = draft.numbers.clone();
                 self.let_go(draft.target_key(), numbers, DropReason::Suspended);
-                for collection in draft.collections() {
-                    self.targets.note_lost(draft.target_key(), collection);
-                }
+                self.targets.request_snapshots(
+                    draft.target_key(),
+                    draft.collections(),
+                    &Writable::All,
+                );
             }
             DraftResult::Classified(verdict) => self.take_verdict(now, &draft, *verdict, effects),
         }
@@ -388,9 +391,9 @@ impl BranchState {
         let key = &before.target.key;
         let has_refusals = !replay.refusals.is_empty();
         if has_refusals {
-            for collection in &before.collections {
-                self.targets.note_lost(key, collection.clone());
-            }
+            let objects = Writable::Only(before.objects.iter().cloned().collect());
+            self.targets
+                .request_snapshots(key, before.collections.clone(), &objects);
         }
         if replay
             .refusals

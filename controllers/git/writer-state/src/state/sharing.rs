@@ -194,8 +194,14 @@ impl BranchState {
                 target.record.insert(entry);
             }
         }
-        for (target, collection) in requests.resyncs {
-            self.targets.note_lost(&target, collection);
+        for (target, collection, writable) in requests.resyncs {
+            self.targets
+                .request_snapshots(&target, [collection], &writable);
+        }
+        for (target, id) in requests.newly_covered {
+            if let Some(target) = self.targets.get_mut(&target) {
+                target.request_write_of(&id);
+            }
         }
     }
 

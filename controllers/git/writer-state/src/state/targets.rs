@@ -7,7 +7,9 @@ use model::{Collection, CommitId, FolderPath, Layout, Millis, Now, ResourceId, T
 use status_store::{CollectionProgress, FolderState, LayoutView, Retention, UnwrittenKind};
 
 use super::prune_limit::{MassRemoval, PruneLimit};
+use super::snapshots::NextSnapshots;
 use super::unwritten::{Baselines, Record, is_planned};
+use crate::applier::Writable;
 use crate::cycle::{FolderScan, Watched};
 use crate::message::TargetConfig;
 
@@ -50,8 +52,7 @@ pub struct TargetState {
     pub retention_changed_at: Millis,
     /// The last published commit that changed the folder.
     pub last_commit: Option<CommitId>,
-    /// Collections of which a change was dropped, so that only a fresh snapshot brings it back.
-    pub lost: BTreeSet<Collection>,
+    pub(super) snapshots: NextSnapshots,
     /// The controller-owned objects whose documents no scan has looked for yet, and whether the running cycle does.
     pub(super) unchecked_owned: BTreeMap<ResourceId, bool>,
     /// The commit at which the folder was last scanned.
@@ -87,6 +88,12 @@ impl Targets {
                 }
                 let same_keys = state.config.encryption == config.encryption;
                 let has_other_applications = is_changed && config.applications().is_some();
+                // Each of these starts the watches again.
+                let is_owned_now =
+                    state.config.coordination.is_none() && config.coordination.is_some();
+                if is_owned_now || config.capture.may_exceed(&state.config.capture) {
+                    state.allow_snapshot_writes();
+                }
                 if state.config.capture != config.capture {
                     let is_excluded = |id: &ResourceId| config.capture.exclude.excludes_object(id);
                     state
@@ -217,7 +224,7 @@ impl Targets {
         Arc::make_mut(&mut state.collections).remove(collection);
         Arc::make_mut(&mut state.watched).retain(|(it, _)| it != collection);
         state.retained.remove(collection);
-        state.lost.remove(collection);
+        state.snapshots.take(collection);
         state.unchecked_owned.retain(|id, _| !collection.holds(id));
         state.uncompared.retain(|id| !collection.holds(id));
         state.baselines.forget(|id| collection.holds(id));
@@ -232,24 +239,38 @@ impl Targets {
         });
     }
 
-    /// Records a new snapshot of the collection, which restores its dropped changes.
-    pub(super) fn note_queued(&mut self, snapshot: &model::Snapshot) {
+    /// Records a new snapshot of the collection, and returns what it may write.
+    pub(super) fn note_queued(&mut self, snapshot: &model::Snapshot) -> Writable {
         let collection = &snapshot.collection;
-        if let Some(state) = self.states.get_mut(&snapshot.target) {
-            let watched = Arc::make_mut(&mut state.watched);
-            watched.retain(|(it, _)| it != collection);
-            watched.push((collection.clone(), Arc::clone(&snapshot.served)));
-            state.lost.remove(collection);
-            Arc::make_mut(&mut state.collections)
-                .entry(collection.clone())
-                .or_insert(CollectionProgress::Queued);
+        let Some(state) = self.states.get_mut(&snapshot.target) else {
+            return Writable::NONE;
+        };
+        let writable = state.take_writable(collection);
+
+        let watched = Arc::make_mut(&mut state.watched);
+        watched.retain(|(it, _)| it != collection);
+        watched.push((collection.clone(), Arc::clone(&snapshot.served)));
+        Arc::make_mut(&mut state.collections)
+            .entry(collection.clone())
+            .or_insert(CollectionProgress::Queued);
+        if snapshot.has_complete_history {
+            writable
+        } else {
+            Writable::All
         }
     }
 
-    /// A change of the collection was dropped.
-    pub(super) fn note_lost(&mut self, key: &TargetKey, collection: Collection) {
+    /// Asks for a snapshot of each collection.
+    pub(super) fn request_snapshots(
+        &mut self,
+        key: &TargetKey,
+        collections: impl IntoIterator<Item = Collection>,
+        writable: &Writable,
+    ) {
         if let Some(state) = self.states.get_mut(key) {
-            state.lost.insert(collection);
+            for collection in collections {
+                state.snapshots.request(&collection, writable.clone());
+            }
         }
     }
 
@@ -257,7 +278,7 @@ impl Targets {
     pub(super) fn resync_overlapping(&mut self, folder: &FolderPath) {
         for state in self.states.values_mut() {
             if state.config.folder.overlaps(folder) {
-                state.lost.extend(state.collections.keys().cloned());
+                state.request_snapshots(&Writable::All);
             }
         }
     }
@@ -273,7 +294,7 @@ impl Targets {
     pub(super) fn revisit_new_objects(&mut self, verdict: &crate::cycle::Verdict) {
         for (key, id) in &verdict.details.handed_over {
             if let Some(target) = self.states.get_mut(key) {
-                target.request_snapshot_of(id);
+                target.request_write_of(id);
             }
         }
 
@@ -335,7 +356,7 @@ impl TargetState {
             retained: BTreeMap::new(),
             retention_changed_at: 0,
             last_commit: None,
-            lost: BTreeSet::new(),
+            snapshots: NextSnapshots::default(),
             unchecked_owned: BTreeMap::new(),
             scanned_at: None,
             refused_by_write: false,
@@ -354,18 +375,13 @@ impl TargetState {
             .collections
             .keys()
             .filter(|it| objects().any(|id| it.holds(id)));
-        self.lost.extend(affected.cloned());
+        self.snapshots.requested.extend(affected.cloned());
     }
 
     /// With other settings, everything that the planner did not write may be writable.
     fn reconsider_refusals(&mut self) {
         self.reconsider(UnwrittenKind::Refused);
         self.reconsider(UnwrittenKind::Omitted);
-    }
-
-    pub(super) fn request_snapshot_of(&mut self, id: &ResourceId) {
-        self.lost
-            .extend(self.collections.keys().filter(|it| it.holds(id)).cloned());
     }
 
     /// Records a scan and returns whether its result applies. A scan cannot detect refusals that only a write triggers,
@@ -428,7 +444,7 @@ impl TargetState {
     pub fn resync_needed(&self) -> Vec<Collection> {
         let usable = !self.config.suspended && !matches!(self.folder, FolderState::Refused(_));
         if usable {
-            self.lost.iter().cloned().collect()
+            self.snapshots.requested.iter().cloned().collect()
         } else {
             Vec::new()
         }

@@ -886,6 +886,7 @@ fn a_snapshot_closes_the_open_window_first() {
         protected: Vec::new(),
         resource_version: "2".to_owned(),
         gap: None,
+        has_complete_history: false,
     })));
     let request = sim.running.clone().unwrap();
     let _first = request
@@ -935,6 +936,7 @@ fn a_kept_document_counts_until_its_object_is_back() {
         protected: Vec::new(),
         resource_version: "2".to_owned(),
         gap: None,
+        has_complete_history: false,
     })));
     sim.advance(20_000);
     sim.end_cycle(End::Works);
@@ -1011,6 +1013,7 @@ fn a_forgotten_collection_leaves_the_target_view() {
         protected: Vec::new(),
         resource_version: "2".to_owned(),
         gap: None,
+        has_complete_history: false,
     })));
     assert_eq!(sim.state.view().targets[&target("a")].collections.len(), 1);
     sim.send(BranchMessage::ForgetCollection {

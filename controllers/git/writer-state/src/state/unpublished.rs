@@ -151,6 +151,7 @@ impl Unpublished {
             oldest: holds.edits.oldest(),
             oldest_waiting: holds.edits.unsettled.first().map(|(version, _)| *version),
             settled: holds.settled.clone(),
+            needs_snapshot: false,
         };
         let collections = self.by_target.get(target).into_iter().flatten();
         collections

@@ -13,6 +13,7 @@ use super::applies::Admission;
 use super::changes::Outcome;
 use super::saves::{Registration, is_by};
 use super::writes::{Draft, DraftKind, WriteId};
+use crate::applier::Writable;
 use crate::effect::DropReason;
 use crate::journal::{DeliveryNumber, Numbers};
 use crate::message::{Accepted, TargetConfig};
@@ -239,8 +240,11 @@ impl BranchState {
                 self.ls_remote_wanted |= state.note_suspended(now, delivery);
             }
             self.supersede_removal(&delivery.target, delivery.object_id());
-            self.targets
-                .note_lost(&delivery.target, delivery.collection.clone());
+            self.targets.request_snapshots(
+                &delivery.target,
+                [delivery.collection.clone()],
+                &Writable::All,
+            );
             let numbers = Numbers::one(*number);
             self.let_go(&delivery.target, numbers, DropReason::Suspended);
             return false;

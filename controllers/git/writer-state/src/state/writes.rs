@@ -13,6 +13,7 @@ use status_store::UnwrittenKind;
 
 use super::BranchState;
 use super::changes::Outcome;
+use crate::applier::Writable;
 use crate::effect::{DropReason, Dropped, Effect, Occurrence};
 use crate::journal::{Numbers, Settled};
 use crate::message::TargetConfig;
@@ -275,6 +276,12 @@ impl Draft {
 impl BranchState {
     /// Queues a snapshot. It closes the windows with its objects, so that earlier changes are planned first.
     pub(super) fn take_snapshot(&mut self, now: Now, snapshot: Snapshot) {
+        // The checkpoint moves on while the snapshot is parked.
+        if !snapshot.has_complete_history
+            && let Some(target) = self.targets.get_mut(&snapshot.target)
+        {
+            target.snapshots.allow(&snapshot.collection, Writable::All);
+        }
         let step = self.step_time.monotonic;
         if let Some(snapshot) = self.applies.park_snapshot(step, snapshot) {
             self.queue_snapshot(now, snapshot);
@@ -292,14 +299,17 @@ impl BranchState {
         let Some(target) = self.targets.config(&snapshot.target) else {
             return;
         };
-        self.targets.note_queued(&snapshot);
+        let writable = self.targets.note_queued(&snapshot);
         if target.suspended {
             self.targets
-                .note_lost(&snapshot.target, snapshot.collection);
+                .request_snapshots(&snapshot.target, [snapshot.collection], &Writable::All);
             return;
         }
         let bytes = snapshot.size() + self.settings.item_charge * (1 + snapshot.objects.len());
-        let mut base = self.applies.snapshot_base(&snapshot);
+        let mut base = self.applies.snapshot_base(&snapshot, writable);
+        if let Some((base, state)) = base.as_mut().zip(self.targets.get(&snapshot.target)) {
+            base.retried = state.retried_edits(&snapshot.collection);
+        }
         if let Some(base) = base
             .as_mut()
             .filter(|_| self.has_withheld_deletion(&snapshot))

@@ -11,6 +11,7 @@ use repository::{StoreError, TreeEdit};
 use status_store::FolderState;
 use writer_state::applier::Findings;
 
+use super::compared::report_instead_of_writing;
 use super::conflicts::leave_out_excluded;
 use super::cycle_error::{folder_refusal, from_read, from_store, store_is_closed};
 use super::git_context::GitContext;
@@ -105,6 +106,10 @@ impl Cycle<'_> {
         if !withheld.is_empty() {
             (outcome, values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
         }
+        (outcome, values) =
+            report_instead_of_writing(draft, &mut intents, (outcome, values), |rest, intents| {
+                self.plan_draft(rest, files, intents, &doubts, &policy)
+            })?;
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
         }

@@ -8,6 +8,7 @@ mod agreement;
 mod batch;
 mod broken_builds;
 mod charts;
+mod compared;
 mod conflicts;
 mod cycle_error;
 mod decide;

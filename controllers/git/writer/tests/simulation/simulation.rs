@@ -361,9 +361,15 @@ impl Simulation {
 
     /// Starts the watches again: delivers a snapshot of each type, and skips the events that were not read.
     pub(crate) fn list(&mut self) {
+        self.list_with_history(false);
+    }
+
+    /// The same, and says whether every edit was delivered.
+    pub(crate) fn list_with_history(&mut self, is_complete: bool) {
         self.cluster.events.clear();
         for served in self.types.clone() {
-            let snapshot = watch::snapshot(&self.cluster, &served, &self.capture);
+            let mut snapshot = watch::snapshot(&self.cluster, &served, &self.capture);
+            snapshot.has_complete_history = is_complete;
             self.send(BranchMessage::Snapshot(Box::new(snapshot)));
         }
     }
@@ -466,6 +472,16 @@ impl Simulation {
                 commit,
             })),
         }
+    }
+
+    /// Counts a commit as applied and skips every object, as `ignoreDifferences` may.
+    pub(crate) fn apply_without_effect(&mut self, commit: usize) {
+        self.begin(commit);
+        self.operation = Some(Operation {
+            commit,
+            left: Vec::new(),
+        });
+        self.apply();
     }
 
     /// Applies or prunes one object, with what the applier adds to it.

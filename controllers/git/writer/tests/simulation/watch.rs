@@ -70,6 +70,7 @@ pub(crate) fn snapshot(cluster: &Cluster, served: &Arc<ServedType>, capture: &Ca
         protected: Vec::new(),
         resource_version: cluster.version.to_string(),
         gap: None,
+        has_complete_history: false,
     }
 }
 

@@ -258,6 +258,7 @@ async fn send_intent(
                 protected: protected.clone(),
                 resource_version: "9".to_owned(),
                 gap: None,
+                has_complete_history: false,
             };
             branch.snapshot(snapshot).await.unwrap();
         }

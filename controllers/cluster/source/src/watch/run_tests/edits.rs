@@ -168,3 +168,33 @@ async fn a_deletion_that_has_its_outcome_is_not_recovered() {
     let mut fixture = start([Answer::Stream(vec![end(11)]), history], point);
     assert_eq!(fixture.delivered().await, ["snapshot [] at 11"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_the_history_since_its_own_finished_checkpoint_is_complete() {
+    let mut own = from(20);
+    own.collection.scope = Scope::Namespace(Namespace::new("a").unwrap());
+    let [mut unwritten, mut discarded, mut expired] = [(); 3].map(|()| own.clone());
+    unwritten.checkpoint.needs_snapshot = true;
+    discarded.checkpoint.published = None;
+    expired.checkpoint.published = Some(10);
+
+    for (point, expected) in [
+        (own, true),
+        (from(20), false),
+        (unwritten, false),
+        (discarded, false),
+        (expired, false),
+    ] {
+        let answers = [
+            Answer::Stream(vec![WatchEvent::Added(state(13, GIT)), end(20)]),
+            Answer::ApiError(api_error(410, "")),
+        ];
+        let mut fixture = start(answers, point.clone());
+        assert_eq!(fixture.delivered().await.len(), 1);
+        assert_eq!(
+            fixture.branch.has_complete_history.load(Ordering::SeqCst),
+            expected,
+            "{point:?}"
+        );
+    }
+}

@@ -60,7 +60,7 @@ impl Applier {
         let is_matched = |target: &TargetState| {
             target.folder == FolderState::Accepted
                 && target.uncompared.is_empty()
-                && target.lost.is_empty()
+                && target.snapshots.requested.is_empty()
                 && !target.collections.is_empty()
                 && target
                     .collections

@@ -30,7 +30,9 @@ use model::{ClaimKey, Collection, CommitId, FieldPath, Millis, Now, ResourceId, 
 use status_store::{ApplyCounts, ApplyFailure, ApplyReason, FollowedCommit, Leftover};
 
 use super::{Targets, WriteId, WriteQueue};
-use crate::applier::{AppliedRevision, Coordination, HistoryQueries, OperationFacts, RangeQuery};
+use crate::applier::{
+    AppliedRevision, Coordination, HistoryQueries, OperationFacts, RangeQuery, Writable,
+};
 use crate::cycle::CycleOutcome;
 use crate::effect::Occurrence;
 use crate::message::TargetConfig;
@@ -84,13 +86,16 @@ pub(super) struct Requests {
     pub(super) close_window: bool,
     pub(super) ls_remote: bool,
     /// Collections that need a fresh snapshot.
-    pub(super) resyncs: Vec<(TargetKey, Collection)>,
+    pub(super) resyncs: Vec<(TargetKey, Collection, Writable)>,
+    /// Objects whose edits were left out as another applier's.
+    pub(super) newly_covered: Vec<(TargetKey, ResourceId)>,
     pub(super) reports: Vec<(TargetKey, status_store::Unwritten)>,
 }
 
 impl Requests {
     fn resync(&mut self, target: &TargetKey, collection: Collection) {
-        self.resyncs.push((target.clone(), collection));
+        self.resyncs
+            .push((target.clone(), collection, Writable::NONE));
     }
 }
 
@@ -159,7 +164,7 @@ struct Applier {
     /// The base from which a type lost objects or fields in a namespace, until a snapshot has looked for them.
     passed_bases: BTreeMap<(TargetKey, model::TypeId, Option<model::Namespace>), CommitId>,
     /// Collections whose last snapshot was compared with an older commit.
-    owed: BTreeSet<(TargetKey, Collection)>,
+    owed: BTreeMap<(TargetKey, Collection), Writable>,
     leftovers: BTreeSet<Leftover>,
     /// The fields whose last edit has yielded to a commit, until they change again.
     yielded: BTreeSet<Leftover>,
@@ -349,7 +354,7 @@ impl Applies {
     /// Returns whether a snapshot was compared with an older commit, and the newer ones are not applied yet.
     pub(super) fn awaits_apply(&self, target: &TargetKey) -> bool {
         self.get(target)
-            .is_some_and(|it| it.is_git_ahead() && it.owed.iter().any(|(of, _)| of == target))
+            .is_some_and(|it| it.is_git_ahead() && it.owed.keys().any(|(of, _)| of == target))
     }
 
     pub(super) fn leftovers_of(&self, target: &TargetKey, id: &ResourceId) -> Vec<&Leftover> {
@@ -472,7 +477,7 @@ impl Applies {
         applier.observed.remove(target);
         applier.edits.retain(|(of, _), _| of != target);
         applier.reapplied.retain(|(of, _)| of != target);
-        applier.owed.retain(|(of, _)| of != target);
+        applier.owed.retain(|(of, _), _| of != target);
         if applier.targets.is_empty() {
             applier.unused_since = Some(now);
         }

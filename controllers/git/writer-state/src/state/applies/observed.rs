@@ -495,7 +495,6 @@ impl Applies {
         now: Now,
         target: &TargetKey,
         observation: Observation,
-        targets: &Targets,
     ) -> Requests {
         let mut requests = Requests::default();
         let mut commits = observation
@@ -520,15 +519,9 @@ impl Applies {
         });
         let returned = observed.forget_left_out(&observation);
         let fences = observed.take(now.monotonic, observation);
-        let collections = targets
-            .get(target)
-            .into_iter()
-            .flat_map(|it| it.collections.keys());
-        observed.overdue.extend(
-            collections
-                .filter(|it| returned.iter().any(|id| it.holds(id)))
-                .cloned(),
-        );
+        requests
+            .newly_covered
+            .extend(returned.into_iter().map(|id| (target.clone(), id)));
         for collection in std::mem::take(&mut observed.overdue) {
             requests.resync(target, collection);
         }

@@ -8,7 +8,7 @@ use model::{
 use status_store::FollowedCommit;
 
 use super::{Applier, Applies, BranchFacts, Control, NextBase, Observed, Reasons, Requests};
-use crate::applier::{HistoryAnswers, RangeQuery, SharedFolder, SnapshotBase};
+use crate::applier::{HistoryAnswers, RangeQuery, SharedFolder, SnapshotBase, Writable};
 use crate::cycle::Verdict;
 use crate::state::{Draft, DraftKind, Targets, WriteQueue};
 
@@ -19,7 +19,11 @@ const SNAPSHOT_DELAY: Millis = 900_000;
 
 impl Applies {
     /// Returns how a snapshot is compared with Git, if its folder is shared.
-    pub(in crate::state) fn snapshot_base(&mut self, snapshot: &Snapshot) -> Option<SnapshotBase> {
+    pub(in crate::state) fn snapshot_base(
+        &mut self,
+        snapshot: &Snapshot,
+        writable: Writable,
+    ) -> Option<SnapshotBase> {
         let applier = self.get(&snapshot.target)?;
         let key = (snapshot.target.clone(), snapshot.collection.clone());
         let version = snapshot.resource_version.parse::<u128>().ok();
@@ -46,6 +50,7 @@ impl Applies {
             next: applier.next_base.as_ref().map(|next| next.commit.clone()),
             leftovers: applier.leftovers.iter().cloned().collect(),
             yielded: applier.yielded.iter().cloned().collect(),
+            writable,
             ..SnapshotBase::default()
         };
         let mut passed = applier.passed_bases.iter();
@@ -63,7 +68,7 @@ impl Applies {
         }
         let applier = self.of_target(&snapshot.target)?;
         if predates_apply {
-            applier.owed.insert(key);
+            applier.owe(key, base.writable.clone());
         }
         let edits = applier.edits.iter();
         for ((_, id), edits) in
@@ -243,7 +248,7 @@ impl Applies {
                 && applier.by_hand.is_none()
                 && (applier.is_git_ahead() || is_outdated || was_passed)
             {
-                applier.owed.insert(key.clone());
+                applier.owe(key.clone(), draft.writable());
             }
             if let Some(next) = applier
                 .next_base
@@ -304,6 +309,11 @@ impl Observed {
 }
 
 impl Applier {
+    /// Has a snapshot repeated, with its reason to write, once the cluster has caught up.
+    fn owe(&mut self, key: (TargetKey, Collection), writable: Writable) {
+        self.owed.entry(key).or_insert(Writable::NONE).add(writable);
+    }
+
     /// Moves the base on where the cluster has caught up, and asks for the snapshots that waited for that.
     pub(super) fn advance_base(
         &mut self,
@@ -358,9 +368,9 @@ impl Applier {
             if !branch.is_proposed {
                 self.base.clone_from(&branch.tip);
             }
-            for (target, collection) in std::mem::take(&mut self.owed) {
+            for ((target, collection), writable) in std::mem::take(&mut self.owed) {
                 if targets.mirrors(&target, &collection) {
-                    requests.resync(&target, collection);
+                    requests.resyncs.push((target, collection, writable));
                 }
             }
         }

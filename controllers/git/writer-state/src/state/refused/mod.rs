@@ -149,7 +149,7 @@ impl BranchState {
                 .get_mut(key)
                 .filter(|_| found.is_some() && writes.len() > 1)
             {
-                target.request_snapshot_of(id);
+                target.request_write_of(id);
             }
             self.note_held(&numbers, &entry);
             self.changes.note_refused_snapshot(refused.id, &refusal);
@@ -223,6 +223,9 @@ impl BranchState {
 
     /// Takes its part out of a request about the record. The target need not be configured yet.
     pub(super) fn take_held_request(&mut self, key: &TargetKey, request: &mut RecordRequest) {
+        if *request == RecordRequest::WriteSnapshots {
+            return;
+        }
         let RecordRequest::Restore { entries, .. } = request else {
             for (_, held) in self
                 .held
@@ -402,7 +405,7 @@ impl BranchState {
         };
         held.tried_before = numbers_of(&edits).after_last();
         if let Some(target) = target {
-            target.request_snapshot_of(&place.1);
+            target.request_write_of(&place.1);
         }
         self.changes
             .note_replaced(edits.iter().rev().skip(1).map(|it| &it.numbers), &replaced);

@@ -338,7 +338,7 @@ impl BranchState {
                     .get_mut(key)
                     .filter(|_| writes.iter().any(|it| it.source == WriteSource::Resync))
                 {
-                    target.request_snapshot_of(id);
+                    target.request_write_of(id);
                 }
                 running
                     .drafts

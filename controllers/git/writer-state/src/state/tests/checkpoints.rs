@@ -33,6 +33,7 @@ impl Simulation {
             protected: Vec::new(),
             resource_version: "20".to_owned(),
             gap,
+            has_complete_history: false,
         })));
     }
 

@@ -69,6 +69,7 @@ fn a_successor_in_the_same_folder_keeps_its_writes_and_lists_again() {
         protected: Vec::new(),
         resource_version: "1".to_owned(),
         gap: None,
+        has_complete_history: false,
     };
     sim.send(BranchMessage::Snapshot(Box::new(snapshot)));
     sim.refuse_push();

@@ -81,6 +81,7 @@ impl Host {
             protected: Vec::new(),
             resource_version: "0".to_owned(),
             gap: None,
+            has_complete_history: false,
         })));
     }
 

@@ -138,6 +138,7 @@ fn a_refused_delete_is_cancelled_when_its_object_is_back_or_its_target_leaves() 
         protected: Vec::new(),
         resource_version: "10".to_owned(),
         gap: None,
+        has_complete_history: false,
     })));
     sim.refuse_all();
     assert_eq!(sim.unsettled.len(), 2, "the creation and the last deletion");

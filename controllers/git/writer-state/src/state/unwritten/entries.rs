@@ -9,8 +9,7 @@ use status_store::{Unwritten, UnwrittenKind};
 /// How many fields an entry or a report names.
 const NAMED_FIELDS: usize = 10;
 
-const ACKNOWLEDGE: &str =
-    "set the annotation reconcile.configbutler.ai/requestedAt on the GitTarget";
+const ACKNOWLEDGE: &str = "set the annotation reconcile.configbutler.ai/requestedAt on the GitTarget, which also commits the edits that differ from Git";
 
 /// Returns an entry without fields, as a snapshot finds it.
 pub(crate) fn found(now: Now, kind: UnwrittenKind, refusal: Refusal) -> Unwritten {

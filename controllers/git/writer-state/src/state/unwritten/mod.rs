@@ -15,6 +15,7 @@ use model::{Change, Delivery, Leftover, Millis, Now, Refusal, RefusalCode, Resou
 use status_store::{Unwritten, UnwrittenKind};
 
 use super::TargetState;
+use crate::applier::Writable;
 pub(super) use opaque::Baselines;
 pub(super) use planned::Additions;
 pub(super) use record::Record;
@@ -195,7 +196,7 @@ impl TargetState {
                 self.record
                     .resolve_periods(|entry| entry.refusal.code == code);
                 // The documents of a repaired file or a restored folder have not been compared.
-                self.lost.extend(self.collections.keys().cloned());
+                self.request_snapshots(&Writable::NONE);
             }
         }
 

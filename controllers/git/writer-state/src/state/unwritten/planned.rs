@@ -92,6 +92,7 @@ impl TargetState {
         verdict: &Verdict,
     ) -> Additions {
         let mut additions = Additions::default();
+        self.keep_writable(draft, verdict);
         let mut objects: BTreeMap<&ResourceId, Option<&Delivery>> = match &draft.kind {
             DraftKind::Window { entries, .. } => entries
                 .iter()

@@ -749,6 +749,7 @@ fn empty_snapshot(id: u64, target: &Arc<TargetConfig>) -> Arc<Draft> {
         protected: Vec::new(),
         resource_version: "9".to_owned(),
         gap: None,
+        has_complete_history: false,
     });
     Arc::new(Draft {
         kind,

@@ -72,6 +72,7 @@ fn publish_snapshot(
         protected: Vec::new(),
         resource_version: "1".to_owned(),
         gap: None,
+        has_complete_history: false,
     };
     let draft = Draft {
         kind: DraftKind::Resync(snapshot),

@@ -315,7 +315,7 @@ impl Run {
 
         if self.checkpoint.is_none() {
             self.sim.configure();
-            self.sim.list();
+            self.sim.list_with_history(true);
             // The cycle that the last one has requested is still from before.
             self.cycle();
         }
@@ -384,6 +384,12 @@ impl Run {
         }
         versions.sort_unstable();
 
+        let view = self.sim.process.state.view();
+        let mut edits = view
+            .targets
+            .values()
+            .flat_map(|target| target.unpublished_edits.values());
+        let needs_snapshot = edits.any(|edits| edits.needs_snapshot);
         self.sim.start_without_watch();
         for version in versions {
             match recovery {
@@ -394,7 +400,8 @@ impl Run {
             }
         }
         self.watched = self.sim.cluster.version;
-        self.sim.list();
+        self.sim
+            .list_with_history(recovery != Recovery::Snapshot && !needs_snapshot);
         self.observe();
     }
 
@@ -427,7 +434,7 @@ impl Run {
 
         self.sim.end_cycle();
         if self.sim.needs_resync() {
-            self.sim.list();
+            self.sim.list_with_history(true);
         }
         self.observe();
     }

@@ -1,5 +1,8 @@
 //! Single histories that neither the table nor a seed plays.
 
+use writer::BranchMessage;
+use writer::message::RecordRequest;
+
 use super::run::Run;
 use super::step::Step::{Apply, Begin, Flush, Kill, Notice, Push, Start};
 use super::step::{Fault, HIDDEN_ITEM, NEW, NOTE, Recovery, SECRET, Step, changes};
@@ -7,6 +10,7 @@ use crate::journal::Disk;
 use crate::layout::Layout;
 use crate::objects::{APP, WEB};
 use crate::simulation::Setup;
+use crate::target;
 
 fn edit(user: &'static str, object: &'static str, text: &str) -> Step {
     Step::Edit(user, object, changes(text))
@@ -196,4 +200,86 @@ fn pushed_edits_are_not_committed_again_after_the_journal_is_lost() {
         run.drain();
         assert_eq!(run.sim.git.tip(), 2);
     }
+}
+
+/// Commits an edit, and has the applier skip a colleague's later commit of the same field. Also returns that commit.
+fn skip_a_release(setup: Setup, object: &'static str, field: &str) -> (Run, usize) {
+    let mut run = play(
+        setup,
+        &[
+            edit("ann", object, &format!("{field}=hotfix")),
+            Flush,
+            Push(object, changes(&format!("{field}=release"))),
+            Notice,
+            Flush,
+        ],
+    );
+    let release = run.sim.git.tip();
+    run.sim.apply_without_effect(release);
+    run.sim.observe_now();
+    run.drain();
+    (run, release)
+}
+
+#[test]
+fn a_commit_that_the_applier_skips_outlasts_the_retry_of_another_field() {
+    let setup = Setup {
+        hidden: Some(HIDDEN_ITEM),
+        ..Setup::default()
+    };
+    let (mut run, release) = skip_a_release(setup, WEB, "env.A");
+    for step in [
+        edit("ben", WEB, "env.TOKEN=refused"),
+        Flush,
+        Push(APP, changes("x=unrelated")),
+    ] {
+        run.take(&step);
+    }
+    run.drain();
+    assert_eq!(run.sim.git.tip(), release + 1);
+    let marks = run.sim.shared_view().refused_fields;
+    assert!(marks.iter().any(|mark| mark.field.contains("TOKEN")));
+}
+
+#[test]
+fn a_commit_that_the_applier_skips_outlasts_a_restart() {
+    let (mut run, release) = skip_a_release(Setup::default(), APP, "x");
+    for recovery in [Recovery::Journal, Recovery::History] {
+        run.take(&Kill { after_push: false });
+        run.take(&Start(recovery));
+        run.drain();
+        assert_eq!(run.sim.git.tip(), release);
+
+        let view = run.sim.process.state.view();
+        let reports = view.targets[&target::key()].unwritten.entries.iter();
+        let reports = Vec::from_iter(
+            reports.map(|entry| (entry.refusal.code.as_str(), entry.fields.join(" "))),
+        );
+        assert_eq!(reports, [("GitMayBeAhead", ".data.x".to_owned())]);
+    }
+
+    run.take(&Step::Exclude);
+    run.drain();
+    assert_eq!(run.sim.git.tip(), release);
+
+    // A user who asks for a resync gets the live value.
+    run.sim.send(BranchMessage::Record(
+        target::key(),
+        RecordRequest::WriteSnapshots,
+    ));
+    run.sim.list_with_history(true);
+    run.drain();
+    assert_eq!(run.sim.git.objects(run.sim.git.tip())[APP]["x"], "hotfix");
+}
+
+#[test]
+fn an_edit_that_only_a_snapshot_has_seen_outlasts_a_kill_before_its_push() {
+    #[rustfmt::skip]
+    let steps = [
+        Kill { after_push: false }, edit("ann", APP, "x=unseen"), Begin(Fault::PushOutage), Start(Recovery::Snapshot), Flush,
+        Kill { after_push: false },
+    ];
+    let mut run = play(Setup::default(), &steps);
+    run.drain();
+    assert_eq!(run.sim.git.objects(run.sim.git.tip())[APP]["x"], "unseen");
 }
