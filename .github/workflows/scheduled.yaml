@@ -16,7 +16,7 @@ jobs:
       commands: >-
         [
         "test --suite gitea", "test --suite helm", "test --suite pull-requests", "test --suite flux",
-        "test --suite argocd", "test --suite team", "test --suite simulation", "test --suite replicas",
+        "test --suite argocd", "test --suite team", "test --suite company", "test --suite simulation", "test --suite replicas",
         "test --suite upgrade", "test --suite admission", "test --suite attribution", "test --suite kills",
         "test --suite journal", "test --suite wire", "test --suite contention", "test --suite branches",
         "test --suite sources", "test --suite soak", "test --suite differential", "test --suite properties",

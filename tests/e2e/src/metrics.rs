@@ -66,17 +66,20 @@ impl<C: Cluster> TestEnv<C> {
     /// change, and reports the target as Ready.
     pub fn wait_synced(&self, target: &str) -> Result<()> {
         wait::until_ok(format!("{target} to be current"), wait::GENEROUS, || {
-            self.check_synced(target)
+            self.check_synced(TEAM, target)
         })
         .with_context(|| self.explain(target))?;
         self.wait_ready(target)
     }
 
-    fn check_synced(&self, target: &str) -> Result<()> {
-        let namespace = format!("gittarget_namespace=\"{TEAM}\"");
+    /// Fails until the running process has planned and pushed the snapshots of a target.
+    pub fn check_synced(&self, namespace: &str, target: &str) -> Result<()> {
+        let of_namespace = format!("gittarget_namespace=\"{namespace}\"");
         let name = format!("gittarget_name=\"{target}\"");
-        let of_target = [namespace.as_str(), name.as_str()];
-        let object = self.admin.json(&["get", "gittarget", target, "-n", TEAM])?;
+        let of_target = [of_namespace.as_str(), name.as_str()];
+        let object = self
+            .admin
+            .json(&["get", "gittarget", target, "-n", namespace])?;
         let total = object["status"]["streams"]["total"].as_f64().unwrap_or(0.0);
         let first = Scrape::of(self.metrics_port)?;
         let replays = first.sum("watch_replay_duration_seconds_count", &of_target);
@@ -93,7 +96,7 @@ impl<C: Cluster> TestEnv<C> {
             .context("the target has no gitBranchRef")?;
         let view = self
             .admin
-            .json(&["get", "branchstatus", branch, "-n", TEAM])?;
+            .json(&["get", "branchstatus", branch, "-n", namespace])?;
         let status = &view["status"];
         let verified: Timestamp = status["verifiedAt"]
             .as_str()

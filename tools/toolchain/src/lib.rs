@@ -107,10 +107,7 @@ impl Tool {
 
     /// Returns whether only a named suite needs the tool, and builds it.
     pub fn is_for_suite(self) -> bool {
-        matches!(
-            self,
-            Self::Kustomize | Self::Gitea | Self::Helm3 | Self::ArgoCd
-        )
+        matches!(self, Self::Gitea | Self::Helm3 | Self::ArgoCd)
     }
 
     fn file_name(self) -> &'static str {

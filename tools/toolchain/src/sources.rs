@@ -15,7 +15,7 @@ pub fn module_folders() -> Result<BTreeSet<PathBuf>> {
     let recipes: Vec<Recipe> = Tool::ALL
         .into_iter()
         // These have hundreds of modules each, which the default tests need not download.
-        .filter(|tool| !tool.is_for_suite() || *tool == Tool::Kustomize)
+        .filter(|tool| !tool.is_for_suite())
         .filter(|tool| *tool != Tool::Actionlint)
         .map(Recipe::of)
         .collect::<Result<_>>()?;

@@ -70,6 +70,7 @@ mod sources;
 mod ssh;
 mod status;
 mod stored_formats;
+mod suite_company;
 mod suite_node;
 mod suite_sops;
 mod tutorial;

@@ -102,6 +102,10 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_team::beside_flux", TEAM), Tests("e2e", "suite_team::beside_argocd", TEAM),
         GITEA, Tests("e2e", "suite_team::with_a_protected_branch", TEAM),
     ] },
+    Suite { name: "company", about: "everyday actions after init --apply, beside Flux and Argo CD; prints a score", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Tests("e2e", "suite_company::beside_flux", &[]), Tests("e2e", "suite_company::beside_argocd", &[]),
+    ] },
     Suite { name: "simulation", about: "new seeds of conflicts and waits in the simulated branch writer", steps: &[
         Tests("writer", "conflicts::random::new_seeds", &[("SIMULATION_SECONDS", Sizes(60, 900)), ("SIMULATION_FIRST_SEED", NewSeed)]),
     ] },

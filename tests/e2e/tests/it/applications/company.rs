@@ -12,17 +12,17 @@ use crate::manual::Terminal;
 
 const PLACEHOLDER_URL: &str = "https://git.example.com/acme/platform.git";
 /// The name that `init` gives the target at the root.
-pub(super) const TARGET: &str = REPOSITORY;
+pub(crate) const TARGET: &str = REPOSITORY;
 
-pub(super) struct Company {
-    pub(super) env: TestEnv,
-    pub(super) terminal: Terminal,
-    _audit: AuditSetup,
+pub(crate) struct Company {
+    pub(crate) env: TestEnv,
+    pub(crate) terminal: Terminal,
+    _audit: Option<AuditSetup>,
 }
 
 impl Company {
     /// Installs the chart with its default grants, and clones the repository. `ada` may edit every namespace.
-    pub(super) fn start(values: &Value) -> Result<Self> {
+    pub(crate) fn start(values: &Value) -> Result<Self> {
         let mut options = EnvOptions {
             control_plane: ControlPlane::builder().controllers(Controllers::Cluster),
             values: e2e::chart::overlay(
@@ -32,7 +32,19 @@ impl Company {
             ..EnvOptions::default()
         };
         let audit = AuditSetup::new()?;
-        let mut env = audit.prepare(&mut options)?;
+        let company = Self::on(audit.prepare(&mut options)?)?;
+        for name in ["ada", "tenant"] {
+            company.add_user(name)?;
+        }
+        company.run("kubectl create clusterrolebinding ada --clusterrole=edit --user=ada")?;
+        Ok(Self {
+            _audit: Some(audit),
+            ..company
+        })
+    }
+
+    /// Clones the repository of an environment, whose operator does not run yet.
+    pub(crate) fn on(mut env: TestEnv) -> Result<Self> {
         // After a kill, the next process would wait for the Lease to expire.
         env.chart.args.push("--leader-elect=false".to_owned());
 
@@ -44,37 +56,36 @@ impl Company {
             e2e::operator::program()?.with_file_name("kubectl-reverser"),
             terminal.home.path("kubectl-reverser"),
         )?;
-        for name in ["ada", "tenant"] {
-            terminal.home.write(
-                name,
-                env.control_plane.person(&Person::named(name))?.text()?,
-            )?;
-        }
         terminal.run(&format!(
             "git config --global user.name Colleague; git config --global user.email colleague@example.com
-            git clone --quiet {} repository
-            kubectl create clusterrolebinding ada --clusterrole=edit --user=ada",
+            git clone --quiet {} repository",
             env.git.url(REPOSITORY)
         ))?;
         Ok(Self {
             env,
             terminal,
-            _audit: audit,
+            _audit: None,
         })
     }
 
+    /// Gives a user without rights a kubeconfig for [`Self::run_as`].
+    pub(crate) fn add_user(&self, name: &str) -> Result<()> {
+        let kubeconfig = self.env.control_plane.person(&Person::named(name))?;
+        self.terminal.home.write(name, kubeconfig.text()?).map(drop)
+    }
+
     /// Runs a script in the clone, as the administrator.
-    pub(super) fn run(&self, script: &str) -> Result<String> {
+    pub(crate) fn run(&self, script: &str) -> Result<String> {
         self.terminal
             .run(&format!("PATH=\"$HOME:$PATH\"; cd repository\n{script}"))
     }
 
-    pub(super) fn run_as(&self, user: &str, script: &str) -> Result<String> {
+    pub(crate) fn run_as(&self, user: &str, script: &str) -> Result<String> {
         self.run(&format!("export KUBECONFIG=\"$HOME/{user}\"\n{script}"))
     }
 
     /// Copies an example into the clone.
-    pub(super) fn copy_example(&self, name: &str) -> Result<()> {
+    pub(crate) fn copy_example(&self, name: &str) -> Result<()> {
         let example = testkit::tools::repository::root()
             .join("examples")
             .join(name);
@@ -87,21 +98,22 @@ impl Company {
     }
 
     /// Commits what a script changes.
-    pub(super) fn push(&self, script: &str) -> Result<()> {
+    pub(crate) fn push(&self, script: &str) -> Result<()> {
         let push = format!(
-            "git pull --quiet\n{script}\ngit add .; git commit --quiet -m 'Change the repository'; git push --quiet"
+            "git pull --quiet\n{script}\ngit add .; git commit --quiet -m 'Change the repository'
+            for _ in $(seq 20); do git push --quiet && exit; git pull --quiet --rebase; done; exit 1"
         );
         self.run(&push).map(drop)
     }
 
     /// Runs `init --apply --yes`, and returns what it says.
-    pub(super) fn init(&self, arguments: &str) -> Result<String> {
+    pub(crate) fn init(&self, arguments: &str) -> Result<String> {
         let said = self.run(&format!("GIT_USERNAME={GIT_USER} GIT_TOKEN={GIT_PASSWORD} kubectl reverser init --apply --yes {arguments} 2>&1"))?;
         ensure!(!said.contains(GIT_PASSWORD), "{said}");
         Ok(said)
     }
 
-    pub(super) fn shorten_window(&self, namespace: &str, target: &str) -> Result<()> {
+    pub(crate) fn shorten_window(&self, namespace: &str, target: &str) -> Result<()> {
         let patch = json!({"spec": {"commit": {"window": {"idleTimeout": "1s"}}}});
         self.run(&format!(
             "kubectl patch gittarget {target} -n {namespace} --type=merge -p '{patch}'"
@@ -110,7 +122,7 @@ impl Company {
     }
 
     /// Waits until a script prints this.
-    pub(super) fn wait_for(&self, script: &str, expected: &str) -> Result<()> {
+    pub(crate) fn wait_for(&self, script: &str, expected: &str) -> Result<()> {
         wait::until_ok(script, wait::GENEROUS, || {
             let printed = self.run(script)?;
             ensure!(
@@ -122,7 +134,7 @@ impl Company {
     }
 
     /// Returns the row of `status` for the applier of this name.
-    pub(super) fn row(&self, name: &str) -> Result<Value> {
+    pub(crate) fn row(&self, name: &str) -> Result<Value> {
         let report: Value =
             serde_json::from_str(&self.run("kubectl reverser status -o json || test $? = 3")?)?;
         let is_named = |row: &&Value| {
@@ -136,7 +148,7 @@ impl Company {
             .with_context(|| format!("{name} is not in {report:#}"))
     }
 
-    pub(super) fn wait_for_row(&self, name: &str, text: &str) -> Result<()> {
+    pub(crate) fn wait_for_row(&self, name: &str, text: &str) -> Result<()> {
         wait::until_ok(
             format!("{text:?} in the status of {name}"),
             wait::GENEROUS,
@@ -148,16 +160,16 @@ impl Company {
         )
     }
 
-    pub(super) fn condition(&self, type_: &str) -> Result<String> {
+    pub(crate) fn condition(&self, type_: &str) -> Result<String> {
         self.run(&format!(r#"kubectl get gittarget {TARGET} -n {OPERATOR_NAMESPACE} -o jsonpath='{{.status.conditions[?(@.type=="{type_}")].status}}'"#))
     }
 
-    pub(super) fn streams(&self) -> Result<String> {
+    pub(crate) fn streams(&self) -> Result<String> {
         self.run(&format!("kubectl get gittarget {TARGET} -n {OPERATOR_NAMESPACE} -o jsonpath={{.status.streams.total}}"))
     }
 
     /// Counts the commits that the operator has made.
-    pub(super) fn our_commits(&self) -> Result<usize> {
+    pub(crate) fn our_commits(&self) -> Result<usize> {
         Ok(self
             .env
             .repository
@@ -167,12 +179,12 @@ impl Company {
     }
 
     /// Has `ada` run kubectl, and checks that one commit of hers adds the text, only below the folder.
-    pub(super) fn edit(&self, command: &str, text: &str, folder: &str) -> Result<()> {
+    pub(crate) fn edit(&self, command: &str, text: &str, folder: &str) -> Result<()> {
         self.run_as("ada", &format!("kubectl {command}"))?;
         self.wait_for_commit(text, folder)
     }
 
-    pub(super) fn wait_for_commit(&self, text: &str, folder: &str) -> Result<()> {
+    pub(crate) fn wait_for_commit(&self, text: &str, folder: &str) -> Result<()> {
         let log = wait::until(format!("a commit with {text:?}"), wait::GENEROUS, || {
             let log = self.env.repository.git(&[
                 "log",
@@ -194,7 +206,7 @@ impl Company {
     }
 
     /// Checks that no file has ever had the text.
-    pub(super) fn assert_unwritten(&self, text: &str) -> Result<()> {
+    pub(crate) fn assert_unwritten(&self, text: &str) -> Result<()> {
         let log = self
             .env
             .repository
@@ -203,13 +215,13 @@ impl Company {
         Ok(())
     }
 
-    pub(super) fn restart(&mut self) -> Result<()> {
+    pub(crate) fn restart(&mut self) -> Result<()> {
         self.env.kill_operator();
         self.env.start_operator()
     }
 
     /// Adds the state of the product to a failure.
-    pub(super) fn explain(&self, result: Result<()>) -> Result<()> {
+    pub(crate) fn explain(&self, result: Result<()>) -> Result<()> {
         result.with_context(|| {
             let state = self.run(&format!("kubectl reverser status 2>&1 | head -40; kubectl get gitchanges -A -o wide | tail -20; kubectl get gittarget -n {OPERATOR_NAMESPACE} -o yaml | head -330; git pull --quiet; git log --stat -5"));
             let log = self.env.operator().map(testkit::Process::log_tail).unwrap_or_default();

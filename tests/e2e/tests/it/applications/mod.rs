@@ -4,6 +4,6 @@
 //! `recorded` has many appliers that no controller runs.
 
 mod argocd;
-mod company;
+pub(crate) mod company;
 mod flux;
 pub(crate) mod recorded;

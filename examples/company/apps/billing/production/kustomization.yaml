@@ -1,0 +1,9 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: billing
+resources:
+  - web.yaml
+  - database.sops.yaml
+images:
+  - name: example.com/web
+    newTag: "1.1"

@@ -1,0 +1,3 @@
+# The pipeline sets this tag.
+image:
+  tag: "1.1"

@@ -1,0 +1,4 @@
+replicaCount: 2
+resources:
+  limits:
+    memory: 256Mi

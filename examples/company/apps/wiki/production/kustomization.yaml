@@ -1,0 +1,8 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: wiki
+resources:
+  - web.yaml
+images:
+  - name: example.com/web
+    newTag: "1.1"

@@ -1,0 +1,90 @@
+//! Everyday actions after `init --apply`, beside real Flux and real Argo CD, judged by the cluster and Git.
+//!
+//! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
+//! plays them. `oracle` answers the questions from `cluster`, `render`, `applier` and `reports`. `score` compares the
+//! answers with `expected-failures.txt`.
+
+mod action;
+mod actions;
+mod applier;
+mod cluster;
+mod oracle;
+mod render;
+mod reports;
+mod round;
+mod score;
+mod site;
+
+use anyhow::{Result, ensure};
+use testkit::appliers::ArgoCd;
+use testkit::{Tool, Tools, network};
+
+use self::actions::ROUNDS;
+use self::applier::Applier;
+use self::score::Score;
+use self::site::Site;
+
+/// Plays the actions of a comma-separated list, or all.
+fn play(applier: Applier, only: Option<&str>) -> Result<()> {
+    let names = Vec::from_iter(only.into_iter().flat_map(|names| names.split(',')));
+    for name in &names {
+        ensure!(
+            actions::named(name).is_some_and(|action| action.runs_beside(applier)),
+            "there is no action {name:?} beside {applier}"
+        );
+    }
+    let is_played = |action: &&action::Action| {
+        action.runs_beside(applier) && (only.is_none() || names.contains(&action.name))
+    };
+    let rounds = Vec::from_iter(
+        ROUNDS
+            .iter()
+            .map(|round| Vec::from_iter(round.iter().filter(is_played))),
+    );
+
+    let mut site = Site::start(applier, rounds.concat())?;
+    let mut score = Score::default();
+    let played = rounds
+        .iter()
+        .filter(|round| !round.is_empty())
+        .try_for_each(|round| round::play(&site, round, &mut score));
+    let played = played.and_then(|()| round::restart(&mut site, &mut score));
+
+    eprintln!("The suite company beside {applier}:\n{score}");
+    site.company.explain(played)?;
+    score.check(applier, include_str!("expected-failures.txt"))
+}
+
+fn chosen_actions() -> Option<String> {
+    std::env::var("COMPANY_ACTIONS").ok()
+}
+
+#[test]
+fn a_few_actions_with_flux() -> Result<()> {
+    play(
+        Applier::Flux,
+        Some("image,chart-replicas,secret-without-decryption,new-secret,shielded-hot-fix"),
+    )
+}
+
+#[test]
+#[ignore = "suite company"]
+fn beside_flux() -> Result<()> {
+    play(Applier::Flux, chosen_actions().as_deref())
+}
+
+#[test]
+#[ignore = "suite company"]
+fn beside_argocd() -> Result<()> {
+    Tools::ensure(&[
+        Tool::Etcd,
+        Tool::KubeApiserver,
+        Tool::KubeControllerManager,
+        Tool::Kubectl,
+        Tool::Helm,
+        Tool::Sops,
+    ])?;
+    ArgoCd::prepare()?;
+    network::isolate()?;
+    play(Applier::ArgoCd, chosen_actions().as_deref())
+}

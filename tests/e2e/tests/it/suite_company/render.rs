@@ -1,0 +1,140 @@
+//! What the clone deploys to a namespace, according to the real kustomize, Helm and sops.
+
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use e2e::chart;
+use serde_json::Value;
+use testkit::network;
+
+use super::action::Action;
+use super::applier::Applier;
+use super::cluster::{Objects, identity, items, text};
+use super::site::{AGE_KEY, Site};
+
+impl Site {
+    /// Renders the namespace of an action. Fails if its build does.
+    pub(super) fn render(&self, action: &Action) -> Result<Objects> {
+        let applier = self
+            .documents(&format!(
+                "cat {}/{}.yaml",
+                self.applier,
+                action.applier_name()
+            ))?
+            .remove(0);
+        let mut manifests = match self.applier {
+            Applier::Flux => self.render_kustomization(action, &applier["spec"])?,
+            Applier::ArgoCd => self.render_application(action, &applier["spec"]["source"])?,
+        };
+        manifests.extend(self.documents("cat namespaces/*.yaml | sed 's/^apiVersion/---\\n&/'")?);
+
+        let mut objects = Objects::new();
+        for mut manifest in manifests {
+            let (namespace, name) = identity(&manifest);
+            if namespace == action.name {
+                if manifest.get("sops").is_some() {
+                    manifest = self.decrypt(&manifest)?;
+                }
+                let mut fields = self.cluster.as_stored(&manifest)?;
+                // The default count is no decision of Git's.
+                fields.retain(|field| {
+                    !(field.starts_with(".spec.replicas=")
+                        && manifest["spec"]["replicas"].is_null())
+                });
+                objects.insert(name, fields);
+            }
+        }
+        Ok(objects)
+    }
+
+    fn render_kustomization(&self, action: &Action, spec: &Value) -> Result<Vec<Value>> {
+        let mut built = self
+            .company
+            .run(&format!("kustomize build {}", text(&spec["path"])))?;
+        for (name, value) in spec["postBuild"]["substitute"]
+            .as_object()
+            .into_iter()
+            .flatten()
+        {
+            built = built.replace(&format!("${{{name}}}"), &text(value));
+        }
+
+        let (releases, mut manifests): (Vec<_>, Vec<_>) = chart::objects(&built)?
+            .into_iter()
+            .partition(|manifest| manifest["kind"] == "HelmRelease");
+        for spec in releases.iter().map(|release| &release["spec"]) {
+            let mut layers = Vec::new();
+            for source in items(&spec["valuesFrom"]) {
+                let values = manifests
+                    .iter()
+                    .find(|manifest| manifest["metadata"]["name"] == source["name"]);
+                layers.push(text(
+                    &values.with_context(|| format!("{source} is missing"))?["data"]["values.yaml"],
+                ));
+            }
+            layers.push(text(&spec["values"]));
+            manifests.extend(self.render_chart(
+                action,
+                &spec["chart"]["spec"]["chart"],
+                &layers,
+            )?);
+        }
+        Ok(manifests)
+    }
+
+    fn render_application(&self, action: &Action, source: &Value) -> Result<Vec<Value>> {
+        let Some(helm) = source.get("helm") else {
+            return self.documents(&format!("kustomize build {}", text(&source["path"])));
+        };
+        let files = items(&helm["valueFiles"])
+            .map(|file| self.company.run(&format!("cat .{}", text(file))));
+        let mut layers = files.collect::<Result<Vec<_>>>()?;
+        layers.push(text(&helm["valuesObject"]));
+        self.render_chart(action, &source["path"], &layers)
+    }
+
+    fn render_chart(&self, action: &Action, path: &Value, layers: &[String]) -> Result<Vec<Value>> {
+        let mut command = format!("helm template {0} {1} -n {0}", action.name, text(path));
+        for (number, values) in layers.iter().enumerate() {
+            self.company
+                .terminal
+                .home
+                .write(&format!("values-{number}"), values)?;
+            command += &format!(" -f ../values-{number}");
+        }
+
+        let mut manifests = self.documents(&command)?;
+        for manifest in &mut manifests {
+            manifest["metadata"]["namespace"] = action.name.into();
+        }
+        Ok(manifests)
+    }
+
+    /// Like Flux, this ignores the MAC, which the build has invalidated.
+    fn decrypt(&self, manifest: &Value) -> Result<Value> {
+        let file = self
+            .company
+            .terminal
+            .home
+            .write("encrypted.json", manifest.to_string())?;
+        let mut sops = network::offline_sops()?;
+        sops.env("SOPS_AGE_KEY", AGE_KEY)
+            .args(["decrypt", "--ignore-mac"])
+            .arg(file);
+        Ok(serde_json::from_str(&output_of(&mut sops)?)?)
+    }
+
+    fn documents(&self, script: &str) -> Result<Vec<Value>> {
+        chart::objects(&self.company.run(script)?)
+    }
+}
+
+pub(super) fn output_of(command: &mut Command) -> Result<String> {
+    let output = command.output()?;
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(String::from_utf8(output.stdout)?)
+}
