@@ -70,6 +70,40 @@ fn an_earlier_journal_with_held_waiting_and_deferred_edits_is_published_whole() 
     );
 }
 
+/// A writer that encodes as that of f52f06ea does left these files after these steps. Never edit them.
+#[test]
+fn earlier_old_values_and_pause_marks_keep_their_effect() {
+    #[rustfmt::skip]
+    let steps = [
+        Step::Pause(WEB), edit("ann", WEB, "args=--level=temporary --mode=one"), Step::Resume(WEB), Flush,
+        Begin(Fault::Outage), edit("ben", APP, "x=mine; text#a=mine"), Flush,
+        Push(APP, changes("x=theirs; text#g=theirs")),
+        Kill { after_push: false },
+    ];
+    let mut run = play(Setup::default(), &steps);
+
+    run.sim.disk = Disk::with_file(include_bytes!("old-values.journal"));
+    run.sim.status.refused_fields = serde_json::from_str(include_str!("pause-marks.json")).unwrap();
+    assert!(run.sim.status.refused_fields[0].is_from_pause());
+    for step in [
+        Step::End(Fault::Outage),
+        Start(Recovery::Journal),
+        Flush,
+        edit("cy", WEB, "args=--level=temporary --mode=two"),
+        Flush,
+    ] {
+        run.take(&step);
+    }
+
+    let objects = run.sim.git.objects(run.sim.git.tip());
+    let (x, text) = (&objects[APP]["x"], &objects[APP]["text"]);
+    assert!(
+        x == "theirs" && text.contains("a=mine") && text.contains("g=theirs"),
+        "{x} {text}"
+    );
+    assert!(!objects[WEB]["args"].contains("temporary"), "{objects:?}");
+}
+
 #[test]
 fn a_hidden_item_that_is_removed_and_added_after_a_restart_stays_out_of_git() {
     let setup = Setup {
