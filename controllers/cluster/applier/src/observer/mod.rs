@@ -397,9 +397,16 @@ impl Observer {
 
     async fn forget_gone(&mut self) {
         let has_forgotten = self.state.send_if_modified(|state| {
+            // Only a new coverage would give a covered Application of a packaged chart its role again.
+            let rows = state
+                .findings
+                .coverage
+                .iter()
+                .flat_map(|coverage| coverage.covered());
+            let covered = BTreeSet::from_iter(rows.map(|row| &row.owner));
             state
                 .others
-                .retain(|_, read_at| read_at.elapsed() < GONE_FOR);
+                .retain(|owner, read_at| covered.contains(owner) || read_at.elapsed() < GONE_FOR);
             state.releases.retain(|it, _| state.others.contains_key(it));
             let has_other = state.findings.detected().is_some();
             let expired = self
