@@ -832,7 +832,7 @@ spec:
                   - '{consumer.namespace}'
                   consumerNamespaces:
                     from: Same
-                description: 'Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default, claims in this namespace may control appliers in the namespace of the same name. An empty list allows nobody. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
+                description: 'Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default, claims in this namespace may control appliers in the namespace of the same name. An empty list allows nobody. The same grants apply to GitTargets with keepLive. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
                 items:
                   description: Lets applier claims control an applier through a KubeProvider.
                   properties:
@@ -1768,6 +1768,19 @@ spec:
                 x-kubernetes-validations:
                 - message: 'sideEffects, secretRef and releases need values: Edit'
                   rule: self.values == 'Edit' || (self.sideEffects == 'Refuse' && !has(self.secretRef) && !has(self.releases))
+              keepLive:
+                description: Delays a run of Flux or Argo CD that would revert an edit on its way to Git, and requests a fetch after the push. The KubeProvider's allowedApplierClaims must allow the applier's namespace.
+                properties:
+                  timeout:
+                    default: 2m
+                    description: 'The longest delay of an applier''s run, from its first denial. 0s delays nothing, and only requests the fetch. Default: "2m".'
+                    maxLength: 64
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be at most 1h
+                      rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''1h'')'
+                type: object
               kubeProviderRef:
                 description: The KubeProvider to mirror from. Its allowedGitTargets must allow this namespace.
                 properties:
@@ -1902,6 +1915,12 @@ spec:
             - fieldPath: .appliers
               message: 'appliers excludes applierClaimRef, appliedBy, serializeNamespace and prune.mode: Always; give the application that needs one a target of its own'
               rule: '!has(self.appliers) || !(has(self.applierClaimRef) || has(self.serializeNamespace) || (has(self.appliedBy) && self.appliedBy != ''Auto'') || (has(self.prune) && has(self.prune.mode) && self.prune.mode == ''Always''))'
+            - fieldPath: .keepLive
+              message: 'keepLive needs capture: Edits'
+              rule: '!has(self.keepLive) || (has(self.capture) && self.capture == ''Edits'')'
+            - fieldPath: .keepLive
+              message: 'keepLive excludes applierClaimRef, which holds the applier already, and appliedBy: None'
+              rule: '!has(self.keepLive) || !(has(self.applierClaimRef) || (has(self.appliedBy) && self.appliedBy == ''None''))'
             - fieldPath: .gitProviderRef
               message: 'gitProviderRef belongs to the GitBranch: name a GitBranch in spec.gitBranchRef'
               rule: '!has(self.gitProviderRef)'
@@ -1974,6 +1993,29 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              holds:
+                description: The first 20 appliers that spec.keepLive holds, or whose hold has just expired.
+                items:
+                  description: An applier whose runs wait for a commit.
+                  properties:
+                    applier:
+                      description: The Kustomization, HelmRelease or Application.
+                      type: string
+                    deadline:
+                      description: When the hold ends at the latest. Absent until a run is denied.
+                      format: date-time
+                      type: string
+                    expired:
+                      description: Whether the deadline has passed. The applier then runs, and is not held for another timeout.
+                      type: boolean
+                    object:
+                      description: The first edited object that it would revert, as RESOURCE.GROUP NAMESPACE/NAME.
+                      type: string
+                  required:
+                  - applier
+                  - object
+                  type: object
+                type: array
               knownKeys:
                 description: With generateWhenMissing, the public halves of the age keys that the Secret is expected to have.
                 items:

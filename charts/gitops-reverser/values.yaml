@@ -111,6 +111,8 @@ rbac:
   # -- Let the built-in role view read GitTargets, and edit create and read CommitRequests. auto is on at a first
   # installation, stays as it was at an upgrade, and is off with helm template.
   userRoles: auto
+  # -- Let spec.keepLive annotate Flux and Argo CD objects; an admission policy forbids any other change. auto as above.
+  keepLive: auto
   # -- Let the operator read Flux Kustomizations and GitRepositories and Argo CD Applications, to detect
   # shared folders. watchTypes.mode=any includes these rights.
   readAppliers: true
@@ -291,7 +293,7 @@ kubeProvider:
   # -- Who may mirror through it. null leaves the API's default (objects of the release namespace,
   # reaching the release namespace), [] allows nobody, and a list is the whole policy.
   allowedGitTargets: null
-  # -- Who may claim an applier through it; null, [] and a list as above.
+  # -- Who may claim or hold an applier through it; null, [] and a list as above.
   allowedApplierClaims: null
 
 applierAccess:

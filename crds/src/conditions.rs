@@ -56,6 +56,8 @@ words! {
         LayoutResolved = "LayoutResolved",
         /// The applier claim is Ready, and its applier applies this repository and branch. Only with applierClaimRef.
         ApplierClaimReady = "ApplierClaimReady",
+        /// Appliers can be held and asked to fetch. Only with spec.keepLive; it does not affect Ready.
+        KeepLiveReady = "KeepLiveReady",
         /// The rule selects types that can be watched.
         ResourcesResolved = "ResourcesResolved",
         /// The GitTarget is ready.
@@ -229,6 +231,8 @@ words! {
         ApplierUnreadable = "ApplierUnreadable",
         /// The repository has appliers of several clusters for the folder, so a commit changes all of them.
         SharedByClusters = "SharedByClusters",
+        /// The operator may not annotate an applier or its source.
+        AnnotationForbidden = "AnnotationForbidden",
         /// Reading an applier failed, so writes wait.
         ApplierReadFailed = "ApplierReadFailed",
         /// An applier of the folder is deleted, or applies another folder now.

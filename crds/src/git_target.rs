@@ -19,11 +19,13 @@ use crate::words::words;
 mod appliers;
 mod exclude;
 mod helm;
+mod keep_live;
 mod status;
 
 pub use appliers::Appliers;
 pub use exclude::Exclusion;
 pub use helm::{Helm, HelmValues, PlainRelease, SideEffects};
+pub use keep_live::{Hold, KeepLive};
 pub use status::{
     AppliedBuild, ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
@@ -81,6 +83,12 @@ pub(crate) const COLUMNS: &[Column] = &[
         Rule::new("!has(self.appliers) || !(has(self.applierClaimRef) || has(self.serializeNamespace) || (has(self.appliedBy) && self.appliedBy != 'Auto') || (has(self.prune) && has(self.prune.mode) && self.prune.mode == 'Always'))")
             .message("appliers excludes applierClaimRef, appliedBy, serializeNamespace and prune.mode: Always; give the application that needs one a target of its own")
             .field_path(".appliers"),
+        Rule::new("!has(self.keepLive) || (has(self.capture) && self.capture == 'Edits')")
+            .message("keepLive needs capture: Edits")
+            .field_path(".keepLive"),
+        Rule::new("!has(self.keepLive) || !(has(self.applierClaimRef) || (has(self.appliedBy) && self.appliedBy == 'None'))")
+            .message("keepLive excludes applierClaimRef, which holds the applier already, and appliedBy: None")
+            .field_path(".keepLive"),
     ]),
     transform = forbid_branch_fields
 )]
@@ -156,6 +164,10 @@ pub struct GitTargetSpec {
     /// of other targets. No other file is read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub appliers: Option<Appliers>,
+    /// Delays a run of Flux or Argo CD that would revert an edit on its way to Git, and requests a fetch after the
+    /// push. The KubeProvider's allowedApplierClaims must allow the applier's namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_live: Option<KeepLive>,
     /// The FluxClaim or ArgoCDClaim in this namespace for the applier of this folder. If omitted, an
     /// applier follows its own schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -74,7 +74,7 @@ pub struct KubeProviderSpec {
     pub allowed_git_targets: Option<Vec<SourceGrant>>,
     /// Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default,
     /// claims in this namespace may control appliers in the namespace of the same name. An empty list allows
-    /// nobody.
+    /// nobody. The same grants apply to GitTargets with keepLive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 64),

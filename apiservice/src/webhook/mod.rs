@@ -1,4 +1,4 @@
-//! Keeps the admission webhook that names authors in line with what is watched, and checks that its reviews arrive.
+//! Keeps the admission webhook in line with what is watched and held, and checks that its reviews arrive.
 //!
 //! [`plan`] decides the entries, [`origins`] reads what it needs to know about types, and [`probe`] is the check.
 
@@ -24,6 +24,7 @@ use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{Config, watcher};
 use kube::{Api, Client, Resource};
 use model::{KubeProviderKey, TypeId};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use plan::{Origin, Plan};
@@ -52,6 +53,8 @@ pub struct WebhookKeeper {
     /// The route of the extension API that receives reviews.
     pub path: String,
     pub source: AdmissionSource,
+    /// Whether a target may deny the runs of appliers.
+    pub needs_run_reviews: watch::Receiver<bool>,
     /// Returns a KubeProvider to probe with.
     pub provider: Box<dyn Fn() -> Option<KubeProviderKey> + Send + Sync>,
 }
@@ -85,6 +88,7 @@ impl WebhookKeeper {
             changed_names::<CustomResourceDefinition>(&self.client, Config::default());
         let mut watched = self.source.watched();
         watched.mark_changed();
+        let mut needs_run_reviews = self.needs_run_reviews.clone();
         let (mut state, started) = (State::default(), Instant::now());
         // The watches come first, so that a restart does not empty the configuration.
         let mut due = started + LINGER;
@@ -96,6 +100,7 @@ impl WebhookKeeper {
                     continue;
                 }
                 Ok(()) = watched.changed() => state.follow(&watched.borrow_and_update()),
+                Ok(()) = needs_run_reviews.changed() => if state.probed_at.is_some() { DEBOUNCE } else { LINGER },
                 Some(_) = edits.next(), if state.coverage.status != WebhookStatus::Pending => RETRY,
                 Some(name) = definitions.next() => {
                     let (resource, group) = name.split_once('.').unwrap_or_default();
@@ -143,6 +148,7 @@ impl WebhookKeeper {
                     .await;
                 result.map_or_else(WebhookStatus::ProbeFailed, |()| {
                     coverage.rules = Some(plan.rules);
+                    coverage.reviews_runs = plan.reviews_runs;
                     state.probed_at = Some(Instant::now());
                     WebhookStatus::Received
                 })
@@ -183,7 +189,12 @@ impl WebhookKeeper {
         excluded: &mut BTreeSet<String>,
     ) -> Result<(Plan, bool), RegistrationError> {
         origins::refresh(&self.client, wanted, origins).await?;
-        let plan = plan::plan(&self.path, wanted, origins);
+        let plan = plan::plan(
+            &self.path,
+            wanted,
+            origins,
+            *self.needs_run_reviews.borrow(),
+        );
         let api = Api::<ValidatingWebhookConfiguration>::all(self.client.clone());
         let mut stored = api
             .get_opt(&self.name)

@@ -15,6 +15,9 @@ use model::{Scope, TypeId};
 use serde_json::json;
 
 const CHANGES_SOMETHING: &str = "!request.dryRun && object != oldObject";
+/// The writes with which Flux and Argo CD start a run. The operator checks them again, so these only save requests.
+const HAS_PROGRESS: &str = "has(OBJECT.status) && has(OBJECT.status.conditions) && OBJECT.status.conditions.exists(c, c.type == 'Reconciling' && c.reason == 'Progressing')";
+const STARTS_SYNC: &str = "!request.dryRun && !has(oldObject.operation) && has(object.operation) && has(object.operation.initiatedBy) && has(object.operation.initiatedBy.automated)";
 /// Keeps an expression below the API server's size limit.
 const MAX_NAMES: usize = 300;
 
@@ -49,6 +52,7 @@ pub(super) enum Origin {
 pub(super) struct Plan {
     pub(super) webhooks: Vec<ValidatingWebhook>,
     pub(super) rules: BTreeMap<Watched, Rule>,
+    pub(super) reviews_runs: bool,
     /// How a probe's field manager begins. It depends on the entries, so a probe arrives only once they are in effect.
     pub(super) probe_prefix: String,
 }
@@ -58,6 +62,7 @@ pub(super) fn plan(
     path: &str,
     watched: &BTreeSet<Watched>,
     origins: &BTreeMap<TypeId, Origin>,
+    reviews_runs: bool,
 ) -> Plan {
     let rules: BTreeMap<Watched, Rule> = (watched.iter())
         .filter_map(|one| Some((one.clone(), rule_for(one, origins.get(&one.type_id)?)?)))
@@ -127,6 +132,9 @@ pub(super) fn plan(
         "commitrequests",
         in_any_namespace(),
     ));
+    if reviews_runs {
+        webhooks.extend(run_entries(path));
+    }
     let revision =
         BuildHasherDefault::<DefaultHasher>::default().hash_one(json!(webhooks).to_string());
     let probe_prefix = format!("gitops-reverser-probe-{revision:016x}-");
@@ -143,8 +151,27 @@ pub(super) fn plan(
     Plan {
         webhooks,
         rules,
+        reviews_runs,
         probe_prefix,
     }
+}
+
+/// Returns the entries with which `spec.keepLive` can deny a run.
+fn run_entries(path: &str) -> [ValidatingWebhook; 2] {
+    let updates = |group, resource: &str| operations(&["UPDATE"], group, vec![resource.to_owned()]);
+    let flux = vec![
+        updates("kustomize.toolkit.fluxcd.io", "kustomizations/status"),
+        updates("helm.toolkit.fluxcd.io", "helmreleases/status"),
+    ];
+    let argocd = vec![updates("argoproj.io", "applications")];
+
+    let [has_progress, had_progress] =
+        ["object", "oldObject"].map(|name| HAS_PROGRESS.replace("OBJECT", name));
+    let adds_progress = format!("!request.dryRun && {has_progress} && !({had_progress})");
+    [
+        entry(path, "keep-live-flux", flux, adds_progress),
+        entry(path, "keep-live-argocd", argocd, STARTS_SYNC.to_owned()),
+    ]
 }
 
 fn rule_for(watched: &Watched, origin: &Origin) -> Option<Rule> {
@@ -263,7 +290,7 @@ mod tests {
                 .map(|one| (one.type_id.clone(), Origin::BuiltIn)),
         );
         origins.insert(TypeId::new("", "metrics"), Origin::Aggregated);
-        plan("/path", &watched, &origins)
+        plan("/path", &watched, &origins, false)
     }
 
     #[test]

@@ -55,7 +55,7 @@ spec:
                   - '{consumer.namespace}'
                   consumerNamespaces:
                     from: Same
-                description: 'Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default, claims in this namespace may control appliers in the namespace of the same name. An empty list allows nobody. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
+                description: 'Grants that allow FluxClaims and ArgoCDClaims to control an applier through this provider. By default, claims in this namespace may control appliers in the namespace of the same name. An empty list allows nobody. The same grants apply to GitTargets with keepLive. Default: [{"applierNamespaces":["{consumer.namespace}"],"consumerNamespaces":{"from":"Same"}}].'
                 items:
                   description: Lets applier claims control an applier through a KubeProvider.
                   properties:

@@ -79,6 +79,24 @@ looks like a first installation, so there lookup finds no Service and auto is of
 {{- end }}
 {{- end }}
 
+{{/*
+Not empty when the value rbac.VALUE turns on a ClusterRole. auto never widens rights at an upgrade. Without a cluster every
+rendering looks like a first installation, so there lookup finds no Service and auto is off.
+*/}}
+{{- define "gitops-reverser.isRoleEnabled" -}}
+{{- $rbac := .root.Values.rbac }}
+{{- $enabled := toString (get $rbac .value) }}
+{{- if eq $enabled "true" }}
+{{- if not $rbac.create }}
+{{- fail (printf "rbac.%s=true needs rbac.create=true; set that, or create the roles yourself and unset rbac.%s" .value .value) }}
+{{- end }}yes
+{{- else if and (eq $enabled "auto") $rbac.create }}
+{{- if .root.Release.IsUpgrade }}
+{{- if lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" .role }}yes{{ end }}
+{{- else if lookup "v1" "Service" "default" "kubernetes" }}yes{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* The KubeProviders that may use the operator's own identity, the chart's own among them. */}}
 {{- define "gitops-reverser.inClusterKubeProviders" -}}
 {{- $providers := .Values.controllerManager.inClusterKubeProviders }}

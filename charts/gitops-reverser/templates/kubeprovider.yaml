@@ -2,6 +2,7 @@
 {{- $quickstart := .Values.quickstart }}
 {{- $hasGrants := not (kindIs "invalid" .Values.kubeProvider.allowedGitTargets) }}
 {{- $grantsQuickstart := and $quickstart.enabled (ne $quickstart.namespace .Release.Namespace) }}
+{{- $hasApplierGrants := not (kindIs "invalid" .Values.kubeProvider.allowedApplierClaims) }}
 apiVersion: configbutler.ai/v1alpha3
 kind: KubeProvider
 metadata:
@@ -9,9 +10,14 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "gitops-reverser.labels" . | nindent 4 }}
-  {{- if or $hasGrants $grantsQuickstart }}
+  {{- if or $hasGrants $grantsQuickstart $hasApplierGrants }}
   annotations:
+    {{- if or $hasGrants $grantsQuickstart }}
     configbutler.ai/grants-from-values: "true"
+    {{- end }}
+    {{- if $hasApplierGrants }}
+    configbutler.ai/applier-grants-from-values: "true"
+    {{- end }}
   {{- end }}
 spec:
   {{- if .Values.kubeProvider.secretRef.name }}
@@ -31,7 +37,7 @@ spec:
     - consumerNamespaces: {from: Names, names: [{{ $quickstart.namespace | quote }}]}
       sourceNamespaces: ["{consumer.namespace}"]
   {{- end }}
-  {{- if not (kindIs "invalid" .Values.kubeProvider.allowedApplierClaims) }}
+  {{- if $hasApplierGrants }}
   allowedApplierClaims: {{ toYaml .Values.kubeProvider.allowedApplierClaims | nindent 4 }}
   {{- end }}
 {{- end }}

@@ -4,7 +4,7 @@
 //! manifest logic lives in other crates. Start with [`flags`] and [`settings`]; [`wiring`] has the startup order and
 //! [`servers`] the probe and metrics servers.
 
-mod admission_warning;
+mod admission;
 pub mod build_info;
 mod completion;
 pub mod docs;

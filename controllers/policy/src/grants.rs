@@ -179,6 +179,20 @@ pub fn admit_source(
     })
 }
 
+/// Returns the namespaces in which a consumer may hold appliers.
+pub fn applier_namespaces(
+    consumer: &Consumer,
+    holder: &GrantHolder,
+    grants: &[ApplierGrant],
+) -> Admission<NamespaceUnion> {
+    admit(consumer, holder, grants).and_then(|scopes| {
+        Admission::Admitted(NamespaceUnion::of(
+            scopes.into_iter().flatten(),
+            &consumer.namespace,
+        ))
+    })
+}
+
 /// Checks whether an applier claim may control an applier in `namespace`.
 pub fn admit_applier(
     consumer: &Consumer,
@@ -186,8 +200,7 @@ pub fn admit_applier(
     holder: &GrantHolder,
     grants: &[ApplierGrant],
 ) -> Admission<()> {
-    admit(consumer, holder, grants).and_then(|scopes| {
-        let union = NamespaceUnion::of(scopes.into_iter().flatten(), &consumer.namespace);
+    applier_namespaces(consumer, holder, grants).and_then(|union| {
         if union.allows(namespace) {
             return Admission::Admitted(());
         }

@@ -50,6 +50,7 @@ pub(crate) struct Context {
     pub(crate) kube_clients: KubeClients,
     pub(crate) dispatchers: Dispatchers,
     pub(crate) observers: crate::git_target::observers::Observers,
+    pub(crate) keep_live: applier::keep_live::KeepLive,
     pub(crate) settings: Settings,
     pub(crate) fingerprint_key: FingerprintKeys,
     pub(crate) clock: Arc<dyn writer::Clock>,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::unreadable;
+use applier::keep_live::{self, KeepLive};
 use crds::{
     ArgoCDClaim, ClusterWatchRule, FluxClaim, GitBranch, GitProvider, GitReceiver, GitTarget,
     KubeProvider, WatchRule,
@@ -62,6 +63,7 @@ pub struct Reconcilers {
     request_metrics: commit_request::Metrics,
     dispatcher_starts: Starts,
     observer_starts: observers::Starts,
+    keeper: keep_live::Keeper,
     loaded: CancellationToken,
 }
 
@@ -82,6 +84,7 @@ pub fn describe_metrics(registrar: &mut Registrar) -> Result<(), RegisterError> 
     metrics::DroppedEvents::register(registrar)?;
     commit_request::Metrics::register(registrar)?;
     applier::Metrics::register(registrar)?;
+    keep_live::Metrics::register(registrar)?;
     metrics::register(registrar, stores().0)
 }
 
@@ -137,6 +140,13 @@ impl Reconcilers {
             event_recorder: event_recorder.clone(),
         };
         let (observers, observer_starts) = Observers::new(Arc::new(operator.clone()));
+        let keep_live = KeepLive::new(Arc::clone(&clock), keep_live::Metrics::register(registrar)?);
+        let keeper = keep_live::Keeper::new(
+            keep_live.clone(),
+            Arc::new(operator.clone()),
+            client.clone(),
+            supervisor.directory().subscribe_to_changes(),
+        );
         let apply_metrics = applier::Metrics::register(registrar)?;
         let (dispatchers, dispatcher_starts) =
             Dispatchers::new(client.clone(), operator, apply_metrics);
@@ -157,6 +167,7 @@ impl Reconcilers {
             kube_clients: kube_provider::KubeClients::default(),
             dispatchers,
             observers,
+            keep_live,
             settings,
             fingerprint_key: FingerprintKeys::default(),
             clock,
@@ -171,6 +182,7 @@ impl Reconcilers {
             request_metrics: commit_request::Metrics::register(registrar)?,
             dispatcher_starts,
             observer_starts,
+            keeper,
             loaded: CancellationToken::new(),
         })
     }
@@ -178,6 +190,11 @@ impl Reconcilers {
     /// Returns what the push receiver needs in order to verify and route deliveries.
     pub fn receiver_backend(&self) -> ReceiverBackend {
         ReceiverBackend(Arc::clone(&self.context))
+    }
+
+    /// Returns the holds of `spec.keepLive`, for the admission webhook.
+    pub fn keep_live(&self) -> &KeepLive {
+        &self.context.keep_live
     }
 
     /// Returns a function that finds the first KubeProvider that uses the operator's own identity.
@@ -245,6 +262,7 @@ impl Reconcilers {
         ));
         events.spawn(dispatchers::run(self.dispatcher_starts, stop.clone()));
         events.spawn(observers::run(self.observer_starts, stop.reports.clone()));
+        events.spawn(self.keeper.run(stop.reports.clone()));
         let ended = tokio::select! { biased;
             () = stop.orders.cancelled() => None,
             ended = tasks.join_next() => ended,

@@ -15,6 +15,8 @@ pub struct ChangeReport {
     /// The resourceVersion of the change or snapshot.
     pub resource_version: String,
     pub author: Author,
+    /// The applier that the object's labels or annotations name.
+    pub applier: Option<model::ApplierOwner>,
     /// Where an edit of chart output is written.
     pub values_file: Option<model::RepoPath>,
     /// The first of the changed fields, in their display form. Empty for the whole object, or until they are known.

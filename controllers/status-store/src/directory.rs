@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use model::{BranchName, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, RepositoryId, Uid};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use crate::branch_view::BranchView;
-use crate::change_log::{ChangeLog, ChangeReader};
+use crate::change_log::{ChangeLog, ChangeReader, Row};
 use crate::publish::Reader;
 use crate::source_view::SourceView;
 
@@ -102,6 +102,11 @@ impl DirectoryReader {
     /// Returns a reader of the change log.
     pub fn changes(&self) -> ChangeReader {
         self.changes.reader()
+    }
+
+    /// Returns every later report of a change. A second call ends the first one's reports.
+    pub fn subscribe_to_changes(&self) -> mpsc::UnboundedReceiver<Row> {
+        self.changes.subscribe()
     }
 
     /// Waits until an actor is added or removed. Returns `false` once the writer is dropped.

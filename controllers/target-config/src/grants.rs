@@ -154,6 +154,17 @@ pub fn granted_sources(provider: &KubeProvider, target: &Consumer) -> Option<Sou
     admit_source(target, &holder, &grants).admitted().cloned()
 }
 
+/// Returns the namespaces in which a GitTarget may hold appliers through a KubeProvider.
+pub fn granted_appliers(provider: &KubeProvider, target: &Consumer) -> policy::NamespaceUnion {
+    let granted = key_of(&provider.metadata, KubeProviderKey::new).and_then(|key| {
+        let (holder, grants) = of_kube_provider_for_claims(key, provider);
+        policy::grants::applier_namespaces(target, &holder, &grants)
+            .admitted()
+            .cloned()
+    });
+    granted.unwrap_or_default()
+}
+
 fn key_of<K>(metadata: &ObjectMeta, new: fn(Namespace, ObjectName) -> K) -> Option<K> {
     let namespace = Namespace::new(metadata.namespace.as_deref()?).ok()?;
     let name = ObjectName::new(metadata.name.as_deref()?).ok()?;

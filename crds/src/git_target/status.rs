@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::applier_claim::Leftover;
-use crate::git_target::PruneMode;
+use crate::git_target::{Hold, PruneMode};
 use crate::schema;
 use crate::words::words;
 
@@ -48,6 +48,9 @@ pub struct GitTargetStatus {
     /// The state of a folder that is shared with an applier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sharing: Option<Sharing>,
+    /// The first 20 appliers that spec.keepLive holds, or whose hold has just expired.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<Hold>,
     /// The layout of the folder at the last scan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,

@@ -1,6 +1,6 @@
 //! The route at which the API server delivers admission reviews. It is absent from discovery.
 //!
-//! A review is allowed or gets an HTTP error, which the webhook's failure policy ignores. A user's write waits for the
+//! A review is answered or gets an HTTP error, which the webhook's failure policy ignores. A user's write waits for the
 //! response, so nothing here waits for a leader or for memory.
 
 use std::sync::Arc;
@@ -33,13 +33,23 @@ const MAX_INLINE: usize = 64 << 10;
 /// The API server itself gives up after a second.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The response to a review.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Answer {
+    Allow,
+    /// Allows the request, with this warning for the user.
+    Warn(String),
+    /// Denies the request, with this message.
+    Deny(String),
+}
+
 /// Takes the reviews that reach the leader.
 pub trait ReviewSink: Send + Sync + 'static {
-    /// Records a review and returns its uid, with a warning for the user if there is one.
+    /// Records a review, and returns its uid and the answer.
     ///
     /// # Errors
     /// Returns what is wrong with the body, without quoting it.
-    fn receive(&self, body: &[u8]) -> Result<(String, Option<String>), String>;
+    fn receive(&self, body: &[u8]) -> Result<(String, Answer), String>;
 
     /// Notes a review that was not recorded. `outcome` is a metric label.
     fn refused(&self, outcome: &str, is_from_api_server: bool);
@@ -194,16 +204,17 @@ impl ReviewRoute {
                 .map_err(|_| Status::internal("cannot process the review"))?
                 .0
         };
-        let (uid, warning) = received.map_err(Status::bad_request)?;
-        let mut allowed = json!({
-            "apiVersion": "admission.k8s.io/v1",
-            "kind": "AdmissionReview",
-            "response": {"uid": uid, "allowed": true},
-        });
-        if let Some(warning) = warning {
-            allowed["response"]["warnings"] = json!([warning]);
-        }
-        let mut response = Response::new(Bytes::from(allowed.to_string()));
+        let (uid, answer) = received.map_err(Status::bad_request)?;
+        let response = match answer {
+            Answer::Allow => json!({"uid": uid, "allowed": true}),
+            Answer::Warn(warning) => json!({"uid": uid, "allowed": true, "warnings": [warning]}),
+            // Clients would repeat a conflict at once.
+            Answer::Deny(message) => {
+                json!({"uid": uid, "allowed": false, "status": {"code": 403, "message": message}})
+            }
+        };
+        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response});
+        let mut response = Response::new(Bytes::from(review.to_string()));
         response
             .headers_mut()
             .insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

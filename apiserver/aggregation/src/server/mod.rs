@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-pub use self::admission::ReviewSink;
+pub use self::admission::{Answer, ReviewSink};
 use crate::answer::{Documents, VersionInfo};
 use crate::authorize::{AccessReview, TokenReview};
 use crate::health::Check;

@@ -11,7 +11,7 @@ use kube::api::{GetParams, Patch, PatchParams, PostParams, Request};
 use serde_json::{Value, json};
 
 use super::credential::Login;
-use super::grants::Standing;
+use super::grants::{Grant, List};
 use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use super::setup::Setup;
@@ -24,12 +24,16 @@ const FIELD_MANAGER: &str = "gitops-reverser-init";
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a target may be stalled before that counts as its result. Its references may be new too.
 const STALL_GRACE: Duration = Duration::from_secs(10);
+/// How long the operator gets to check whether it can hold appliers.
+const KEEP_LIVE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// One run.
 pub(super) struct Run<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) mirror: &'a Mirror,
     pub(super) setup: &'a Setup,
+    /// The target, if it exists already.
+    pub(super) existing: Option<Value>,
     /// Whether to resume without asking.
     pub(super) is_confirmed: bool,
     pub(super) timeout: Duration,
@@ -40,11 +44,11 @@ pub(super) struct Run<'a> {
 impl Run<'_> {
     /// `script` is empty, and prints the commands for what cannot be done here.
     pub(super) fn run(mut self, script: Script) -> Result<Verdict, Problem> {
-        self.check_grants(script)?;
+        self.check_grants(script.clone())?;
         self.check_existing_target()?;
         let token = self.read_token()?;
 
-        self.carry_out(token.as_ref()).map_err(|failure| {
+        self.carry_out(token.as_ref(), &script).map_err(|failure| {
             let done = match self.done.is_empty() {
                 true => "Nothing was changed".to_owned(),
                 false => format!("Done so far: {}", self.done.join("; ")),
@@ -59,7 +63,7 @@ impl Run<'_> {
             .setup
             .grants
             .iter()
-            .filter(|grant| matches!(grant.standing, Standing::FromChart(_) | Standing::NoHolder))
+            .filter(|grant| grant.list == List::Targets && grant.is_blocked())
             .peekable();
         if blocked.peek().is_none() {
             return Ok(());
@@ -74,20 +78,13 @@ impl Run<'_> {
 
     /// Stops before any change if the target exists, and writes to another place than the flags ask for.
     fn check_existing_target(&self) -> Result<(), Problem> {
-        let target = self.target();
-        let existing = match self.send(
-            collection("gittargets", &target.namespace).get(&target.name, &GetParams::default()),
-        ) {
-            Err(error) if matches!(error.downcast_ref(), Some(Rejection(status)) if [403, 404].contains(&status.code)) =>
-            {
-                return Ok(());
-            }
-            existing => existing?,
+        let (target, Some(existing)) = (self.target(), &self.existing) else {
+            return Ok(());
         };
 
         let objects = self.mirror.objects(self.setup.owner.as_ref());
         let wanted = objects.iter().find(|object| object["kind"] == "GitTarget");
-        match wanted.and_then(|wanted| existing::conflict(wanted, &existing)) {
+        match wanted.and_then(|wanted| existing::conflict(wanted, existing)) {
             None => Ok(()),
             Some(field) => Err(format!(
                 "nothing was changed: GitTarget {target} exists with another spec.{field}. To replace it, delete it first; for a second one, pass --name"
@@ -108,28 +105,21 @@ impl Run<'_> {
         }
     }
 
-    fn carry_out(&mut self, token: Option<&model::Secret<String>>) -> anyhow::Result<Verdict> {
+    fn carry_out(
+        &mut self,
+        token: Option<&model::Secret<String>>,
+        script: &Script,
+    ) -> anyhow::Result<Verdict> {
         for (credential, token) in self.setup.credentials.iter().zip(token.into_iter().cycle()) {
             self.create("secrets", &credential.with_token(token))?;
         }
         for grant in &self.setup.grants {
-            let path = format!(
-                "{}/{}?fieldManager={FIELD_MANAGER}",
-                collection(grant.plural(), &grant.holder.namespace).url_path,
-                grant.holder.name
-            );
-            let request = http::Request::patch(path)
-                .header("content-type", "application/json-patch+json")
-                .body(serde_json::to_vec(&grant.patch())?)?;
-            self.cluster.request(request).map_err(|error| {
-                anyhow!(
-                    "cannot add a grant to {} {}: {error:#}",
-                    grant.kind,
-                    grant.holder
-                )
-            })?;
-            self.note(format!("{} {} grants access", grant.kind, grant.holder));
+            match grant.list {
+                List::Targets => self.add_grant(grant)?,
+                List::Appliers => self.offer_grant(grant, script.clone()),
+            }
         }
+        self.update_keep_live()?;
         for object in self.mirror.objects(self.setup.owner.as_ref()) {
             let plural = match object["kind"].as_str().unwrap_or_default() {
                 "GitBranch" => "gitbranches".to_owned(),
@@ -147,6 +137,7 @@ impl Run<'_> {
             return Ok(Verdict::Unconfirmed);
         }
         if target.spec.suspend != Some(true) {
+            self.report_keep_live()?;
             complain(&format!(
                 "GitTarget {} is running; see {} status",
                 self.target(),
@@ -162,6 +153,93 @@ impl Run<'_> {
             return Ok(Verdict::Unconfirmed);
         }
         self.review_and_resume()
+    }
+
+    fn add_grant(&mut self, grant: &Grant) -> anyhow::Result<()> {
+        let Reference { namespace, name } = &grant.holder;
+        let path = format!(
+            "{}/{name}?fieldManager={FIELD_MANAGER}",
+            collection(grant.plural(), namespace).url_path
+        );
+        let request = http::Request::patch(path)
+            .header("content-type", "application/json-patch+json")
+            .body(serde_json::to_vec(&grant.patch())?)?;
+
+        let title = format!("{} {}", grant.kind, grant.holder);
+        self.cluster
+            .request(request)
+            .map_err(|error| anyhow!("cannot add a grant to {title}: {error:#}"))?;
+        self.note(match grant.list {
+            List::Targets => format!("{title} grants access"),
+            List::Appliers => format!("{title} allows holds"),
+        });
+        Ok(())
+    }
+
+    /// Adds a grant without which the target still commits, or prints how to.
+    fn offer_grant(&mut self, grant: &Grant, mut script: Script) {
+        if !grant.is_blocked() {
+            match self.add_grant(grant) {
+                Ok(()) => return,
+                Err(error) => complain(&format!("{error:#}")),
+            }
+        }
+        grant.print(&mut script);
+        complain(&(script.text() + "\n"));
+    }
+
+    /// Adds `spec.keepLive` to an existing target, or removes it. Only a flag makes the two differ.
+    fn update_keep_live(&mut self) -> anyhow::Result<()> {
+        let wanted = &self.mirror.target.spec["keepLive"];
+        if self
+            .existing
+            .as_ref()
+            .is_some_and(|target| target["spec"]["keepLive"] != *wanted)
+        {
+            self.patch_target(json!({"keepLive": wanted}))?;
+            let verb = if wanted.is_null() {
+                "removed from"
+            } else {
+                "added to"
+            };
+            self.note(format!("spec.keepLive {verb} GitTarget {}", self.target()));
+        }
+        Ok(())
+    }
+
+    /// Waits until the next edit is held, and otherwise says what is missing.
+    fn report_keep_live(&self) -> anyhow::Result<()> {
+        let started = Instant::now();
+        while !self.mirror.target.spec["keepLive"].is_null() {
+            let target = self.read_target()?;
+            let condition = current_condition(&target, "KeepLiveReady");
+            if condition.is_some_and(|condition| condition.status == "True") {
+                break;
+            }
+            // The operator may not have seen the grant yet.
+            let is_final = condition.is_some_and(|condition| {
+                condition.status == "False"
+                    && condition.reason != Reason::ApplierNamespaceNotAllowed.as_str()
+            });
+            if is_final || started.elapsed() > KEEP_LIVE_TIMEOUT {
+                let cause = condition.map_or(
+                    "the operator ignores spec.keepLive; upgrade it",
+                    |condition| &condition.message,
+                );
+                complain(&format!("Warning: {cause}"));
+                break;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn read_target(&self) -> anyhow::Result<GitTarget> {
+        let Reference { namespace, name } = self.target();
+        let stored =
+            self.send(collection("gittargets", &namespace).get(&name, &GetParams::default()))?;
+        let Lenient(target) = serde_json::from_value(stored)?;
+        Ok(target)
     }
 
     /// Returns whether this command has created the target, and nobody has resumed or suspended it since.
@@ -215,6 +293,7 @@ impl Run<'_> {
         self.patch_target(json!({"suspend": false}))?;
         self.note(format!("GitTarget {} resumed", self.target()));
         self.wait_until_ready()?;
+        self.report_keep_live()?;
         complain(&format!(
             "Edits are committed from now on; see {} status",
             own_name()
@@ -257,18 +336,9 @@ impl Run<'_> {
 
     fn wait_until_ready(&mut self) -> anyhow::Result<GitTarget> {
         let (started, mut stalled_since, mut shown) = (Instant::now(), None, String::new());
-        let Reference { namespace, name } = self.target();
         loop {
-            let Lenient(target): Lenient<GitTarget> = serde_json::from_value(
-                self.send(collection("gittargets", &namespace).get(&name, &GetParams::default()))?,
-            )?;
-            let condition = |type_: &str| {
-                let mut conditions = target.status.iter().flat_map(|status| &status.conditions);
-                conditions.find(|condition| {
-                    condition.type_ == type_
-                        && condition.observed_generation == target.metadata.generation
-                })
-            };
+            let target = self.read_target()?;
+            let condition = |type_| current_condition(&target, type_);
             let is_true = |condition: Option<&Condition>| {
                 condition.is_some_and(|condition| condition.status == "True")
             };
@@ -373,6 +443,25 @@ impl Run<'_> {
         complain(&step);
         self.done.push(step);
     }
+}
+
+/// Reads the target, if it exists and may be read.
+pub(super) fn existing_target(cluster: &Cluster, mirror: &Mirror) -> anyhow::Result<Option<Value>> {
+    let request =
+        collection("gittargets", mirror.namespace()).get(&mirror.name, &GetParams::default())?;
+    match cluster.request(request) {
+        Err(error) if matches!(error.downcast_ref(), Some(Rejection(status)) if [403, 404].contains(&status.code)) => {
+            Ok(None)
+        }
+        existing => existing.map(Some),
+    }
+}
+
+fn current_condition<'a>(target: &'a GitTarget, type_: &str) -> Option<&'a Condition> {
+    let mut conditions = target.status.iter().flat_map(|status| &status.conditions);
+    conditions.find(|condition| {
+        condition.type_ == type_ && condition.observed_generation == target.metadata.generation
+    })
 }
 
 fn collection(plural: &str, namespace: &str) -> Request {

@@ -7,52 +7,95 @@ use kube::ResourceExt as _;
 use model::Namespace;
 use policy::Consumer;
 use serde_json::{Value, json};
+use target_config::grants::{granted_appliers, granted_sources};
 
 use super::mirror::Reference;
 use super::script::{Script, quote};
 
-/// The chart sets this annotation if it renders the grants. An upgrade would undo a patch of them, or conflict with it.
-const FROM_VALUES: &str = "configbutler.ai/grants-from-values";
-
-/// Removes the source namespaces that a KubeProvider grants.
-pub(super) fn remove_granted(
-    consumer: &Consumer,
-    sources: &mut BTreeSet<&str>,
-    provider: &KubeProvider,
-) {
-    let granted = target_config::grants::granted_sources(provider, consumer)
-        .unwrap_or_default()
-        .namespaces;
-    sources.retain(|source| match Namespace::new(*source) {
-        Ok(namespace) => !granted.allows(&namespace),
-        Err(_) => !granted.allows_every(),
-    });
+/// A list of grants in a KubeProvider's spec.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum List {
+    /// `allowedGitTargets`, which a GitBranch has too.
+    Targets,
+    /// `allowedApplierClaims`. Without its grant, the target still commits.
+    Appliers,
 }
 
-/// Returns the chart's value with a grant for `sources`, if one is needed and the chart renders the grants.
-pub(super) fn chart_value(
-    consumer: &Consumer,
-    sources: &BTreeSet<&str>,
-    provider: &KubeProvider,
-) -> Option<String> {
-    if sources.is_empty() || !provider.annotations().contains_key(FROM_VALUES) {
-        return None;
+impl List {
+    fn field(self) -> &'static str {
+        match self {
+            Self::Targets => "allowedGitTargets",
+            Self::Appliers => "allowedApplierClaims",
+        }
     }
-    let mut grants = json!(provider.spec.allowed_git_targets);
-    grants
-        .as_array_mut()?
-        .push(json!({"consumerNamespaces": only(consumer), "sourceNamespaces": sources}));
-    Some(format!("kubeProvider.allowedGitTargets={grants}"))
+
+    /// The chart sets this annotation if it renders the list. An upgrade would undo a patch of it, or conflict with it.
+    fn chart_annotation(self) -> &'static str {
+        match self {
+            Self::Targets => "configbutler.ai/grants-from-values",
+            Self::Appliers => "configbutler.ai/applier-grants-from-values",
+        }
+    }
+
+    fn entry(self, consumer: &Consumer, namespaces: &BTreeSet<&str>) -> Value {
+        match self {
+            Self::Targets => {
+                json!({"sourceNamespaces": namespaces, "consumerNamespaces": only(consumer)})
+            }
+            Self::Appliers => {
+                json!({"applierNamespaces": namespaces, "consumerNamespaces": only(consumer)})
+            }
+        }
+    }
+
+    /// Removes the namespaces that a KubeProvider grants.
+    pub(super) fn remove_granted(
+        self,
+        consumer: &Consumer,
+        namespaces: &mut BTreeSet<&str>,
+        provider: &KubeProvider,
+    ) {
+        let granted = match self {
+            Self::Targets => {
+                granted_sources(provider, consumer)
+                    .unwrap_or_default()
+                    .namespaces
+            }
+            Self::Appliers => granted_appliers(provider, consumer),
+        };
+        namespaces.retain(|name| match Namespace::new(*name) {
+            Ok(namespace) => !granted.allows(&namespace),
+            Err(_) => !granted.allows_every(),
+        });
+    }
+
+    /// Returns the chart's value with a grant for `namespaces`, if one is needed and the chart renders the list.
+    pub(super) fn chart_value(
+        self,
+        consumer: &Consumer,
+        namespaces: &BTreeSet<&str>,
+        provider: &KubeProvider,
+    ) -> Option<String> {
+        if namespaces.is_empty() || !provider.annotations().contains_key(self.chart_annotation()) {
+            return None;
+        }
+        let mut grants = json!(provider.spec)[self.field()].take();
+        grants
+            .as_array_mut()?
+            .push(self.entry(consumer, namespaces));
+        Some(format!("kubeProvider.{}={grants}", self.field()))
+    }
 }
 
 fn only(consumer: &Consumer) -> Value {
     json!({"from": "Names", "names": [consumer.namespace.as_str()]})
 }
 
-/// An entry that an object's `allowedGitTargets` lacks, or may lack.
+/// An entry that a list of grants lacks, or may lack.
 pub(super) struct Grant {
     pub(super) kind: &'static str,
     pub(super) holder: Reference,
+    pub(super) list: List,
     entry: Value,
     pub(super) standing: Standing,
 }
@@ -73,6 +116,7 @@ impl Grant {
         Self {
             kind: "GitBranch",
             holder,
+            list: List::Targets,
             entry: json!({"consumerNamespaces": only(consumer)}),
             standing: Standing::Lacking,
         }
@@ -80,15 +124,16 @@ impl Grant {
 
     pub(super) fn of_provider(
         holder: Reference,
+        list: List,
         consumer: &Consumer,
-        sources: &BTreeSet<&str>,
+        namespaces: &BTreeSet<&str>,
         standing: Standing,
     ) -> Self {
-        let entry = json!({"sourceNamespaces": sources, "consumerNamespaces": only(consumer)});
         Self {
             kind: KUBE_PROVIDER,
             holder,
-            entry,
+            list,
+            entry: list.entry(consumer, namespaces),
             standing,
         }
     }
@@ -101,20 +146,29 @@ impl Grant {
         }
     }
 
+    /// Returns whether somebody else has to act before it can be added.
+    pub(super) fn is_blocked(&self) -> bool {
+        matches!(self.standing, Standing::FromChart(_) | Standing::NoHolder)
+    }
+
     /// Returns the JSON patch that appends it.
     pub(super) fn patch(&self) -> Value {
-        json!([{"op": "add", "path": "/spec/allowedGitTargets/-", "value": self.entry}])
+        json!([{"op": "add", "path": format!("/spec/{}/-", self.list.field()), "value": self.entry}])
     }
 
     /// Adds the command that appends it.
     pub(super) fn print(&self, script: &mut Script) {
         let title = format!("{} {}", self.kind, self.holder);
+        let purpose = match self.list {
+            List::Targets => "this target",
+            List::Appliers => "spec.keepLive",
+        };
         script.note(&match &self.standing {
             Standing::Lacking if self.kind != KUBE_PROVIDER => format!("The owner of {title} has to allow this target:"),
-            Standing::Lacking => format!("{title} lacks a grant for this target. An administrator adds it:"),
-            Standing::Unreadable => format!("You may not read {title}. If it lacks a grant for this target, an administrator adds it:"),
+            Standing::Lacking => format!("{title} lacks a grant for {purpose}. An administrator adds it:"),
+            Standing::Unreadable => format!("You may not read {title}. If it lacks a grant for {purpose}, an administrator adds it:"),
             Standing::NoHolder => format!("There is no {title}. Install the operator or create it, or pass --kube-provider or --applier-provider. Then add a grant:"),
-            Standing::FromChart(_) => format!("{title} lacks a grant for this target, and takes its grants from the chart's values."),
+            Standing::FromChart(_) => format!("{title} lacks a grant for {purpose}, and takes its grants from the chart's values."),
         });
         if let Standing::FromChart(value) = &self.standing {
             script.comment(
@@ -140,7 +194,7 @@ impl Grant {
             ],
         ));
         if self.kind == KUBE_PROVIDER {
-            script.comment("Upgrades keep it, unless you set the chart's value kubeProvider.allowedGitTargets. Then add it only there.");
+            script.comment(&format!("Upgrades keep it, unless you set the chart's value kubeProvider.{}. Then add it only there.", self.list.field()));
         }
     }
 }
@@ -170,12 +224,12 @@ mod tests {
             let mut sources = BTreeSet::from(["shop", "web"]);
             let provider = json!({
                 "apiVersion": "configbutler.ai/v1alpha3", "kind": "KubeProvider",
-                "metadata": {"name": "local", "namespace": "operator", "annotations": {FROM_VALUES: "true"}},
+                "metadata": {"name": "local", "namespace": "operator", "annotations": {List::Targets.chart_annotation(): "true"}},
                 "spec": {"inCluster": {}, "allowedGitTargets": [grant]},
             });
             let provider = serde_json::from_value(provider).unwrap();
-            remove_granted(&consumer, &mut sources, &provider);
-            let value = chart_value(&consumer, &sources, &provider);
+            List::Targets.remove_granted(&consumer, &mut sources, &provider);
+            let value = List::Targets.chart_value(&consumer, &sources, &provider);
             let grants = value.map(|it| it.matches("consumerNamespaces").count());
             assert_eq!(grants, (!missing.is_empty()).then_some(2));
             assert_eq!(Vec::from_iter(sources).join(" "), missing, "{consumers}");

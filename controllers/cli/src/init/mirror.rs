@@ -41,6 +41,8 @@ pub(super) struct Mirror {
     pub(super) pull_requests: Option<Value>,
     pub(super) kube_provider: Reference,
     pub(super) hub: Option<Hub>,
+    /// The namespaces in which `spec.keepLive` would hold appliers, as a grant spells them.
+    pub(super) applier_namespaces: std::collections::BTreeSet<String>,
     /// The namespace of the GitProvider, the GitBranch and the Secrets.
     pub(super) branch_namespace: String,
     pub(super) target: Target,
@@ -187,6 +189,7 @@ mod tests {
                 name: "local".to_owned(),
             },
             hub: None,
+            applier_namespaces: Default::default(),
             branch_namespace: namespace(0).to_string(),
             target: Target {
                 namespace: namespace(0),

@@ -11,6 +11,7 @@ mod credential;
 mod existing;
 mod folder;
 mod grants;
+mod keep_live;
 mod mirror;
 mod preview;
 mod prompt;
@@ -32,7 +33,7 @@ use sops::Recipient;
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
 pub(crate) use self::folder::default_types;
 use self::mirror::{Mirror, Reference, repository_name, slug};
-use self::scene::Scene;
+use self::scene::{Derived, Scene};
 use self::script::Script;
 use self::setup::Setup;
 use crate::checkout::Checkout;
@@ -74,6 +75,13 @@ pub struct Arguments {
     /// With several applications, remove the documents of deleted objects. That is the default for one folder.
     #[arg(long)]
     prune: bool,
+    /// Keep Flux or Argo CD from reverting an edit before it has the commit. That is the default for a new target of
+    /// several applications. With --apply, this adds it to an existing target.
+    #[arg(long)]
+    keep_live: bool,
+    /// Leave the schedule of Flux or Argo CD alone. With --apply, this removes keepLive from an existing target.
+    #[arg(long, conflicts_with = "keep_live")]
+    no_keep_live: bool,
     /// The KubeProvider of the cluster of --applier-context. Defaults to hub, beside that of this cluster.
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = reference, requires = "applier_context")]
     applier_provider: Option<Reference>,
@@ -181,7 +189,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         url: &url,
         branch: &branch,
     };
-    let (mut target, hub) = scene.target(options, &mut script)?;
+    let Derived {
+        mut target,
+        hub,
+        applier_namespaces,
+    } = scene.target(options, &mut script)?;
     if arguments.shared {
         target.spec["kustomize"]["sharedFiles"] = "Edit".into();
     }
@@ -200,6 +212,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         },
         kube_provider,
         hub,
+        applier_namespaces,
         target,
         expressions,
     };
@@ -207,6 +220,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
     if arguments.apply && arguments.url.is_none() {
         use_https(&cluster, &mut mirror, &mut script)?;
     }
+    let existing = match arguments.apply {
+        true => apply::existing_target(&cluster, &mirror)?,
+        false => None,
+    };
+    keep_live::choose(arguments, existing.as_ref(), &mut mirror, &mut script)?;
     let setup = cluster.block_on(Setup::read(&cluster.client, &mirror, &mut script))?;
 
     if arguments.apply {
@@ -215,6 +233,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
             cluster: &cluster,
             mirror: &mirror,
             setup: &setup,
+            existing,
             is_confirmed: arguments.yes,
             timeout: arguments.timeout,
             done: Vec::new(),

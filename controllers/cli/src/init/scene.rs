@@ -30,12 +30,15 @@ pub(super) struct Scene<'a> {
     pub(super) branch: &'a str,
 }
 
+/// What follows from the checkout and the appliers.
+pub(super) struct Derived {
+    pub(super) target: Target,
+    pub(super) hub: Option<Hub>,
+    pub(super) applier_namespaces: BTreeSet<String>,
+}
+
 impl Scene<'_> {
-    pub(super) fn target(
-        &self,
-        options: Options,
-        script: &mut Script,
-    ) -> Result<(Target, Option<Hub>), Problem> {
+    pub(super) fn target(&self, options: Options, script: &mut Script) -> Result<Derived, Problem> {
         let Self {
             arguments,
             cluster,
@@ -92,7 +95,12 @@ impl Scene<'_> {
                     ));
                     Err(Problem::Input(lines))
                 }
-                (target, _) => Ok((target?, None)),
+                (Err(problem), _) => Err(problem),
+                (Ok(target), _) => Ok(Derived {
+                    applier_namespaces: applier_namespaces_of_folder(&survey, &target),
+                    target,
+                    hub: None,
+                }),
             };
         }
         let mut target = applications::target(
@@ -110,7 +118,17 @@ impl Scene<'_> {
             // It is the default, but a second run has to find the difference.
             target.spec["prune"]["mode"] = "OnEvent".into();
         }
-        Ok((target, self.hub(&survey)))
+        let hub = self.hub(&survey);
+        // A HelmRelease can be in any namespace, also in a later one.
+        let applier_namespaces = hub.as_ref().map_or_else(
+            || BTreeSet::from(["*".to_owned()]),
+            |hub| hub.namespaces.clone(),
+        );
+        Ok(Derived {
+            target,
+            hub,
+            applier_namespaces,
+        })
     }
 
     fn of_folder(
@@ -190,4 +208,28 @@ impl Scene<'_> {
             namespaces,
         })
     }
+}
+
+/// Returns the namespaces of the appliers that deploy one folder, and of its HelmReleases.
+fn applier_namespaces_of_folder(survey: &Survey<'_>, target: &Target) -> BTreeSet<String> {
+    let deploys_folder = |deployment: &deployed::Deployment| {
+        let mut paths = deployment.build.iter().map(|build| &build.path);
+        deployment.source.as_ref().is_some_and(survey.is_own_source)
+            && paths.any(|path| path.is_in(survey.folder) || survey.folder.is_in(path))
+    };
+    let shapes = survey.census.appliers.iter().map(|listed| &listed.shape);
+    let own = shapes.filter(|shape| {
+        shape.deployments.iter().any(deploys_folder)
+            || shape
+                .values_files
+                .iter()
+                .any(|file| survey.folder.contains(&file.path))
+    });
+    let mut namespaces = BTreeSet::from_iter(own.map(|shape| shape.applier.namespace.clone()));
+
+    if !namespaces.is_empty() && !target.spec["helm"].is_null() {
+        let watched = target.watched.iter().flat_map(|(namespace, _)| namespace);
+        namespaces.extend(watched.map(ToString::to_string));
+    }
+    namespaces
 }

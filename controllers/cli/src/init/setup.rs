@@ -11,7 +11,7 @@ use model::{FolderPath, RepositoryUrl, Scheme};
 use policy::Consumer;
 
 use super::credential::{Credential, Login};
-use super::grants::{Grant, Standing, chart_value, remove_granted};
+use super::grants::{Grant, List, Standing};
 use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use crate::Problem;
@@ -98,12 +98,43 @@ impl Setup {
         let sources =
             watched.map(|(namespace, _)| namespace.as_ref().map_or("*", model::Namespace::as_str));
         setup.grants.extend(
-            source_grant(client, &mirror.kube_provider, sources.collect(), &consumer).await?,
+            provider_grant(
+                client,
+                &mirror.kube_provider,
+                List::Targets,
+                sources.collect(),
+                &consumer,
+            )
+            .await?,
         );
         if let Some(hub) = &mirror.hub {
             let namespaces = hub.namespaces.iter().map(String::as_str);
             setup.grants.extend(
-                source_grant(client, &hub.provider, namespaces.collect(), &consumer).await?,
+                provider_grant(
+                    client,
+                    &hub.provider,
+                    List::Targets,
+                    namespaces.collect(),
+                    &consumer,
+                )
+                .await?,
+            );
+        }
+        if !mirror.target.spec["keepLive"].is_null() {
+            let holder = mirror
+                .hub
+                .as_ref()
+                .map_or(&mirror.kube_provider, |hub| &hub.provider);
+            let namespaces = mirror.applier_namespaces.iter().map(String::as_str);
+            setup.grants.extend(
+                provider_grant(
+                    client,
+                    holder,
+                    List::Appliers,
+                    namespaces.collect(),
+                    &consumer,
+                )
+                .await?,
             );
         }
         Ok(setup)
@@ -320,10 +351,11 @@ async fn missing_credentials(
     Ok(missing)
 }
 
-async fn source_grant(
+async fn provider_grant(
     client: &Client,
     holder: &Reference,
-    mut sources: BTreeSet<&str>,
+    list: List,
+    mut namespaces: BTreeSet<&str>,
     consumer: &Consumer,
 ) -> Result<Option<Grant>, Problem> {
     let providers = Api::<KubeProvider>::namespaced(client.clone(), &holder.namespace);
@@ -332,13 +364,13 @@ async fn source_grant(
         providers.get(&holder.name).await,
     )? {
         Lookup::Found(provider) => {
-            remove_granted(consumer, &mut sources, &provider);
-            chart_value(consumer, &sources, &provider)
+            list.remove_granted(consumer, &mut namespaces, &provider);
+            list.chart_value(consumer, &namespaces, &provider)
                 .map_or(Standing::Lacking, Standing::FromChart)
         }
         Lookup::Forbidden => Standing::Unreadable,
         Lookup::Missing => Standing::NoHolder,
     };
-    Ok((!sources.is_empty())
-        .then(|| Grant::of_provider(holder.clone(), consumer, &sources, standing)))
+    Ok((!namespaces.is_empty())
+        .then(|| Grant::of_provider(holder.clone(), list, consumer, &namespaces, standing)))
 }

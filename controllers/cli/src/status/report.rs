@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use applier_api::census::{Census, Name};
 use applier_api::coverage::ClusterNames;
 use crds::GitTarget;
-use crds::git_target::{ApplierState, FolderApplier};
+use crds::git_target::{ApplierState, FolderApplier, Hold};
 use kube::ResourceExt as _;
 use model::observation::Inventory;
 use schemars::JsonSchema;
@@ -65,6 +65,11 @@ struct Target {
     /// Why it is not Ready, or else not in sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
+    /// Why spec.keepLive does not work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keep_live_problem: Option<String>,
+    /// The appliers that wait for a commit.
+    holds: Vec<Hold>,
     /// What is not written and belongs to none of its applications.
     unwritten: Vec<Unwritten>,
 }
@@ -295,13 +300,7 @@ impl StatusReport {
         };
         let mut lines = Vec::from_iter(rows.iter().map(line));
 
-        let of_targets = self.targets.iter().filter_map(|target| {
-            Some(format!(
-                "GitTarget {}: {}",
-                target.name,
-                target.message.as_ref()?
-            ))
-        });
+        let of_targets = self.targets.iter().flat_map(Target::notes);
         let unwritten = self
             .applications
             .iter()
@@ -328,6 +327,22 @@ impl StatusReport {
             .iter()
             .map(|line| line.replace(char::is_control, " ") + "\n")
             .collect()
+    }
+}
+
+fn describe_hold(hold: &Hold) -> String {
+    let Hold {
+        applier, object, ..
+    } = hold;
+    match (&hold.deadline, hold.expired) {
+        (_, Some(true)) => format!(
+            "Hold expired: {applier} no longer waits for the commit of {object}, and may revert edits for a while"
+        ),
+        (Some(deadline), _) => format!(
+            "Held: {applier} waits for the commit of {object}, until {} at the latest",
+            deadline.0
+        ),
+        (None, _) => format!("Held: {applier} waits for the commit of {object}"),
     }
 }
 
@@ -412,8 +427,22 @@ impl Target {
                 Some(_) => unmet.map(|condition| condition.message.clone()),
                 None => Some("the operator has not reconciled it".to_owned()),
             },
+            keep_live_problem: condition("KeepLiveReady")
+                .filter(|keep_live| keep_live.status == "False")
+                .map(|keep_live| keep_live.message.clone()),
+            holds: target
+                .status
+                .iter()
+                .flat_map(|status| status.holds.clone())
+                .collect(),
             unwritten: Vec::new(),
         }
+    }
+
+    fn notes(&self) -> impl Iterator<Item = String> {
+        let problems = self.message.iter().chain(&self.keep_live_problem);
+        let problems = problems.map(|message| format!("GitTarget {}: {message}", self.name));
+        problems.chain(self.holds.iter().map(describe_hold))
     }
 }
 

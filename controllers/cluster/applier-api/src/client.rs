@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use kube::api::{GetParams, ListParams, Patch, PatchParams, Request};
+use kube::api::{GetParams, ListParams, Patch, PatchParams, PostParams, Request};
 use model::applier::FIELD_MANAGER;
 use model::{Applier, ApplierKind, ClaimKey};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often a patch is decided again after a conflict.
@@ -14,7 +14,7 @@ const MAX_CONFLICTS: usize = 5;
 const PAGE_SIZE: u32 = 250;
 
 /// A namespaced resource type.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resource {
     pub kind: &'static str,
     api_version: &'static str,
@@ -25,9 +25,13 @@ impl Resource {
     pub(crate) fn group(self) -> &'static str {
         self.api_version.split_once('/').unwrap_or_default().0
     }
+
+    pub(crate) fn is(self, type_id: &model::TypeId) -> bool {
+        (self.group(), self.plural) == (&*type_id.group, &*type_id.resource)
+    }
 }
 
-pub(crate) const KUSTOMIZATION: Resource = Resource {
+pub const KUSTOMIZATION: Resource = Resource {
     kind: "Kustomization",
     api_version: "kustomize.toolkit.fluxcd.io/v1",
     plural: "kustomizations",
@@ -77,7 +81,7 @@ pub const SECRET: Resource = Resource {
     api_version: "v1",
     plural: "secrets",
 };
-pub(crate) const APPLICATION: Resource = Resource {
+pub const APPLICATION: Resource = Resource {
     kind: "Application",
     api_version: "argoproj.io/v1alpha1",
     plural: "applications",
@@ -99,7 +103,7 @@ const ARGOCD_CLAIM: Resource = Resource {
 };
 
 /// Names one object.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reference {
     pub resource: Resource,
     pub namespace: String,
@@ -118,6 +122,17 @@ impl Reference {
             namespace: named.namespace_from(from).to_owned(),
             name: named.name.clone(),
         })
+    }
+
+    /// Names an object that was read.
+    pub(crate) fn of(resource: Resource, object: &Value) -> Self {
+        let [namespace, name] =
+            ["namespace", "name"].map(|key| text(&object["metadata"][key]).unwrap_or_default());
+        Self {
+            resource,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        }
     }
 
     pub fn of_applier(applier: &Applier) -> Self {
@@ -292,6 +307,21 @@ impl Api {
         Ok(items(&page["items"])
             .map(|it| it["metadata"].clone())
             .collect())
+    }
+
+    /// Returns whether RBAC lets this client patch a type in all namespaces.
+    pub async fn may_patch(&self, resource: Resource) -> Result<bool, ApiError> {
+        let attributes =
+            json!({"verb": "patch", "group": resource.group(), "resource": resource.plural});
+        let review = json!({
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes},
+        });
+        let request = Request::new("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews")
+            .create(&PostParams::default(), review.to_string().into_bytes());
+        let answer = self.send(&"a SelfSubjectAccessReview", request).await?;
+        Ok(answer["status"]["allowed"] == true)
     }
 
     /// Returns the version of the API server.

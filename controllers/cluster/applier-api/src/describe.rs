@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::client::{items, text};
 use crate::operation::commit_of;
-use crate::{argocd, flux, hold};
+use crate::{argocd, flux, hold, run};
 
 /// Returns the state of the applier of a deployment.
 pub fn reading(applier: &Value, deployment: &Deployment) -> Reading {
@@ -73,6 +73,7 @@ pub fn is_failing(kind: ApplierKind, applier: &Value) -> Option<bool> {
         .all(|key| state["syncResult"][key] == compared[key]);
     match text(&state["phase"]) {
         _ if compared["status"] == "Synced" => Some(false),
+        _ if condition("SyncError").is_some_and(run::is_denial) => None,
         _ if condition("SyncError").is_some() => Some(true),
         None | Some("Succeeded") => Some(false),
         Some("Failed" | "Error") => is_current.then_some(true),
@@ -80,18 +81,19 @@ pub fn is_failing(kind: ApplierKind, applier: &Value) -> Option<bool> {
     }
 }
 
+/// Returns the objects of a Kustomization or a HelmRelease, if it has recorded them.
+pub(crate) fn flux_inventory(applier: &Value) -> Option<Inventory> {
+    let entries = applier["status"]["inventory"]["entries"].as_array()?;
+    let ids = entries.iter().filter_map(|entry| text(&entry["id"]));
+    Some(ids.map(|id| id.replace(':', "__")).collect())
+}
+
 pub(crate) fn flux_reading(kustomization: &Value) -> Reading {
     let status = &kustomization["status"];
     let is_unknown = |type_: &str| {
         items(&status["conditions"]).any(|it| it["type"] == type_ && it["status"] == "Unknown")
     };
-    let entries = status["inventory"]["entries"].as_array();
-    let ids = entries.map(|entries| {
-        entries
-            .iter()
-            .filter_map(|entry| Some(text(&entry["id"])?.replace(':', "__")))
-            .collect()
-    });
+    let ids = flux_inventory(kustomization);
 
     let spec = Kustomization::read(kustomization).spec;
     let commit = |revision: &Value| text(revision).and_then(commit_of);
@@ -243,7 +245,7 @@ fn argocd_created(inventory: &Inventory, status: &Value) -> Inventory {
 }
 
 /// The comparison lags behind a sync, so the sync's result counts too.
-fn argocd_inventory(compared: &[Value], state: &Value) -> Inventory {
+pub(crate) fn argocd_inventory(compared: &[Value], state: &Value) -> Inventory {
     let is_pruned =
         |result: &&Value| result["status"] == "Pruned" || result["status"] == "PruneSkipped";
     let (pruned, synced): (Vec<_>, Vec<_>) =

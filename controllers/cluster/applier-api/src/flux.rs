@@ -38,7 +38,7 @@ pub fn is_handled(object: &Value) -> bool {
     requested(object).is_none_or(|token| object["status"]["lastHandledReconcileAt"] == token)
 }
 
-fn requested(object: &Value) -> Option<&str> {
+pub(crate) fn requested(object: &Value) -> Option<&str> {
     text(&object["metadata"]["annotations"][REQUESTED_AT])
 }
 
@@ -51,7 +51,7 @@ fn readiness(object: &Value) -> Option<Result<(), String>> {
     }
 }
 
-fn ready(object: &Value) -> Option<&Value> {
+pub(crate) fn ready(object: &Value) -> Option<&Value> {
     items(&object["status"]["conditions"]).find(|condition| condition["type"] == "Ready")
 }
 

@@ -3,7 +3,8 @@
 //! [`flux`], [`argocd`], [`describe`] and [`hold`] are pure: they read an applier's JSON, decide the next step and build
 //! patches. [`client`] sends the requests, and [`locate`] finds an applier. [`census`] lists all, and [`coverage`]
 //! decides which of those a target covers. [`inspection`] reads one for a claim, and
-//! [`describe_marked`] for a command. The actors that follow and hold appliers are in the crate `applier`.
+//! [`describe_marked`] for a command. [`run`] recognizes the start of a run in an admission review, and [`fetch`] gets a
+//! commit to an applier. The actors that follow and hold appliers are in the crate `applier`.
 
 pub mod argocd;
 pub mod census;
@@ -11,6 +12,7 @@ pub mod client;
 pub mod coverage;
 mod deployments;
 pub mod describe;
+pub mod fetch;
 pub mod flux;
 pub mod hold;
 pub mod inputs;
@@ -19,6 +21,7 @@ pub mod installer;
 pub mod locate;
 mod once;
 pub mod operation;
+pub mod run;
 pub mod secrets;
 pub mod source;
 

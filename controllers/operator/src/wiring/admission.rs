@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use aggregation::server::{ApiServer, ReviewSink};
+use aggregation::server::{Answer, ApiServer, ReviewSink};
 use apiservice::WebhookKeeper;
+use applier::keep_live::KeepLive;
 use attribution::AdmissionSource;
 use reconcilers::Reconcilers;
 use supervisor::Mirrors;
 
-use crate::admission_warning::warning;
+use crate::admission::answer;
 use crate::settings::Settings;
 
 fn path() -> String {
@@ -25,9 +26,17 @@ pub(super) fn serve(
     server: ApiServer,
     source: Option<AdmissionSource>,
     mirrors: Mirrors,
+    keep_live: KeepLive,
 ) -> ApiServer {
     match source {
-        Some(source) => server.with_reviews(path(), Arc::new(Sink(source, mirrors))),
+        Some(source) => server.with_reviews(
+            path(),
+            Arc::new(Sink {
+                source,
+                mirrors,
+                keep_live,
+            }),
+        ),
         None => server,
     }
 }
@@ -43,19 +52,32 @@ pub(super) fn keeper(
         name: settings.admission_webhook.clone()?,
         path: path(),
         source: source(settings)?,
+        needs_run_reviews: reconcilers.keep_live().needs_run_reviews(),
         provider: Box::new(reconcilers.in_cluster_provider()),
     })
 }
 
-struct Sink(AdmissionSource, Mirrors);
+struct Sink {
+    source: AdmissionSource,
+    mirrors: Mirrors,
+    keep_live: KeepLive,
+}
 
 impl ReviewSink for Sink {
-    fn receive(&self, body: &[u8]) -> Result<(String, Option<String>), String> {
-        let (uid, write) = self.0.receive(body).map_err(|error| error.to_string())?;
-        Ok((uid, write.and_then(|it| warning(&self.1, it))))
+    fn receive(&self, body: &[u8]) -> Result<(String, Answer), String> {
+        let (uid, write) = self
+            .source
+            .receive(body)
+            .map_err(|error| error.to_string())?;
+        Ok((
+            uid,
+            write.map_or(Answer::Allow, |write| {
+                answer(&self.mirrors, &self.keep_live, write)
+            }),
+        ))
     }
 
     fn refused(&self, outcome: &str, is_from_api_server: bool) {
-        self.0.refused(outcome, is_from_api_server);
+        self.source.refused(outcome, is_from_api_server);
     }
 }

@@ -37,6 +37,7 @@ const JOURNAL_RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) struct Control {
     /// Cancelled once this process leads and has read the configuration.
     pub(super) loaded: CancellationToken,
+    pub(super) keep_live: applier::keep_live::KeepLive,
     handle: SupervisorHandle,
     /// Whether the next leader gets the journals.
     is_journal_durable: bool,
@@ -104,6 +105,7 @@ impl Control {
         let webhook = admission::keeper(settings, client, &reconcilers);
         let mut control = Self {
             loaded: reconcilers.loaded(),
+            keep_live: reconcilers.keep_live().clone(),
             handle,
             is_journal_durable: settings.journal_redis.is_some()
                 || settings.git.is_data_folder_persistent,

@@ -64,6 +64,7 @@ pub(super) struct Backend {
     pub(super) mirrors: supervisor::Mirrors,
     pub(super) leadership: Option<Leadership>,
     pub(super) admission: Option<attribution::AdmissionSource>,
+    pub(super) keep_live: applier::keep_live::KeepLive,
     /// Cancelled once the directory and the mirrors are complete.
     pub(super) loaded: CancellationToken,
 }
@@ -152,6 +153,7 @@ impl ExtensionApi {
             server.once_loaded(backend.loaded),
             backend.admission,
             backend.mirrors,
+            backend.keep_live,
         );
         Arc::new(match backend.leadership {
             Some(leadership) => server.with_leader(leadership.api),

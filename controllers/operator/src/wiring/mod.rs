@@ -85,6 +85,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         mirrors,
         leadership: election.leadership.clone(),
         admission: admission::source(&settings),
+        keep_live: control.keep_live.clone(),
         loaded: control.loaded.clone(),
     };
     let mut api =

@@ -174,12 +174,14 @@ impl Host for Operator {
         Box::pin(async move { Some(Arc::clone(&self.supervisor.mirror_of(target).await?.branch)) })
     }
 
-    fn emit(&self, claim: &ClaimKey, event: Event) {
+    fn emit(&self, claim: Option<&ClaimKey>, event: Event) {
         let about = match &event.target {
             Some(target) => NamespacedName::from(target)
                 .find(&self.stores.git_targets)
                 .map(|target| target.object_ref(&())),
-            None => Claim::find(&self.stores, claim).map(|claim| claim.reference()),
+            None => claim
+                .and_then(|claim| Claim::find(&self.stores, claim))
+                .map(|claim| claim.reference()),
         };
         if let Some(about) = about {
             self.event_recorder.emit(PendingEvent {

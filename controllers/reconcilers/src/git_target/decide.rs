@@ -11,7 +11,8 @@ use supervisor::MirrorOrder;
 
 use super::observe::Observed;
 use super::{
-    admission, coordination, deletions, gates, in_sync, layout, owned, sharing, unwritten,
+    admission, coordination, deletions, gates, in_sync, keep_live, layout, owned, sharing,
+    unwritten,
 };
 use crate::convert::{conditions, times};
 use crate::object_key::is_leaving;
@@ -154,6 +155,7 @@ fn evaluate(
     sharing::note(observed, &mut set);
     deletions::note(observed, &mut set);
     owned::note(observed, &mut set);
+    keep_live::note(observed, &mut set);
     in_sync::note(observed, &mut set);
     set
 }
@@ -216,6 +218,7 @@ fn status(observed: &Observed, set: &ConditionSet, known_keys: Vec<String>) -> G
         conditions,
         applied_by: Some(applied_by),
         sharing,
+        holds: keep_live::status(observed),
         observed_generation: generation,
         branch: admission::branch_name(&observed.subject),
         commit: view

@@ -12,6 +12,7 @@ mod encryption;
 mod gates;
 mod helm;
 mod in_sync;
+mod keep_live;
 mod layout;
 mod observe;
 pub(crate) mod observers;
@@ -77,6 +78,7 @@ impl Kind for GitTargets {
             apply::drain(&self.0, object_key, memory).await?;
             self.0.supervisor.forget_target(&object_key.into()).await?;
             self.0.observers.stop(&TargetKey::from(object_key));
+            self.0.keep_live.remove(&object_key.into());
             return Ok(Next::Forget);
         };
         let uid = object_key::uid(object.as_ref());
@@ -126,6 +128,7 @@ impl Kind for GitTargets {
 
     async fn pause(&self, object_key: &NamespacedName, memory: &mut Memory) -> Result<(), Failure> {
         if !memory.is_paused {
+            self.0.keep_live.remove(&object_key.into());
             self.0.supervisor.note_target(&object_key.into()).await?;
             self.0.supervisor.pause(&object_key.into()).await?;
             memory.is_paused = memory.order.is_some();
@@ -160,6 +163,7 @@ impl GitTargets {
         }
         self.0.supervisor.note_target(&object_key.into()).await?;
         self.0.observers.stop(&TargetKey::from(object_key));
+        self.0.keep_live.remove(&object_key.into());
         let generation = memory.generation;
         *memory = Memory {
             uid,

@@ -44,6 +44,8 @@ pub(super) struct Observed {
     /// The target's observer, if it has one, and what that has found.
     pub(super) lookup: Option<source::ApplierLookup>,
     pub(super) findings: Findings,
+    /// Set with `spec.keepLive`, while the target has an observer.
+    pub(super) keep_live: Option<super::keep_live::Observed>,
     /// The resolved encryption state.
     pub(super) encryption: Prepared,
     pub(super) helm: HelmAccess,
@@ -110,6 +112,7 @@ pub(super) fn observe(
         source.and_then(|object_key| directory.sources.get(&KubeProviderKey::from(object_key)));
     let mut observed = Observed {
         lookup: None,
+        keep_live: None,
         findings: Findings::default(),
         key: TargetKey::from(object_key),
         namespace_terminating: stores
@@ -160,6 +163,7 @@ pub(super) fn observe(
         }
         None => context.observers.stop(&observed.key),
     }
+    observed.keep_live = super::keep_live::configure(context, &observed);
     observed
 }
 

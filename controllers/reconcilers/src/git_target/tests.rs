@@ -174,6 +174,7 @@ fn new() -> Observed {
         checkpoint_error: None,
         helm: Ok(None),
         lookup: None,
+        keep_live: None,
         findings: applier::observer::Findings::default(),
     }
 }

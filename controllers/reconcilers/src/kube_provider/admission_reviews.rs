@@ -57,7 +57,7 @@ fn received(coverage: &Coverage, route: &str) -> String {
     )
 }
 
-/// Wakes the in-cluster providers whenever the state of the webhook changes.
+/// Wakes the in-cluster providers, and the targets with `spec.keepLive`, whenever the state of the webhook changes.
 pub(crate) async fn follow(context: Arc<Context>, mut coverage: watch::Receiver<Coverage>) {
     while coverage.changed().await.is_ok() {
         let providers = &context.stores.kube_providers;
@@ -65,6 +65,13 @@ pub(crate) async fn follow(context: Arc<Context>, mut coverage: watch::Receiver<
             context
                 .wakes
                 .send(Wake::KubeProvider(name), Duration::ZERO)
+                .await;
+        }
+        let targets = &context.stores.git_targets;
+        for name in object_keys(targets.state_filter(|it| it.spec.keep_live.is_some())) {
+            context
+                .wakes
+                .send(Wake::GitTarget(name), Duration::ZERO)
                 .await;
         }
     }

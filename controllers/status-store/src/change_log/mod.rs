@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{GitBranchKey, TargetKey};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use crate::ChangeReport;
 pub use proposal::{ProposalEvent, ProposalState, ProposedCommit};
@@ -56,6 +56,14 @@ impl ChangeLog {
             writer,
             proposed_on: proposed_on.map(Arc::new),
         }
+    }
+
+    /// Returns every later state of every row, also of those that are not listed. There is one subscriber, which must
+    /// keep reading.
+    pub(crate) fn subscribe(&self) -> mpsc::UnboundedReceiver<Row> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.0.send_modify(|rows| rows.subscriber = Some(sender));
+        receiver
     }
 
     pub fn reader(&self) -> ChangeReader {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{Author, CommitId, GitBranchKey, TargetKey};
+use tokio::sync::mpsc;
 
 use super::{ProposalEvent, ProposedCommit};
 use crate::{Cause, ChangeReport, ChangeState, ChangeSubject};
@@ -32,6 +33,7 @@ pub(super) struct Rows {
     targets: BTreeMap<TargetKey, TargetRows>,
     by_size: BTreeSet<(usize, TargetKey)>,
     bytes: usize,
+    pub(super) subscriber: Option<mpsc::UnboundedSender<Row>>,
 }
 
 #[derive(Debug, Default)]
@@ -98,6 +100,7 @@ impl Rows {
     }
 
     pub(super) fn record(&mut self, row: Row) {
+        publish(self.subscriber.as_ref(), &row);
         self.edit(row.report.target.clone(), |rows| rows.record(row));
         self.keep_budget();
     }
@@ -113,7 +116,9 @@ impl Rows {
             {
                 let after = before.clone().after(event, commit);
                 if after != *before {
+                    let has_new_state = after.state != before.state;
                     Arc::make_mut(row).proposal = Some(after);
+                    publish(self.subscriber.as_ref().filter(|_| has_new_state), row);
                 }
             }
         }
@@ -136,6 +141,7 @@ impl Rows {
                 cause: Arc::clone(&cause),
                 commit: None,
             };
+            publish(self.subscriber.as_ref(), &row);
             self.edit(row.report.target.clone(), |rows| {
                 let key = row.key();
                 rows.record(row);
@@ -185,6 +191,12 @@ impl Rows {
         } else if !rows.exists {
             self.targets.remove(&target);
         }
+    }
+}
+
+fn publish(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
+    if let Some(subscriber) = subscriber {
+        let _ended = subscriber.send(row.clone());
     }
 }
 

@@ -41,6 +41,7 @@ fn report(target: &str, id: u64, state: ChangeState) -> ChangeReport {
         }),
         resource_version: id.to_string(),
         author: Author::Operator,
+        applier: None,
         values_file: None,
         fields: Vec::new(),
         at: 0,

@@ -106,6 +106,10 @@ pub(super) static ALL: &[Suite] = &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Tests("e2e", "suite_company::beside_flux", &[]), Tests("e2e", "suite_company::beside_argocd", &[]),
     ] },
+    Suite { name: "keep-live", about: "holds of Flux and Argo CD beside a colleague, a tenant, an outage and a dead operator", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Tests("e2e", "keep_live::holds_of_flux", &[]), Tests("e2e", "keep_live::holds_of_argocd", &[]),
+    ] },
     Suite { name: "simulation", about: "new seeds of conflicts and waits in the simulated branch writer", steps: &[
         Tests("writer", "conflicts::random::new_seeds", &[("SIMULATION_SECONDS", Sizes(60, 900)), ("SIMULATION_FIRST_SEED", NewSeed)]),
     ] },
@@ -197,6 +201,10 @@ pub(super) static BENCHMARKS: &[Suite] = &[
     Suite { name: "argocd", about: "the same for Argo CD", steps: &[
         Program("ip", "iproute2"), ARGO_CD,
         Benchmark("suite_argocd::alone::benchmark_"), Benchmark("suite_argocd::unclaimed::benchmark_"),
+    ] },
+    Suite { name: "keep-live", about: "reverted fixes and the time to deploy, with and without spec.keepLive", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Benchmark("keep_live::benchmark::benchmark_flux"), Benchmark("keep_live::benchmark::benchmark_argocd"),
     ] },
     Suite { name: "applications", about: "one target for 30 and for 300 applications", steps: &[
         Benchmark("applications::recorded::benchmark_"),

@@ -32,8 +32,8 @@ pub trait Host: Send + Sync {
         &'a self,
         target: &'a TargetKey,
     ) -> BoxFuture<'a, Option<Arc<writer::cycle::Inspection>>>;
-    /// Queues a Kubernetes Event.
-    fn emit(&self, claim: &ClaimKey, event: Event);
+    /// Queues a Kubernetes Event about its target, or else about the claim.
+    fn emit(&self, claim: Option<&ClaimKey>, event: Event);
 }
 
 /// A Kubernetes Event.

@@ -315,7 +315,7 @@ impl Dispatcher {
             reason,
             message,
         };
-        self.host.emit(&self.hold.claim, event);
+        self.host.emit(Some(&self.hold.claim), event);
     }
 
     /// Logs a warning and records it as an Event on the claim.

@@ -47,6 +47,8 @@ pub struct Coverage {
     pub rules: Option<BTreeMap<Watched, Rule>>,
     /// What the keeper has dealt with, successfully or not. Other watches wait.
     pub handled: BTreeSet<Watched>,
+    /// Whether the last successful probe found the entries for the runs of appliers in effect.
+    pub reviews_runs: bool,
     /// The system namespaces that the cluster's provider has taken out of the webhook.
     pub excluded: BTreeSet<String>,
 }

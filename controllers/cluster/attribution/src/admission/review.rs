@@ -43,14 +43,18 @@ pub(super) enum Operation {
 #[error("the body is not an AdmissionReview of admission.k8s.io/v1: check {0}")]
 pub struct MalformedReview(&'static str);
 
-/// A request that would change a whole object. Not `Debug`, because the object may be secret.
+/// A request that would change an object. Not `Debug`, because the object may be secret.
 pub struct Write {
     pub type_id: TypeId,
+    /// `scale`, `status`, or empty for the whole object.
+    pub sub_resource: String,
     pub user: Identity,
     /// The field manager, if the request names one.
     pub manager: String,
-    /// The new object, or the deleted one.
-    pub object: serde_json::Map<String, Value>,
+    /// `None` for a deletion.
+    pub object: Option<serde_json::Map<String, Value>>,
+    /// `None` for a creation.
+    pub old_object: Option<serde_json::Map<String, Value>>,
 }
 
 pub(super) struct Review {
@@ -105,16 +109,20 @@ pub(super) fn read(
         Some(_) => Vec::new(),
         None => request.attempts(digester, mapping)?,
     };
-    let object = request
-        .object
-        .or(request.old_object)
-        .filter(|_| request.sub_resource.is_empty());
+    // A write of the status is no attempt, because no watch delivers it.
+    let user = match attempts.first() {
+        Some(attempt) => Some(attempt.user.clone()),
+        None if dry_run_by.is_none() && request.sub_resource == "status" => request.user(mapping),
+        None => None,
+    };
     Ok(Review {
-        write: attempts.first().zip(object).map(|(attempt, object)| Write {
-            type_id: attempt.type_id.clone(),
-            user: attempt.user.clone(),
+        write: user.map(|user| Write {
+            type_id: TypeId::new(request.resource.group, request.resource.resource),
+            sub_resource: request.sub_resource,
+            user,
             manager: manager.to_owned(),
-            object,
+            object: request.object,
+            old_object: request.old_object,
         }),
         attempts,
         dry_run_by,
@@ -123,6 +131,10 @@ pub(super) fn read(
 }
 
 impl Request {
+    fn user(&self, mapping: &AuthorMapping) -> Option<Identity> {
+        user::identity(Json(&self.user_info.to_string()), mapping)
+    }
+
     fn attempts(
         &self,
         digester: &Digester,
@@ -157,7 +169,8 @@ impl Request {
                 .as_ref()
                 .filter(|_| matches!(operation, Operation::Update { relabels: true, .. }))
                 .and_then(|new| bounded(metadata(new)["labels"].to_string())),
-            user: user::identity(Json(&self.user_info.to_string()), mapping)
+            user: self
+                .user(mapping)
                 .ok_or(MalformedReview("request.userInfo"))?,
         };
         let is_definition =

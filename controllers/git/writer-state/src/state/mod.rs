@@ -402,6 +402,9 @@ impl BranchState {
                 self.take_recovered(now, &key);
             }
             BranchMessage::DrainTarget(key) => self.targets.drain(&key),
+            BranchMessage::CloseWindows(key, objects) => {
+                self.close_windows_with(now, &key, &objects)
+            }
             BranchMessage::WithdrawTarget(key) => {
                 self.targets.drain(&key);
                 self.end_coordination(now, &key);

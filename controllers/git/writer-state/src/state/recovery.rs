@@ -127,6 +127,7 @@ impl Recovery {
             | BranchMessage::Observed(..)
             | BranchMessage::ConfigureTarget(_)
             | BranchMessage::DrainTarget(_)
+            | BranchMessage::CloseWindows(..)
             | BranchMessage::WithdrawTarget(_)
             | BranchMessage::EvictTarget(_)
             | BranchMessage::EvictRecovered { .. }

@@ -391,6 +391,18 @@ impl BranchState {
         self.close_windows_if(now, |window| window.contains(delivery));
     }
 
+    /// Closes the target's windows that contain one of the objects.
+    pub(super) fn close_windows_with(
+        &mut self,
+        now: Now,
+        target: &TargetKey,
+        objects: &[ResourceId],
+    ) {
+        self.close_windows_if(now, |window| {
+            window.is_for(target) && objects.iter().any(|id| window.positions.contains_key(id))
+        });
+    }
+
     /// Takes a write of the applier that has reverted an edit. Its author's own window stays open for a save, until the
     /// object is edited again.
     pub(super) fn note_overwrite(&mut self, now: Now, delivery: &Delivery) {

@@ -221,7 +221,7 @@ impl Company {
     }
 
     /// Adds the state of the product to a failure.
-    pub(crate) fn explain(&self, result: Result<()>) -> Result<()> {
+    pub(crate) fn explain<T>(&self, result: Result<T>) -> Result<T> {
         result.with_context(|| {
             let state = self.run(&format!("kubectl reverser status 2>&1 | head -40; kubectl get gitchanges -A -o wide | tail -20; kubectl get gittarget -n {OPERATOR_NAMESPACE} -o yaml | head -330; git pull --quiet; git log --stat -5"));
             let log = self.env.operator().map(testkit::Process::log_tail).unwrap_or_default();

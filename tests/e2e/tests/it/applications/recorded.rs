@@ -13,7 +13,7 @@ use crate::manual::Terminal;
 const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io";
 const SOURCE: &str = "source.toolkit.fluxcd.io";
 
-fn crd(group: &str, kind: &str, plural: &str) -> Value {
+pub(crate) fn crd(group: &str, kind: &str, plural: &str) -> Value {
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let version = json!({"name": "v1", "served": true, "storage": true, "schema": schema});
     json!({
@@ -208,6 +208,29 @@ fn each_step_of_apply_can_be_repeated(company: &Company) -> Result<()> {
     Ok(())
 }
 
+/// The chart is rendered as Argo CD would, so the operator has neither the webhook nor the right to annotate.
+fn only_a_flag_changes_keep_live_of_an_existing_target(company: &Company) -> Result<()> {
+    let timeout = format!(
+        "kubectl get gittarget {TARGET} -n {OPERATOR_NAMESPACE} -o jsonpath={{.spec.keepLive.timeout}}"
+    );
+    for (flag, expected) in [
+        ("", "2m"),
+        ("--no-keep-live", ""),
+        ("", ""),
+        ("--keep-live", "2m"),
+    ] {
+        let said = company.init(flag)?;
+        ensure!(company.run(&timeout)? == expected, "{flag}: {said}");
+
+        for printed in [said, company.run("kubectl reverser status")?] {
+            let names_values = printed.contains("rbac.keepLive=true")
+                && printed.contains("attribution.admission.enabled=true");
+            ensure!(names_values != expected.is_empty(), "{flag}: {printed}");
+        }
+    }
+    Ok(())
+}
+
 fn a_generated_artifact_is_traced_to_its_folder(company: &Company) -> Result<()> {
     let mut generators = crd(
         "source.extensions.fluxcd.io",
@@ -257,6 +280,7 @@ fn a_generated_artifact_is_traced_to_its_folder(company: &Company) -> Result<()>
 fn init_applies_step_by_step_and_edits_survive_downtime() -> Result<()> {
     let mut company = start(3)?;
     let result = each_step_of_apply_can_be_repeated(&company)
+        .and_then(|()| only_a_flag_changes_keep_live_of_an_existing_target(&company))
         .and_then(|()| edits_survive_downtime(&mut company));
     company.explain(result)
 }

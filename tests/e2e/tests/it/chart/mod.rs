@@ -10,6 +10,7 @@ mod admission;
 mod cluster;
 mod flags;
 mod installed;
+mod keep_live;
 mod lifetime;
 mod monitoring;
 mod nothing_ignored;

@@ -49,6 +49,14 @@ impl Site {
         self.wait_for_runs(&mut fetched)
     }
 
+    /// Ends the interval at which the applier fetches.
+    pub(super) fn poll(&self) -> Result<()> {
+        self.request(match self.applier {
+            Applier::Flux => "gitrepositories --all -n flux-system",
+            Applier::ArgoCd => "applications --all -n argocd",
+        })
+    }
+
     /// Has Flux apply what it has fetched. Argo CD's self-heal needs no request.
     pub(super) fn end_intervals(&self, actions: &[&Action]) -> Result<()> {
         if self.applier == Applier::ArgoCd || actions.is_empty() {
@@ -95,10 +103,7 @@ impl Site {
         wait::until_ok("the appliers", APPLY_TIMEOUT, || {
             let tip = self.tip()?;
             if tip != *fetched {
-                self.request(match self.applier {
-                    Applier::Flux => "gitrepositories --all -n flux-system",
-                    Applier::ArgoCd => "applications --all -n argocd",
-                })?;
+                self.poll()?;
                 *fetched = tip;
             }
             let mut runs = self.runs(fetched)?;

@@ -2,12 +2,13 @@
 //!
 //! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
 //! plays them. `oracle` answers the questions from `cluster`, `render`, `applier` and `reports`. `score` compares the
-//! answers with `expected-failures.txt`.
+//! answers with `expected-failures.txt`. `keep_live` tries the faults of a hold on the same site.
 
 mod action;
 mod actions;
 mod applier;
 mod cluster;
+mod keep_live;
 mod oracle;
 mod render;
 mod reports;
@@ -63,7 +64,9 @@ fn chosen_actions() -> Option<String> {
 fn a_few_actions_with_flux() -> Result<()> {
     play(
         Applier::Flux,
-        Some("image,chart-replicas,secret-without-decryption,new-secret,shielded-hot-fix"),
+        Some(
+            "image,fix-before-an-apply,chart-replicas,secret-without-decryption,new-secret,shielded-hot-fix",
+        ),
     )
 }
 
@@ -76,6 +79,12 @@ fn beside_flux() -> Result<()> {
 #[test]
 #[ignore = "suite company"]
 fn beside_argocd() -> Result<()> {
+    prepare_argocd()?;
+    play(Applier::ArgoCd, chosen_actions().as_deref())
+}
+
+/// Finds the programs while the network can be reached, and then leaves it.
+fn prepare_argocd() -> Result<()> {
     Tools::ensure(&[
         Tool::Etcd,
         Tool::KubeApiserver,
@@ -85,6 +94,5 @@ fn beside_argocd() -> Result<()> {
         Tool::Sops,
     ])?;
     ArgoCd::prepare()?;
-    network::isolate()?;
-    play(Applier::ArgoCd, chosen_actions().as_deref())
+    network::isolate()
 }

@@ -121,6 +121,7 @@ fn install_chart() -> Result<Company> {
         values: json!({
             "attribution": {"admission": {"enabled": true}},
             "helmValues": {"enabled": true},
+            "rbac": {"keepLive": true},
             "kubeProvider": {"allowedGitTargets": null},
         }),
         ..EnvOptions::default()

@@ -4,17 +4,18 @@ use std::sync::Arc;
 
 use attribution::admission::Write;
 use model::capture::{FolderKind, HelmValues, NoDocumentReason, Origin};
-use model::{
-    ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject, Namespace, ServedType,
-};
+use model::{ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject};
 use supervisor::{Mirror, Mirrors};
 
+use super::watched_as;
+
 /// Returns a warning if the object is paused, or if a target with `capture: Edits` watches it and no target takes it.
-pub(crate) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
+pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
+    let written = write.object.as_ref().or(write.old_object.as_ref());
+    let has_label = model::pause::has_label(written.filter(|_| write.sub_resource.is_empty())?);
     let (all, author) = (mirrors.now(), Author::Actor(write.user.clone()));
     let manager = Some(write.manager.as_str()).filter(|it| !it.is_empty());
-    let is_paused =
-        model::pause::has_label(&write.object) && manager != Some(model::pause::FIELD_MANAGER);
+    let is_paused = has_label && manager != Some(model::pause::FIELD_MANAGER);
     let warns = |mirror: &Mirror| {
         let config = &mirror.config;
         (config.capture.edits_only || (is_paused && config.coordination.is_some()))
@@ -30,7 +31,7 @@ pub(crate) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
         .unzip();
     let live = LiveObject {
         served: Arc::new(served.pop()?),
-        value: write.object,
+        value: write.object.or(write.old_object)?,
     };
     let object = Capture::default()
         .sanitize(&live, FolderKind::Shared)
@@ -55,28 +56,6 @@ pub(crate) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     Some(format!(
         "GitOps Reverser will not commit this change: {cause}"
     ))
-}
-
-fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
-    let metadata = write
-        .object
-        .get("metadata")
-        .filter(|_| mirror.connection.is_own_cluster())?;
-    let namespace = metadata["namespace"]
-        .as_str()
-        .and_then(|it| Namespace::new(it).ok());
-    let view = mirror.source.now();
-    let (_, served) = view
-        .targets
-        .get(&mirror.config.key)?
-        .served
-        .iter()
-        .find(|(it, _)| {
-            it.type_id == write.type_id
-                && it.scope.covers(namespace.as_ref())
-                && it.selector.matches(|key| metadata["labels"][key].as_str())
-        })?;
-    Some(served.clone())
 }
 
 /// A folder that is a plain mirror takes the objects of every applier.

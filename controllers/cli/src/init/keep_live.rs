@@ -1,0 +1,51 @@
+//! Decides whether the target gets `spec.keepLive`, and says what that does.
+
+use crds::git_target::KeepLive;
+use serde_json::{Value, json};
+
+use super::Arguments;
+use super::mirror::Mirror;
+use super::script::Script;
+use crate::Problem;
+
+/// Sets the field. An `existing` target keeps what it has, unless a flag says otherwise.
+pub(super) fn choose(
+    arguments: &Arguments,
+    existing: Option<&Value>,
+    mirror: &mut Mirror,
+    script: &mut Script,
+) -> Result<(), Problem> {
+    let spec = &mut mirror.target.spec;
+    let is_default = !spec["appliers"].is_null();
+    let stored = existing.and_then(|target| target["spec"].get("keepLive"));
+    if arguments.no_keep_live || !(arguments.keep_live || is_default || stored.is_some()) {
+        return Ok(());
+    }
+    if let Some(stored) = stored {
+        spec["keepLive"] = stored.clone();
+        return Ok(());
+    }
+    if existing.is_some() && !arguments.keep_live {
+        script.note("Flux or Argo CD can revert an edit until it has fetched the commit; --keep-live prevents that.");
+        return Ok(());
+    }
+    if spec["capture"] != "Edits" || mirror.applier_namespaces.is_empty() {
+        return Err("--keep-live needs a folder that a Kustomization or an Application deploys, and the right to list them".to_owned().into());
+    }
+
+    // A management cluster does not send us its admission reviews.
+    let timeout = if mirror.hub.is_some() {
+        "0s"
+    } else {
+        KeepLive::DEFAULT_TIMEOUT
+    };
+    spec["keepLive"] = json!({"timeout": timeout});
+    script.note("After a commit, Flux or Argo CD is asked to fetch it.");
+    if mirror.hub.is_none() {
+        script.comment(&format!(
+            "Until then it does not revert the edit, so an editor can delay a release of that application by up to {timeout}."
+        ));
+    }
+    script.comment("That is spec.keepLive, with a grant in the KubeProvider's allowedApplierClaims; --no-keep-live leaves both out.");
+    Ok(())
+}

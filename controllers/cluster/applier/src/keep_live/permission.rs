@@ -1,0 +1,84 @@
+//! Which appliers a target may hold: its settings and grants, and the operator's own rights.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use applier_api::client::{
+    APPLICATION, Api, ApiError, GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION, Resource,
+};
+use model::{ApplierOwner, ApplierRole, Millis, Namespace, RepositoryId};
+use policy::NamespaceUnion;
+
+/// Returns the last known role of an applier for a target.
+pub type RoleLookup = Arc<dyn Fn(&ApplierOwner) -> Option<ApplierRole> + Send + Sync>;
+
+/// `spec.keepLive` of one target, and what it depends on.
+#[derive(Clone)]
+pub struct Settings {
+    pub timeout: Millis,
+    /// Whether the objects and their appliers are in the operator's own cluster, which alone sends reviews.
+    pub is_local: bool,
+    pub has_pull_requests: bool,
+    /// The namespaces that `allowedApplierClaims` grants.
+    pub namespaces: NamespaceUnion,
+    pub repository: RepositoryId,
+    /// The client of the appliers' cluster.
+    pub client: Option<kube::Client>,
+    pub role: RoleLookup,
+}
+
+/// The types that the operator may annotate in its own cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Rights(BTreeSet<Resource>);
+
+impl Settings {
+    pub(super) fn takes_holds(&self) -> bool {
+        self.timeout > 0 && self.is_local
+    }
+
+    pub(super) fn grants(&self, namespace: &str) -> bool {
+        Namespace::new(namespace).is_ok_and(|namespace| self.namespaces.allows(&namespace))
+    }
+
+    /// Returns whether an applier may be held, as far as its mark shows. That of an Application may lack the namespace.
+    pub(super) fn may_hold(&self, applier: &ApplierOwner) -> bool {
+        let is_granted = match applier {
+            ApplierOwner::Flux { namespace, .. } | ApplierOwner::HelmRelease { namespace, .. } => {
+                self.grants(namespace)
+            }
+            ApplierOwner::ArgoCd { .. } | ApplierOwner::Manager { .. } => true,
+        };
+        is_granted && self.covers(applier)
+    }
+
+    /// Returns whether an applier deploys from the target's folder. A HelmRelease is looked up only with an edit.
+    pub(super) fn covers(&self, applier: &ApplierOwner) -> bool {
+        match (self.role)(applier) {
+            Some(role) => role == ApplierRole::Own,
+            None => matches!(applier, ApplierOwner::HelmRelease { .. }),
+        }
+    }
+}
+
+impl Rights {
+    pub(super) async fn read(api: &Api) -> Result<Self, ApiError> {
+        let mut rights = Self::default();
+        for resource in [APPLICATION, GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION] {
+            rights
+                .0
+                .extend(api.may_patch(resource).await?.then_some(resource));
+        }
+        Ok(rights)
+    }
+
+    /// Returns whether a hold of this applier could be ended, by a request to fetch and one to run.
+    pub fn suffice_for(&self, applier: &ApplierOwner) -> bool {
+        let needed: &[Resource] = match applier {
+            ApplierOwner::Flux { .. } => &[GIT_REPOSITORY, KUSTOMIZATION],
+            ApplierOwner::HelmRelease { .. } => &[GIT_REPOSITORY, HELM_RELEASE],
+            ApplierOwner::ArgoCd { .. } => &[APPLICATION],
+            ApplierOwner::Manager { .. } => return false,
+        };
+        needed.iter().all(|resource| self.0.contains(resource))
+    }
+}

@@ -1,0 +1,231 @@
+//! `spec.keepLive`: the settings of a target's holds, `status.holds` and the condition `KeepLiveReady`.
+
+use std::sync::Arc;
+
+use applier::keep_live::{Refusal, Report, Settings};
+use attribution::admission::WebhookStatus;
+use crds::conditions::{ConditionType, Reason};
+use crds::git_target::Hold;
+use model::{ApplierOwner, Namespace};
+use policy::{ConditionSet, ConditionStatus, NamespaceUnion};
+
+use super::{applications, observe};
+use crate::context::Context;
+use crate::convert::times;
+use crate::object_key::NamespacedName;
+
+/// How many holds the status lists.
+const MAX_LISTED: usize = 20;
+const RIGHTS_REMEDY: &str = "set the chart's value rbac.keepLive=true";
+
+/// What decides whether the appliers of a target can be held.
+#[derive(Debug, Clone)]
+pub(super) struct Observed {
+    pub(super) report: Report,
+    pub(super) has_timeout: bool,
+    pub(super) is_local: bool,
+    /// The KubeProvider of the appliers' cluster, and the namespaces that it grants.
+    pub(super) provider: NamespacedName,
+    pub(super) namespaces: NamespaceUnion,
+    /// The state of the webhook, which is `Pending` until it reviews runs. `None` if it is turned off.
+    pub(super) webhook: Option<WebhookStatus>,
+}
+
+/// Gives the holds the target's settings, or ends them.
+pub(super) fn configure(context: &Context, observed: &observe::Observed) -> Option<Observed> {
+    let configured = try_configure(context, observed);
+    if configured.is_none() {
+        context.keep_live.remove(&observed.key);
+    }
+    configured
+}
+
+fn try_configure(context: &Context, observed: &observe::Observed) -> Option<Observed> {
+    let target = &observed.subject;
+    let timeout = target.object.spec.keep_live.as_ref()?.timeout_millis();
+    let (lookup, (repository, _)) = (observed.lookup.clone()?, observed.remote_branch.clone()?);
+    let source = target.provider.as_ref()?;
+    let (key, provider) = match applications::hub_of(&target.object) {
+        Some(hub) => (hub, target.hub.as_ref()?),
+        None => (target.provider_key.clone()?, source),
+    };
+    let is_local = source.spec.secret_ref.is_none() && provider.spec.secret_ref.is_none();
+    let namespaces = target_config::grants::granted_appliers(provider, &target.consumer);
+
+    let settings = Settings {
+        timeout,
+        is_local,
+        has_pull_requests: target.branch.as_ref()?.spec.pull_request.is_some(),
+        namespaces: namespaces.clone(),
+        repository,
+        client: context.kube_clients.get(&key),
+        role: Arc::new(move |applier| lookup.0.known_role(applier)),
+    };
+    let admission = context
+        .settings
+        .attribution
+        .as_ref()
+        .and_then(|it| it.admission());
+    let webhook = admission.map(|source| match &*source.coverage().borrow() {
+        coverage if coverage.status == WebhookStatus::Received && !coverage.reviews_runs => {
+            WebhookStatus::Pending
+        }
+        coverage => coverage.status.clone(),
+    });
+    Some(Observed {
+        report: context.keep_live.configure(&observed.key, settings),
+        has_timeout: timeout > 0,
+        is_local,
+        provider: key,
+        namespaces,
+        webhook,
+    })
+}
+
+/// Returns `status.holds`.
+pub(super) fn status(observed: &observe::Observed) -> Vec<Hold> {
+    let holds = observed.keep_live.iter().flat_map(|it| &it.report.holds);
+    let entry = |hold: &applier::keep_live::Hold| Hold {
+        applier: name_of(observed, &hold.applier),
+        object: hold.object.to_string(),
+        deadline: hold.deadline.map(times::time),
+        expired: hold.is_expired.then_some(true),
+    };
+    holds.take(MAX_LISTED).map(entry).collect()
+}
+
+/// The mark of an Application may lack its namespace.
+fn name_of(observed: &observe::Observed, owner: &ApplierOwner) -> String {
+    let found = observed
+        .findings
+        .appliers
+        .get(owner)
+        .and_then(|found| found.applier.as_ref());
+    found.map_or_else(|| owner.to_string(), ToString::to_string)
+}
+
+/// Adds the condition. Edits are committed whatever it says, so it is no part of `Ready`.
+pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
+    let Some(keep_live) = &observed.keep_live else {
+        return;
+    };
+    let problems = [
+        missing_grant(observed, keep_live),
+        missing_right(observed, keep_live),
+        missing_reviews(keep_live),
+    ];
+    let (reasons, causes): (Vec<_>, Vec<_>) = problems.into_iter().flatten().unzip();
+    let takes_holds = keep_live.has_timeout && keep_live.is_local;
+    let is_checking = (keep_live.is_local && keep_live.report.rights.is_none())
+        || (takes_holds && keep_live.webhook == Some(WebhookStatus::Pending));
+
+    let (status, reason, message) = match reasons.first() {
+        Some(reason) => (
+            ConditionStatus::False,
+            *reason,
+            format!(
+                "edits can be reverted before they are deployed from Git: {}",
+                causes.join(". Also, ")
+            ),
+        ),
+        None if is_checking => (
+            ConditionStatus::Unknown,
+            Reason::Checking,
+            "the operator's rights and its webhook have not been checked yet".to_owned(),
+        ),
+        None if takes_holds => (
+            ConditionStatus::True,
+            Reason::Succeeded,
+            "appliers wait for the commit of an edit, and are asked to fetch it".to_owned(),
+        ),
+        None => (
+            ConditionStatus::True,
+            Reason::Succeeded,
+            "appliers are asked to fetch the commit of an edit, and do not wait for it".to_owned(),
+        ),
+    };
+    set.note(
+        ConditionType::KeepLiveReady.as_str(),
+        status,
+        reason.as_str(),
+        message,
+    );
+}
+
+fn missing_grant(observed: &observe::Observed, keep_live: &Observed) -> Option<(Reason, String)> {
+    let found = observed
+        .findings
+        .appliers
+        .values()
+        .flat_map(|found| &found.applier);
+    let refused = keep_live
+        .report
+        .refusals
+        .iter()
+        .filter_map(|(_, refusal)| match refusal {
+            Refusal::NotGranted(namespace) => Some(namespace),
+            Refusal::Forbidden(_) => None,
+        });
+    let is_missing = |name: &&String| {
+        Namespace::new(name.as_str()).is_ok_and(|name| !keep_live.namespaces.allows(&name))
+    };
+    let namespace = found
+        .map(|applier| &applier.namespace)
+        .chain(refused)
+        .find(is_missing)?;
+
+    let message = format!(
+        "KubeProvider {} does not let namespace {} hold appliers in {namespace}; add that to its spec.allowedApplierClaims",
+        keep_live.provider, observed.key.namespace
+    );
+    Some((Reason::ApplierNamespaceNotAllowed, message))
+}
+
+fn missing_right(observed: &observe::Observed, keep_live: &Observed) -> Option<(Reason, String)> {
+    let rights = keep_live
+        .report
+        .rights
+        .as_ref()
+        .filter(|_| keep_live.is_local);
+    let refused = keep_live.report.refusals.iter().map(|(applier, _)| applier);
+    let mut appliers = observed
+        .findings
+        .appliers
+        .keys()
+        .chain(refused)
+        .filter(|it| !matches!(it, ApplierOwner::Manager { .. }));
+    if appliers.any(|applier| rights.is_some_and(|rights| !rights.suffice_for(applier))) {
+        let message = format!("the operator may not annotate the appliers; {RIGHTS_REMEDY}");
+        return Some((Reason::AnnotationForbidden, message));
+    }
+
+    keep_live
+        .report
+        .refusals
+        .iter()
+        .find_map(|(_, refusal)| match refusal {
+            Refusal::Forbidden(cause) => Some((
+                Reason::AnnotationForbidden,
+                format!("{cause}; let the operator get and patch it"),
+            )),
+            Refusal::NotGranted(_) => None,
+        })
+}
+
+fn missing_reviews(keep_live: &Observed) -> Option<(Reason, String)> {
+    let (reason, cause) = match &keep_live.webhook {
+        _ if !keep_live.has_timeout => return None,
+        _ if !keep_live.is_local => (
+            Reason::RemoteCluster,
+            "only the operator's own cluster can hold an applier; set spec.keepLive.timeout to 0s to accept that",
+        ),
+        None => (
+            Reason::NotRegistered,
+            "the admission webhook is off; set the chart's value attribution.admission.enabled=true",
+        ),
+        Some(WebhookStatus::NotRegistered(cause)) => (Reason::NotRegistered, cause.as_str()),
+        Some(WebhookStatus::ProbeFailed(cause)) => (Reason::ProbeFailed, cause.as_str()),
+        Some(WebhookStatus::Pending | WebhookStatus::Received) => return None,
+    };
+    Some((reason, cause.to_owned()))
+}
