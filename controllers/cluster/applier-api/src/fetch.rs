@@ -11,7 +11,7 @@ use deployed::spec::flux::{GitRepository, Kustomization};
 use deployed::spec::flux_helm::{ChartObject, HelmRelease};
 use model::{ApplierOwner, CommitId, FolderPath, RepoPath, RepositoryId};
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client::{
     APPLICATION, Api, ApiError, GIT_REPOSITORY, HELM_CHART, HELM_RELEASE, Reference, items, text,
@@ -23,6 +23,8 @@ use crate::{argocd, describe, flux};
 
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// How long after the push Flux is left alone. A run that has started would revert the edit that follows a `save`.
+const NEXT_EDIT_DELAY: Duration = Duration::from_secs(2);
 /// How long the cache of Flux's Helm controller gets to see new values. Its runs do not say which they have.
 const CACHE_DELAY: Duration = Duration::from_secs(1);
 
@@ -194,6 +196,8 @@ impl Fetch {
 
     /// Returns the revision of a GitRepository once it has the commit.
     async fn fetch_source(&self, source: &Reference) -> Result<CommitId, ApiError> {
+        sleep_until(self.started + NEXT_EDIT_DELAY).await;
+
         // With the commit as the token, the appliers of one source share one request.
         let token = format!("gitops-reverser-{}", self.commit);
         let mut repository = self.api.get(source).await?;

@@ -27,7 +27,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long an applier gets to take a request, unless the timeout of its holds is longer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a process that stops waits for its last requests.
-const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+const STOP_TIMEOUT: Duration = Duration::from_secs(4);
 const REPORT_BATCH: usize = 1024;
 
 /// The task behind [`KeepLive`].

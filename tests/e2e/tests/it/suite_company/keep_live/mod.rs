@@ -67,13 +67,9 @@ fn fixes_stay_live_while_a_colleague_pushes(site: &Site) -> Result<()> {
     site.wait_for_release(plain, "during-the-hold")?;
     site.wait_for_no_holds()?;
     // Drift correction finds nothing to undo.
-    site.end_intervals(&[plain, values_file, inline])?;
-    wait::until_ok("the appliers", wait::GENEROUS, || {
-        let mut failing = site.failing_appliers()?;
-        failing.retain(|name, _| fixes.iter().any(|(action, _)| action.name == name));
-        ensure!(failing.is_empty(), "{failing:?}");
-        Ok(())
-    })?;
+    site.deploy(&[plain, values_file, inline])?;
+    let failing = site.failing_appliers()?;
+    ensure!(failing.is_empty(), "{failing:?}");
 
     for (action, count) in fixes {
         ensure!(
