@@ -27,22 +27,24 @@ pub(super) fn record_edit(
     keep_live: &KeepLive,
     write: &Write,
 ) -> Option<String> {
-    let mut merge_time = None;
+    let mut merge_times = Vec::new();
     for (key, mirror) in mirrors.now().iter() {
         if keep_live.takes_holds(key)
             && let Some(review) = edit_for(mirror, write)
         {
             let is_deployed = review.applier.is_some() || write.sub_resource == "scale";
-            merge_time = keep_live
-                .review_edit(key, review)
-                .filter(|_| is_deployed)
-                .or(merge_time);
+            merge_times.push(keep_live.review_edit(key, review).filter(|_| is_deployed));
         }
     }
+    // A Scale does not show which of several targets commits it.
+    if write.sub_resource == "scale" && merge_times.contains(&None) {
+        return None;
+    }
 
+    let merge_time = merge_times.into_iter().flatten().min();
     let time = jiff::SignedDuration::from_millis(i64::try_from(merge_time?).ok()?);
     Some(format!(
-        "GitOps Reverser proposes this change in a pull request; Flux or Argo CD may revert it unless that is merged within {time:#}"
+        "GitOps Reverser proposes this change in a pull request; Flux or Argo CD waits at most {time:#} for the merge, and may then revert it"
     ))
 }
 

@@ -17,12 +17,14 @@ use writer::BranchMessage;
 
 use super::holds::{Change, Effect, FetchOrder, Hold, Outcome};
 use super::metrics::Counted;
-use super::{KeepLive, Refusal, Rights, Settings, State};
+use super::{KeepLive, Refusal, Rights, Settings, State, Target};
 use crate::{Event, Host};
 
 /// How often deadlines are checked while there are any.
 const TICK: Duration = Duration::from_millis(250);
 const RIGHTS_INTERVAL: Duration = Duration::from_secs(30);
+/// How often a pull request is read while a denied run waits for its merge.
+const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long an applier gets to take a request, unless the timeout of its holds is longer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
@@ -40,6 +42,7 @@ pub struct Keeper {
     jobs: JoinSet<Done>,
     fetches: BTreeMap<(TargetKey, ApplierOwner), AbortHandle>,
     rights_due: Instant,
+    merge_poll_due: Instant,
 }
 
 /// The result of a job.
@@ -80,10 +83,12 @@ impl Keeper {
             jobs: JoinSet::new(),
             fetches: BTreeMap::new(),
             rights_due: Instant::now(),
+            merge_poll_due: Instant::now(),
         }
     }
 
-    /// Runs until the branch writers have stopped. Then it asks for their last commits, and for the runs that it has denied.
+    /// Runs until the branch writers have stopped. Then it asks for their last commits. A run that is still held is not
+    /// requested, because it would revert its edit.
     pub async fn run(mut self, stop: CancellationToken) {
         let mut rows = Vec::new();
         loop {
@@ -110,10 +115,6 @@ impl Keeper {
 
         rows.extend(std::iter::from_fn(|| self.reports.try_recv().ok()));
         self.take_reports(rows.into_iter());
-        {
-            let State { holds, targets, .. } = &mut *self.shared.state();
-            targets.keys().for_each(|target| holds.configure(target, 0));
-        }
         let last_requests = async {
             self.advance().await;
             while let Some(ended) = self.jobs.join_next().await {
@@ -143,6 +144,39 @@ impl Keeper {
         for target in self.publish_holds() {
             self.host.wake_target(&target).await;
         }
+        if self.merge_poll_due <= Instant::now() {
+            self.poll_merges();
+        }
+    }
+
+    /// A branch writer reads its pull request only once a minute, which would waste half of the usual timeout.
+    fn poll_merges(&mut self) {
+        self.merge_poll_due = Instant::now() + MERGE_POLL_INTERVAL;
+        let awaits_merge = |target: &Target| {
+            let is_denying = |hold: &Hold| hold.deadline.is_some() && !hold.is_expired;
+            target.settings.has_pull_requests && target.holds.iter().any(is_denying)
+        };
+        let waiting = {
+            let state = self.shared.state();
+            let waiting = state
+                .targets
+                .iter()
+                .filter(|(_, target)| awaits_merge(target));
+            Vec::from_iter(waiting.map(|(key, _)| key.clone()))
+        };
+        for target in waiting {
+            self.notify_writer(target, BranchMessage::Refresh);
+        }
+    }
+
+    fn notify_writer(&mut self, target: TargetKey, message: BranchMessage) {
+        let host = Arc::clone(&self.host);
+        self.jobs.spawn(async move {
+            if let Some(writer) = host.writer_of(&target).await {
+                let _ended = writer.notify(message).await;
+            }
+            Done::Notified
+        });
     }
 
     /// Returns the targets whose holds have changed.
@@ -188,15 +222,7 @@ impl Keeper {
                 });
             }
             Effect::CloseWindows(target, objects) => {
-                let host = Arc::clone(&self.host);
-                self.jobs.spawn(async move {
-                    if let Some(writer) = host.writer_of(&target).await {
-                        let _ended = writer
-                            .notify(BranchMessage::CloseWindows(target, objects))
-                            .await;
-                    }
-                    Done::Notified
-                });
+                self.notify_writer(target.clone(), BranchMessage::CloseWindows(target, objects));
             }
             Effect::Expired(
                 target,

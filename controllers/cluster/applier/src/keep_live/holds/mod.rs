@@ -121,6 +121,7 @@ struct Wait {
 /// The time after a deadline, in which an applier is not held.
 #[derive(Debug, Clone)]
 struct Respite {
+    owner: ApplierOwner,
     until: Millis,
     /// Set until the applier has tried to run: how long the respite lasts from then on.
     after_run: Option<Millis>,
@@ -319,7 +320,10 @@ impl Holds {
                 applier: applier.clone(),
                 object: object.clone(),
                 deadline: None,
-                is_expired: false,
+                is_expired: self
+                    .respites
+                    .values()
+                    .any(|respite| respite.owner == *applier),
             };
             holds.insert(applier, hold);
         }
@@ -372,6 +376,7 @@ impl Holds {
             .max()
         {
             self.respites.entry(run.applier.clone()).or_insert(Respite {
+                owner: run.owner.clone(),
                 until,
                 after_run: None,
                 next_fetch: 0,
@@ -411,9 +416,15 @@ impl Holds {
                     .clone()
                     .map(|(target, hold)| Effect::Expired(target, hold)),
             );
+            // If nothing held it by then, it only gets the time to take the request. It may be suspended.
+            let (limit, after_run) = match expired {
+                Some(_) => (MAX_RESPITE, timeout.max(MIN_RESPITE)),
+                None => (MIN_RESPITE, 0),
+            };
             let respite = Respite {
-                until: now + MAX_RESPITE,
-                after_run: Some(timeout.max(MIN_RESPITE)),
+                owner: wait.run.owner.clone(),
+                until: now + limit,
+                after_run: Some(after_run),
                 next_fetch: 0,
                 expired,
             };

@@ -60,6 +60,8 @@ struct Edit {
 struct ApplierModel {
     first_denial: Option<Millis>,
     is_requested: bool,
+    /// Whether an edit still held it at its deadline.
+    has_expired: bool,
     /// Until when it must not be denied, because it had to wait until a deadline.
     free_until: Millis,
 }
@@ -129,7 +131,11 @@ impl World {
                 Effect::RequestRun(_, applier) => {
                     self.appliers[usize::from(applier.name != APPLIERS[0])].is_requested = true;
                 }
-                Effect::CloseWindows(..) | Effect::Expired(..) => {}
+                Effect::Expired(_, hold) => {
+                    self.appliers[usize::from(hold.object.name.as_str() != APPLIERS[0])]
+                        .has_expired = true;
+                }
+                Effect::CloseWindows(..) => {}
             }
         }
     }
@@ -161,7 +167,13 @@ impl World {
             .review_run(self.now, run(APPLIERS[index], self.fetched), |_| true)
             .is_some();
         model.is_requested = false;
+        let has_expired = std::mem::take(&mut model.has_expired);
         if is_denied {
+            // One that was free at its deadline and did not run then starts a new wait.
+            let has_ignored_request =
+                |first: &mut Millis| !has_expired && *first + TIMEOUT + MIN_RESPITE <= now;
+            let is_overdue =
+                model.first_denial.take_if(has_ignored_request).is_none() && is_overdue;
             assert!(!is_overdue, "a run is denied after the deadline");
             assert!(
                 model.free_until <= now,
@@ -172,7 +184,7 @@ impl World {
         }
 
         model.first_denial = None;
-        if is_overdue {
+        if has_expired {
             model.free_until = now + TIMEOUT;
         }
         for edit in self
@@ -182,7 +194,7 @@ impl World {
         {
             edit.is_live = edit.commit.is_some_and(|commit| commit <= self.fetched);
             assert!(
-                edit.is_live || now < model.free_until,
+                edit.is_live || is_overdue || now < model.free_until,
                 "an edit is reverted before a deadline"
             );
         }

@@ -243,6 +243,20 @@ fn edits_are_committed_before_the_deadline_and_a_dependant_shares_the_respite() 
 }
 
 #[test]
+fn an_applier_that_ignored_the_end_of_its_hold_can_be_held_again() {
+    let mut fixture = Fixture::new();
+    fixture.edit("web", 2);
+    assert!(fixture.denies(run("web", 0)));
+    fixture.report("web", 2, Outcome::NoCommit);
+    fixture.pass(TIMEOUT);
+
+    fixture.edit("web", 3);
+    assert!(fixture.holds.of_target(&target("t"))[0].is_expired);
+    fixture.pass(MIN_RESPITE);
+    assert!(fixture.denies(run("web", 0)));
+}
+
+#[test]
 fn the_source_rests_during_a_respite_after_one_fetch() {
     let mut fixture = Fixture::new();
     fixture.edit("infra", 2);
