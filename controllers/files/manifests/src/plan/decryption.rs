@@ -123,6 +123,26 @@ impl Planner<'_, '_> {
         })
     }
 
+    /// Refuses an edit that encrypts a file for other recipients, if one of its appliers is known not to decrypt that.
+    pub(super) fn refuse_new_recipients(
+        &mut self,
+        id: &ResourceId,
+        path: &RepoPath,
+        before: &str,
+        bytes: &EncryptedBytes,
+    ) -> Option<Refusal> {
+        let recipients = |text: &str| {
+            let document = EncryptedDocument::read(text).ok()?;
+            Some(BTreeSet::from_iter(
+                document.recipients().map(str::to_owned),
+            ))
+        };
+        if recipients(before) == recipients(&String::from_utf8_lossy(bytes.as_bytes())) {
+            return None;
+        }
+        self.refuse_undecryptable(id, path, bytes)
+    }
+
     /// Returns whether a Secret is known to have no key for a document. Asks for its keys if they are not known.
     fn lacks_key(&mut self, secret: &ResourceId, bytes: &EncryptedBytes) -> bool {
         let Some(keys) = self.policy.applier_keys.get(secret) else {

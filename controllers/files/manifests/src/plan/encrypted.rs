@@ -76,6 +76,10 @@ impl Planner<'_, '_> {
                 if let Some(refused) = self.refuse_environments(id) {
                     return Ok(refused);
                 }
+                if let Some(refusal) = self.refuse_new_recipients(id, &document.path, text, &bytes)
+                {
+                    return Ok(Decision::refused(refusal));
+                }
                 self.reasons.push(EncryptedObject {
                     id: id.clone(),
                     reason,

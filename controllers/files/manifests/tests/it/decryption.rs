@@ -1,4 +1,4 @@
-//! New encrypted documents that would stop their applier.
+//! Encrypted documents that would stop their applier.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use deployed::FluxSource;
@@ -41,8 +41,8 @@ fn secret(name: &str, value: &str) -> String {
     )
 }
 
-/// Plans a new Secret. The applier's Secret has this key, or cannot be read.
-fn create(mut repo: TestRepo, name: &str, key: Option<&NewIdentity>) -> Option<RefusalCode> {
+/// Plans a Secret. The applier's Secret has this key, or cannot be read.
+fn plan(mut repo: TestRepo, name: &str, key: Option<&NewIdentity>) -> Option<RefusalCode> {
     let intents = [repo.upsert(&secret(name, "value"))];
     let mut outcome = repo.plan(&intents, Mode::Apply);
     let answered = with_applier_keys(&repo.policy, &outcome, &mut |_, _, _| {
@@ -89,10 +89,42 @@ fn a_new_secret_is_written_unless_it_is_known_to_stop_its_applier() {
                 ..Sharing::default()
             });
             assert_eq!(
-                create(repo, name, key),
+                plan(repo, name, key),
                 expected,
                 "case {number}, kustomized: {is_kustomized}"
             );
         }
+    }
+}
+
+#[test]
+fn an_edit_does_not_take_a_document_from_its_applier_by_changing_the_recipients() {
+    let (appliers, wrong) = (NewIdentity::generate(), NewIdentity::generate());
+    let document = {
+        let mut repo = TestRepo::new().encrypted_for(&appliers);
+        repo.mirror(&secret("smtp", "old"));
+        let paths = repo.paths();
+        let path = paths.iter().find(|path| path.contains("smtp")).unwrap();
+        repo.text(path).to_owned()
+    };
+
+    for (recipient, expected) in [(&appliers, None), (&wrong, Some(ApplierCannotDecrypt))] {
+        let mut repo = TestRepo::new()
+            .encrypted_for(recipient)
+            .with("apps/smtp.sops.yaml", &document);
+        repo.put(
+            ".sops.yaml",
+            &format!(
+                "creation_rules:\n- age: {}\n  encrypted_regex: ^(data|stringData)$\n",
+                recipient.recipient()
+            ),
+        );
+        repo.policy.sharing = Some(Sharing {
+            builds: vec![flux(
+                &json!({"provider": "sops", "secretRef": {"name": "key"}}),
+            )],
+            ..Sharing::default()
+        });
+        assert_eq!(plan(repo, "smtp", Some(&appliers)), expected);
     }
 }
