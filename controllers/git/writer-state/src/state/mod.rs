@@ -403,7 +403,7 @@ impl BranchState {
             }
             BranchMessage::DrainTarget(key) => self.targets.drain(&key),
             BranchMessage::CloseWindows(key, objects) => {
-                self.close_windows_with(now, &key, &objects)
+                self.close_windows_with(now, &key, &objects);
             }
             BranchMessage::WithdrawTarget(key) => {
                 self.targets.drain(&key);

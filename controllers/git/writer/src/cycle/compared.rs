@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use manifests::plan::ObjectDecision;
 use manifests::{Decision, Intent, Outcome};
-use model::ResourceId;
+use model::{RefusalCode, ResourceId};
 use planning::HelmReport;
 use writer_state::applier::SnapshotBase;
 
@@ -76,9 +76,13 @@ fn written_without_reason(draft: &Draft, outcome: &Outcome) -> BTreeSet<Resource
 fn report(compared: &BTreeSet<ResourceId>, trial: Outcome, outcome: &mut Outcome) {
     let (mut found, differences) = (trial.differences, &mut outcome.differences);
     for id in compared {
-        differences
+        // The other report would advise `pull`, which writes the password.
+        let withheld = found
             .omitted
-            .insert(id.clone(), SnapshotBase::report(id));
+            .remove(id)
+            .filter(|it| it.code == RefusalCode::PasswordWithheld);
+        let report = withheld.unwrap_or_else(|| SnapshotBase::report(id));
+        differences.omitted.insert(id.clone(), report);
         differences.fields.extend(found.fields.remove_entry(id));
     }
 

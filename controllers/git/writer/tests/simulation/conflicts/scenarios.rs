@@ -276,6 +276,48 @@ fn a_commit_that_the_applier_skips_outlasts_the_retry_of_another_field() {
 }
 
 #[test]
+fn a_commit_that_the_applier_skips_outlasts_a_password_that_was_withheld_beside_the_field() {
+    let mut run = Run::new(Setup::default());
+    run.sim.capture.withholds_passwords = true;
+    run.sim.configure();
+    run.sim.list();
+    #[rustfmt::skip]
+    let steps = [
+        Flush, edit("ann", WEB, "env.A=hotfix; env.SMTP_PASSWORD=q7Lm2-example-Vx9"), Flush,
+        Push(WEB, changes("env.A=release")), Notice, Flush,
+    ];
+    for step in &steps {
+        run.take(step);
+    }
+    let release = run.sim.git.tip();
+    run.sim.apply_without_effect(release);
+    run.sim.observe_now();
+    for step in [
+        Flush,
+        Push(APP, changes("x=unrelated")),
+        Notice,
+        Flush,
+        Step::Pass(80_000),
+        Flush,
+    ] {
+        run.take(&step);
+    }
+
+    assert_eq!(
+        run.sim.git.objects(run.sim.git.tip())[WEB]["env.A"],
+        "release"
+    );
+    let unwritten = run.sim.target_view().unwritten;
+    let reasons = Vec::from_iter(
+        unwritten
+            .entries
+            .iter()
+            .map(|entry| entry.refusal.code.as_str()),
+    );
+    assert_eq!(reasons, ["PasswordWithheld"]);
+}
+
+#[test]
 fn a_commit_that_the_applier_skips_outlasts_a_restart() {
     let (mut run, release) = skip_a_release(Setup::default(), APP, "x");
     for recovery in [Recovery::Journal, Recovery::History] {
