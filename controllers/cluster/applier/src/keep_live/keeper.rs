@@ -296,7 +296,7 @@ impl Keeper {
             Ok(Done::Notified) => {}
             Err(error) if error.is_cancelled() => {}
             Err(_) => {
-                tracing::error!("a request to an applier panicked; its hold ends at the deadline")
+                tracing::error!("a request to an applier panicked; its hold ends at the deadline");
             }
         }
     }
