@@ -17,3 +17,5 @@ spec:
       name: hub
       namespace: orchard
     cluster: [vineyard]
+  keepLive:
+    timeout: 5m

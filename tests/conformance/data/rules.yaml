@@ -41,6 +41,12 @@ objects:
     path: apps
     capture: Edits
     appliers: {roots: [a/a], kubeProviderRef: {name: hub}, cluster: [a]}
+  GitTargetWithKeepLive:
+    gitBranchRef: {name: branch}
+    kubeProviderRef: {name: cluster}
+    path: apps
+    capture: Edits
+    keepLive: {timeout: 2m}
   GitTarget:
     gitBranchRef: {name: branch, namespace: elsewhere}
     kubeProviderRef: {name: cluster, namespace: elsewhere}
@@ -1950,6 +1956,41 @@ cases:
     refused: Always
     says:
       - "spec.appliers: Invalid value: appliers excludes applierClaimRef, appliedBy, serializeNamespace and prune.mode: Always; give the application that needs one a target of its own"
+  - at:
+      - GitTarget spec.capture
+    object: GitTargetWithKeepLive
+    accepted: Edits
+    refused: Everything
+    says:
+      - "spec.keepLive: Invalid value: keepLive needs capture: Edits"
+  - at:
+      - GitTarget spec.applierClaimRef
+    object: GitTargetWithKeepLive
+    accepted: ABSENT
+    refused: {kind: FluxClaim, name: claim}
+    says:
+      - "spec.keepLive: Invalid value: keepLive excludes applierClaimRef, which holds the applier already, and appliedBy: None"
+  - at:
+      - GitTarget spec.keepLive.timeout
+    object: GitTargetWithKeepLive
+    accepted: "1h"
+    refused: "61m"
+    says:
+      - "PLACE: Invalid value: \"61m\": must be at most 1h"
+  - at:
+      - GitTarget spec.keepLive.timeout
+    object: GitTargetWithKeepLive
+    accepted: "0s"
+    refused: "1"
+    says:
+      - "PLACE: Invalid value: \"1\": PLACE in body should match '^([0-9]+(\\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'"
+  - at:
+      - GitTarget spec.keepLive.timeout
+    object: GitTargetWithKeepLive
+    accepted: "2m"
+    refused: {text: "1s", times: 33}
+    says:
+      - "PLACE: Too long: may not be more than 64 bytes"
   - at:
       - GitTarget spec.appliers.cluster
     object: GitTargetWithAppliers
