@@ -116,7 +116,7 @@ fn is_retried(refusal: &Refusal) -> bool {
             refusal.code,
             RefusalCode::MissingField | RefusalCode::Paused | RefusalCode::UnknownEditor
         );
-    // Only a change of the settings accepts it, and its report names the fields that were written beside it.
+    // Its report names the fields that were written beside it, so a retry would write them over later commits.
     let is_final = refusal.code == RefusalCode::PasswordWithheld;
     // A broken build or an unavailable chart refuses every difference, and the edits among them wait on their own.
     !is_doubt && !is_final && !planning::is_waiting(refusal)
