@@ -216,6 +216,8 @@ GitTarget:
   - {path: "spec.gitBranchRef.name", type: "string", required: true, list: references}
   - {path: "spec.gitBranchRef.namespace", type: "string", list: references}
   - {path: "spec.gitProviderRef", type: "Object", list: refused by name}
+  - {path: "spec.keepLive", type: "Object", list: field table}
+  - {path: "spec.keepLive.timeout", type: "string", default: "2m", list: field table}
   - {path: "spec.kubeProviderRef", type: "Object", required: true, list: field table}
   - {path: "spec.kubeProviderRef.name", type: "string", required: true, list: references}
   - {path: "spec.kubeProviderRef.namespace", type: "string", list: references}
@@ -267,6 +269,11 @@ GitTarget:
   - {path: "status.conditions[].reason", type: "string", required: true, list: status}
   - {path: "status.conditions[].status", type: "string", required: true, enum: ["True", "False", "Unknown"], list: status}
   - {path: "status.conditions[].type", type: "string", required: true, list: status}
+  - {path: "status.holds", type: "[]Object", list: status}
+  - {path: "status.holds[].applier", type: "string", required: true, list: status}
+  - {path: "status.holds[].deadline", type: "string", list: status}
+  - {path: "status.holds[].expired", type: "boolean", list: status}
+  - {path: "status.holds[].object", type: "string", required: true, list: status}
   - {path: "status.lastHandledReconcileAt", type: "string", list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
   - {path: "status.pendingWrites", type: "integer", list: status}
