@@ -52,7 +52,7 @@ pub(super) enum Step {
 pub(super) enum Outcome {
     /// It stays live and reaches Git.
     Kept,
-    /// It stays out of Git, and the editor is told.
+    /// It stays out of Git, and is reported to the editor.
     Told,
     /// It stays out of Git, which nobody needs to hear.
     Ignored,
