@@ -34,6 +34,7 @@ pub mod sanitize;
 pub mod secret;
 pub mod segment;
 pub mod selector;
+mod stale_override;
 pub mod time;
 pub mod wildcard;
 
@@ -66,6 +67,7 @@ pub use repository_url::{InvalidUrl, RepositoryId, RepositoryUrl, Scheme};
 pub use resource::{Collection, ResourceId, Scope, Sensitivity, ServedType, TypeId};
 pub use secret::Secret;
 pub use selector::Selector;
+pub use stale_override::StaleOverride;
 pub use time::{Millis, Now};
 
 /// The API group of the views, which is never mirrored.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use model::files::{Node as Entry, ReadError};
 use model::{FileTree, FolderPath, RepoPath};
 
-use super::cache::Cache;
+use super::cache::{Cache, index};
 use super::issue::{Feature, Issue, location};
 use super::load::Loader;
 use super::manifest::Manifests;
@@ -21,6 +21,7 @@ use super::parse::{
 use super::path::spell;
 use super::survey::Survey;
 use super::tables::Tables;
+use super::{Render, Rendered};
 
 /// Kustomizations and the files and folders that they reference.
 #[derive(Debug, Clone, Default)]
@@ -280,11 +281,30 @@ impl Graph {
 
     /// Whether changed files can show in a build that we cannot render.
     pub fn may_change(&self, root: &FolderPath, is_changed: impl Fn(&RepoPath) -> bool) -> bool {
-        let reached = self.reached_from(root);
-        let mut readers = reached.iter().filter_map(|folder| self.get(folder));
-        !readers.clone().any(|reader| reader.lacks_resource)
-            && readers
-                .any(|reader| is_changed(&reader.path) || reader.possible_files().any(&is_changed))
+        self.inputs(root).any(is_changed)
+    }
+
+    /// Returns the files that a build may read. One that kustomize itself cannot build reads none.
+    pub fn inputs<'a>(&'a self, root: &'a FolderPath) -> impl Iterator<Item = &'a RepoPath> {
+        let reached = self.reached_from(root).into_iter();
+        let mut readers = Vec::from_iter(reached.filter_map(|folder| self.get(folder)));
+        if readers.iter().any(|reader| reader.lacks_resource) {
+            readers.clear();
+        }
+        readers
+            .into_iter()
+            .flat_map(|reader| std::iter::once(&reader.path).chain(reader.possible_files()))
+    }
+
+    /// Returns the kustomizations that an object passes through, innermost first. Components are none of them, unless
+    /// one is the root, because they transform every object of their parent.
+    pub fn overlays_of(&self, render: &Render, object: &Rendered) -> Vec<&Reader> {
+        let root = object.levels.last();
+        let overlays = object.levels.iter().filter_map(|level| {
+            let reader = self.get(&render.files.get(index(level.file))?.parent())?;
+            (!reader.kustomization.is_component || Some(level) == root).then_some(reader)
+        });
+        overlays.collect()
     }
 
     fn reached<'a>(

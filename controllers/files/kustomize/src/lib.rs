@@ -155,8 +155,8 @@ pub struct RenderedObject {
     pub is_merged: bool,
     /// The labels and annotations that it had before a kustomization set them.
     pub restated: Vec<yaml::FieldPath>,
-    /// How many previous ids it had when the root's patches began.
-    before_patches: usize,
+    /// The kustomizations and components that have transformed it. The root is the last.
+    levels: Vec<object::Level>,
     /// Its content with references as they are written, if that differs.
     unreferenced: Option<Node>,
     dependencies: object::Dependencies,
@@ -189,7 +189,7 @@ impl Rendered {
             referrers: object.referrers,
             is_merged: object.is_merged,
             restated: object.restated,
-            before_patches: object.before_patches,
+            levels: object.levels,
             unreferenced: written_names::unreferenced(&object.node),
             dependencies: object.dependencies,
             node: object.node,

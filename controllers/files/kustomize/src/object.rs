@@ -112,6 +112,14 @@ impl Origin {
     }
 }
 
+/// A kustomization that an object has passed through.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Level {
+    pub(crate) file: FileId,
+    /// How many previous ids the object had when the patches of this kustomization began.
+    pub(crate) before_patches: usize,
+}
+
 /// An object during a build.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Object {
@@ -121,8 +129,8 @@ pub(crate) struct Object {
     pub(crate) line: u32,
     /// Its id before each change of name or namespace, oldest first.
     pub(crate) previous: Vec<Id>,
-    /// How many of these it had when the patches of the latest kustomization began.
-    pub(crate) before_patches: usize,
+    /// The kustomizations and components that have transformed it, innermost first.
+    pub(crate) levels: Vec<Level>,
     /// What was added to its name, innermost first.
     pub(crate) prefixes: Vec<String>,
     pub(crate) suffixes: Vec<String>,
@@ -218,7 +226,7 @@ impl Object {
             origin,
             line,
             previous: Vec::new(),
-            before_patches: 0,
+            levels: Vec::new(),
             prefixes: Vec::new(),
             suffixes: Vec::new(),
             needs_hash: false,

@@ -15,6 +15,7 @@ use super::parse::{Located, Pairs, PatchField, Replacement, ReplacementEntry, Tr
 use super::tables::{Table, Tables};
 use super::{images, labels, namespace, pairs, patches, replacements, replicas};
 use crate::additions::{affixes, unwritten};
+use crate::object::Level;
 
 impl Builder<'_, '_> {
     pub(super) fn transform(
@@ -25,7 +26,10 @@ impl Builder<'_, '_> {
     ) -> Result<(), BuildError> {
         let (kustomization, file) = (&reader.kustomization, reader.file);
         for object in &mut all.objects {
-            object.before_patches = object.previous.len();
+            object.levels.push(Level {
+                file,
+                before_patches: object.previous.len(),
+            });
         }
         let listed = |fields: &[PatchField]| -> Vec<&PatchFile> {
             reader

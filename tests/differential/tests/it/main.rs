@@ -7,6 +7,7 @@ mod fuzz;
 mod kustomize;
 mod kustomize_base_changes;
 mod kustomize_folders;
+mod kustomize_releases;
 mod kustomize_undo;
 mod plain_folders;
 mod reuse;

@@ -171,6 +171,7 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "kustomize", about: "more generated folders against kustomize's library", steps: &[
         Tests("differential", "kustomize::", KUSTOMIZE),
         Tests("differential", "kustomize_undo::", KUSTOMIZE),
+        Tests("differential", "kustomize_releases::", KUSTOMIZE),
         Tests("differential", "kustomize_base_changes::", KUSTOMIZE),
         Tests("differential", "reuse::", KUSTOMIZE),
     ] },

@@ -1,4 +1,4 @@
-//! Gives one workload its own version of an image that an `images` entry of the root sets for several.
+//! Gives one workload its own version of an image that an `images` entry sets for several.
 //!
 //! Kustomize runs `images` after patches. So our patch names an alias, and a marked entry after the others maps it.
 
@@ -11,8 +11,12 @@ use crate::Id;
 use crate::node::Supplier;
 use yaml::Step;
 
-/// Nobody can register this host, so an alias that loses its entry pulls nothing.
-pub(super) const HOST: &str = "alias.invalid/";
+/// Nobody can register this domain, so an alias that loses its entry pulls nothing.
+pub(super) const DOMAIN: &str = "alias.invalid/";
+
+/// `kustomize edit set image` sorts the entries by name, and an alias has an effect only after the others. Aliases of
+/// earlier releases lack this.
+const SORTS_LAST: &str = "zz.";
 
 /// The aliases of one object.
 #[derive(Default)]
@@ -39,7 +43,8 @@ impl Aliases {
                 continue;
             };
 
-            let name = prefix(id) + container["name"].as_str().unwrap_or("image");
+            let container_name = container["name"].as_str().unwrap_or("image");
+            let name = format!("{SORTS_LAST}{}{container_name}", common_prefix(id));
             container["image"] = name.as_str().into();
             let keys = [
                 ("name", Some(name)),
@@ -57,11 +62,11 @@ impl Aliases {
     }
 }
 
-/// Returns how the aliases of an object begin.
-pub(super) fn prefix(id: &Id) -> String {
+/// Returns what all aliases of an object have in front of the container's name.
+pub(super) fn common_prefix(id: &Id) -> String {
     let namespace = id.namespace.spelled().map(|name| format!("{name}/"));
     format!(
-        "{HOST}{}{}/{}/",
+        "{DOMAIN}{}{}/{}/",
         namespace.unwrap_or_default(),
         id.kind.to_lowercase(),
         id.name
@@ -70,11 +75,11 @@ pub(super) fn prefix(id: &Id) -> String {
 
 /// Replaces the entries of an object's aliases in a kustomization.
 pub(super) fn replace_entries(fields: &mut Map<String, Value>, id: &Id, entries: &[Value]) {
-    let prefix = prefix(id);
+    let prefix = common_prefix(id);
     let is_own = |entry: &Value| {
         entry["name"]
             .as_str()
-            .is_some_and(|name| name.starts_with(&prefix))
+            .is_some_and(|name| name.trim_start_matches(SORTS_LAST).starts_with(&prefix))
     };
     let mut images = fields
         .get("images")
@@ -86,8 +91,11 @@ pub(super) fn replace_entries(fields: &mut Map<String, Value>, id: &Id, entries:
         return;
     }
 
-    let at = first.unwrap_or(images.len());
+    // An alias of an earlier release may have been sorted in front of the entry that it overrides.
+    let is_alias = |entry: &Value| entry["name"].as_str().is_some_and(|it| it.contains(DOMAIN));
+    let in_place = first.filter(|first| images[*first..].iter().all(is_alias));
     images.retain(|entry| !is_own(entry));
+    let at = in_place.unwrap_or(images.len());
     images.splice(at..at, entries.iter().cloned());
     match images.is_empty() {
         true => fields.remove("images"),

@@ -1,4 +1,4 @@
-//! Patches that override, in the root kustomization, what the folder cannot edit.
+//! Patches that override, in an overlay, what the folder cannot edit.
 //!
 //! Our patches for an object are always computed against the build without them, so they hold only what still differs
 //! and disappear when nothing does. Every candidate is built and compared before it is taken.
@@ -11,11 +11,15 @@ use serde_json::{Value, json};
 
 use super::alias::Aliases;
 use super::delta::{Delta, Difference, Item, deltas};
-use super::merge_patch::{delete_appended, keys_of, merge_into, rebase};
-use super::mergeable::{append_variables, drops_items, mergeable, without_spoiled_lists};
+use super::merge_patch::{delete_appended, merge_into, rebase};
+use super::mergeable::{
+    append_variables, appends_items, drops_items, mergeable, without_last_items,
+    without_spoiled_lists,
+};
 use super::operations::operations;
 use super::own_patches::{Content, Form, OwnPatches, Style};
 use super::route::Router;
+use super::scope::Scope;
 use super::target::{DesiredValue, Edit, FileLocation, Target};
 use super::{DesiredChange, in_place, marker, position, route_changes, text};
 use crate::graph::graph_of;
@@ -33,7 +37,7 @@ pub(super) type Files = BTreeMap<RepoPath, Option<Vec<u8>>>;
 pub(super) struct Author<'a> {
     tree: FileTree<'a>,
     root: &'a FolderPath,
-    writable: &'a FolderPath,
+    scope: Scope<'a>,
     render: &'a Render,
     /// The position of the object in the build.
     at: usize,
@@ -75,28 +79,38 @@ impl<'a> Author<'a> {
     pub(super) fn new(
         tree: FileTree<'a>,
         (root, render): (&'a FolderPath, &'a Render),
-        writable: &'a FolderPath,
+        scope: Scope<'a>,
         desired: &DesiredChange,
         cache: &mut Cache,
     ) -> Result<Option<Self>, BuildError> {
-        let graph = graph_of(tree, [root.clone()], cache)?;
-        let reader = graph
-            .get(root)
-            .filter(|reader| writable.contains(&reader.path));
-        let (Some(reader), Some(at)) = (reader, position(render, &desired.object)) else {
+        let Some(at) = position(render, &desired.object) else {
             return Ok(None);
         };
         let object = &render.objects[at];
         // Nothing that is or should be encrypted goes into a patch.
-        let is_secret = object.id.kind == "Secret" || object.node.get("sops").is_some();
-        let Some(id) = alone(object, render).filter(|_| !is_secret) else {
+        if object.id.kind == "Secret" || object.node.get("sops").is_some() {
+            return Ok(None);
+        }
+
+        // Patches that we have written stay where they are.
+        let graph = graph_of(tree, [root.clone()], cache)?;
+        let mut chosen = None;
+        for (rank, overlay) in scope.overlays(&graph, render, object).iter().enumerate() {
+            let Some(id) = alone(object, render, overlay) else {
+                continue;
+            };
+            let own = OwnPatches::find(tree, render, scope, overlay, id, cache)?;
+            if rank == scope.tried_overlays || (rank > scope.tried_overlays && !own.is_empty()) {
+                chosen = Some(own);
+            }
+        }
+        let Some(own) = chosen else {
             return Ok(None);
         };
-        let own = OwnPatches::find(tree, (root, render), writable, reader, id, cache)?;
         Ok(Some(Self {
             tree,
             root,
-            writable,
+            scope,
             render,
             at,
             own,
@@ -231,7 +245,7 @@ impl<'a> Author<'a> {
         let mut router = Router::new(
             stage.overlay.tree(),
             self.root,
-            (self.writable, mode),
+            self.scope.with_patches(mode),
             &stage.render,
             cache,
         )?;
@@ -250,7 +264,10 @@ impl<'a> Author<'a> {
         desired: &DesiredChange,
         cache: &mut Cache,
     ) -> Result<Option<Files>, BuildError> {
-        let merged = mergeable(base.object(), &base.wanted, selected);
+        let mut merged = mergeable(base.object(), &base.wanted, selected);
+        if self.scope.is_owned {
+            merged = without_last_items(base.object(), &base.wanted, &desired.wanted, merged);
+        }
         // Lists change in our own patch, which is computed anew and so forgets what is undone.
         let only_sets_values = merged.iter().eq(selected.iter().copied())
             && !merged
@@ -303,7 +320,9 @@ impl<'a> Author<'a> {
             return Ok(None);
         };
         let mut rest = stage.deltas();
-        let appended = Vec::from_iter(rest.extract_if(.., append_variables));
+        let appended = Vec::from_iter(rest.extract_if(.., |delta| {
+            append_variables(delta) || (self.scope.is_owned && appends_items(stage.object(), delta))
+        }));
 
         if let Some(fewer) = without_spoiled_lists(base.object(), &base.wanted, &merged, &rest) {
             return self.patches(base, fewer, (selection, style), desired, cache);
@@ -312,11 +331,11 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
 
+        if self.scope.is_owned && appended.iter().any(|it| appends_items(stage.object(), it)) {
+            merge.get_or_insert_with(|| merge_identity(&self.own.id));
+        }
         if let Some(merge) = &mut merge {
-            for delta in appended
-                .iter()
-                .filter(|delta| keys_of(stage.object(), &delta.way).is_some())
-            {
+            for delta in &appended {
                 delete_appended(merge, stage.object(), delta);
             }
         }
@@ -341,7 +360,7 @@ impl<'a> Author<'a> {
         ))
     }
 
-    /// Adds the differences to the last strategic-merge patch of the root that names the object.
+    /// Adds the differences to the last strategic-merge patch of the overlay that names the object.
     fn extend_existing(
         &self,
         selected: &[Delta<'_>],
@@ -363,7 +382,7 @@ impl<'a> Author<'a> {
         let mut router = Router::new(
             self.tree,
             self.root,
-            (self.writable, PatchMode::Edit),
+            self.scope.with_patches(PatchMode::Edit),
             self.render,
             cache,
         )?;
@@ -416,7 +435,10 @@ impl<'a> Author<'a> {
             self.obstacle.get_or_init(|| problem);
             return Ok(None);
         }
-        let (of, scope) = ((self.root, &render), (self.writable, PatchMode::Edit));
+        let (of, scope) = (
+            (self.root, &render),
+            self.scope.with_patches(PatchMode::Edit),
+        );
         let desired = desired.relative_to(&render.objects[self.at]);
         let rest = route_changes(overlay.tree(), of, scope, &[desired], cache)?;
         files.extend(

@@ -27,7 +27,7 @@ impl Route<'_, '_> {
         };
         match &input.supplier {
             Supplier::Document(_) => self.document_value(way, &input.supplier, value),
-            Supplier::Patch(site) if self.router.patches != PatchMode::ReadOnly => {
+            Supplier::Patch(site) if self.router.scope.patches != PatchMode::ReadOnly => {
                 let Some(target) = self.router.in_patch(*site)? else {
                     return Err(self.foreign(&input.supplier, way)?);
                 };

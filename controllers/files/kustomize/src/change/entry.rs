@@ -17,29 +17,30 @@ use crate::replicas::KINDS;
 use yaml::Step;
 
 impl Route<'_, '_> {
-    /// Sets an image or replica count in the root kustomization. Returns whether an entry can express the value.
-    pub(super) fn override_in_root(
+    /// Sets an image or replica count in the object's overlay. Returns whether an entry can express the value.
+    pub(super) fn override_in_overlay(
         &mut self,
         way: &[Step],
         old: &Value,
         wanted: &Value,
     ) -> Result<bool, Stop> {
-        if !self.router.writable.contains(self.router.root_path()) {
+        let Some(overlay) = self.overlay() else {
             return Ok(false);
-        }
+        };
+        let file = overlay.path.clone();
         let keys: Vec<&str> = way.iter().filter_map(key).collect();
         let kind = self.object.id.kind.as_str();
         if keys.len() == way.len() && keys == ["spec", "replicas"] && KINDS.contains(&kind) {
             if wanted.as_u64().is_none() {
                 return Ok(false);
             }
-            let name = known(self.object)
+            let name = known(self.object, self.router.render, overlay)
                 .next()
                 .unwrap_or(&self.object.id)
                 .name
                 .clone();
             let entry = json!({"name": name, "count": wanted});
-            self.put_entry("replicas", name, entry);
+            self.put_entry(&file, "replicas", name, entry);
             return Ok(true);
         }
         if !is_image(kind, way) {
@@ -49,15 +50,13 @@ impl Route<'_, '_> {
             return Ok(false);
         };
         let keys = keys_for(&before, &after);
-        let reader = self.router.graph.get(self.router.root);
         let supplier = below(self.object.written(), way).map(|node| &node.supplier);
-        let existing = reader.and_then(|it| image_entry(it, &before.name, supplier));
-        match existing {
+        match image_entry(overlay, &before.name, supplier) {
             Some(at) => {
                 for (key, value) in keys {
                     let way = ["images"].map(|key| Step::Key(key.to_owned())).to_vec();
                     let way = [way, vec![Step::Item(at), Step::Key(key)]].concat();
-                    let target = self.in_root(way, Part::Whole);
+                    let target = in_overlay(&file, way, Part::Whole);
                     self.say(
                         target,
                         value.map_or(DesiredValue::Nothing, DesiredValue::Value),
@@ -77,7 +76,7 @@ impl Route<'_, '_> {
                     .filter_map(|(key, value)| Some((key, value?)));
                 let name = [("name".to_owned(), Value::from(before.name.as_str()))];
                 let entry: Map<String, Value> = name.into_iter().chain(keys).collect();
-                self.put_entry("images", before.name, Value::Object(entry));
+                self.put_entry(&file, "images", before.name, Value::Object(entry));
             }
         }
         Ok(true)
@@ -98,21 +97,20 @@ impl Route<'_, '_> {
         Ok(is_ours)
     }
 
-    fn put_entry(&mut self, list: &str, name: String, entry: Value) {
+    fn put_entry(&mut self, overlay: &RepoPath, list: &str, name: String, entry: Value) {
         let way = vec![Step::Key(list.to_owned())];
-        let target = self.in_root(way, Part::Entry(name));
+        let target = in_overlay(overlay, way, Part::Entry(name));
         self.say(target, DesiredValue::Value(entry));
     }
+}
 
-    pub(super) fn in_root(&self, way: Vec<Step>, part: Part) -> (RepoPath, Written) {
-        let document = 0;
-        let written = Written {
-            document,
-            way,
-            part,
-        };
-        (self.router.root_path().clone(), written)
-    }
+pub(super) fn in_overlay(overlay: &RepoPath, way: Vec<Step>, part: Part) -> (RepoPath, Written) {
+    let written = Written {
+        document: 0,
+        way,
+        part,
+    };
+    (overlay.clone(), written)
 }
 
 fn key(step: &Step) -> Option<&str> {

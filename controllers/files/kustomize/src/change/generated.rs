@@ -4,6 +4,7 @@ use model::{Location, RepoPath};
 use serde_json::{Map, Value, json};
 
 use super::delta::Difference;
+use super::entry::in_overlay;
 use super::refuse;
 use super::route::{Route, Stop};
 use super::source::below;
@@ -80,33 +81,37 @@ impl Route<'_, '_> {
         }
     }
 
-    /// Sets a key of a base's ConfigMap by a `merge` entry of the root. Returns whether the target allows that and a
+    /// Sets a key of a base's ConfigMap by a `merge` entry of the overlay. Returns whether the target allows that and a
     /// literal suits the value.
     fn merge_key(&mut self, way: &[Step], value: &Value) -> Result<bool, Stop> {
-        let root = self.router.root_path().clone();
-        let is_allowed =
-            self.router.patches == PatchMode::Author && self.router.writable.contains(&root);
-        let (Some(Step::Key(key)), Some(text), true) = (way.last(), value.as_str(), is_allowed)
+        let overlay = self
+            .overlay()
+            .filter(|_| self.router.scope.patches == PatchMode::Author);
+        let (Some(Step::Key(key)), Some(text), Some(overlay)) =
+            (way.last(), value.as_str(), overlay)
         else {
             return Ok(false);
         };
         let literal = new_literal(key, text).filter(|_| !text.contains('\n'));
-        let (Some(literal), Some(id)) = (literal, alone(self.object, self.router.render)) else {
+        let (Some(literal), Some(id)) = (literal, alone(self.object, self.router.render, overlay))
+        else {
             return Ok(false);
         };
+        let overlay = overlay.path.clone();
         let mut list = vec![Step::Key("configMapGenerator".to_owned())];
-        if self.router.path(self.object.origin.file) == Some(root) {
-            if !matches!(&self.envs()[..], [path] if self.router.writable.contains(path)) {
+        if self.router.path(self.object.origin.file).as_ref() == Some(&overlay) {
+            if !matches!(&self.envs()[..], [path] if self.router.scope.contains(path)) {
                 return self.new_key(way, key, value).map(|()| true);
             }
             // A line of an `envs:` file cannot carry the marker, so an undo would leave it as a pin.
             let entry = Step::Item(index(FileId(self.object.origin.index)));
             list.extend([entry, Step::Key("literals".to_owned())]);
-            let target = self.in_root(list, Part::Entry(key.clone()));
+            let target = in_overlay(&overlay, list, Part::Entry(key.clone()));
             self.say(target, DesiredValue::Value(literal.into()));
             return Ok(true);
         }
-        let (file, written) = self.in_root(
+        let (file, written) = in_overlay(
+            &overlay,
             list,
             Part::Entry(format!("{}/{}", id.namespace.as_str(), id.name)),
         );
@@ -199,9 +204,9 @@ impl Route<'_, '_> {
         match (&self.envs()[..], literal) {
             ([path], _) => {
                 let path = path.clone();
-                if !self.router.writable.contains(&path) {
+                if !self.router.scope.contains(&path) {
                     let at = Location { path, ..at };
-                    return Err(refuse::read_only(at, self.router.writable).into());
+                    return Err(refuse::read_only(at, self.router.scope.folder).into());
                 }
                 let content = self.router.bytes(&path)?;
                 if env_with_new_line(&content, key, text).is_none() {

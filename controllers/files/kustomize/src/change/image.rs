@@ -48,7 +48,7 @@ impl Route<'_, '_> {
             },
             None => patch.is_none() && self.origin().is_some_and(|it| !self.router.is_writable(it)),
         });
-        if is_outside && self.override_in_root(way, old, wanted)? {
+        if is_outside && self.override_in_overlay(way, old, wanted)? {
             return Ok(());
         }
         let entry_of = |part: &Option<ImagePart>| match part {
@@ -120,7 +120,7 @@ impl Route<'_, '_> {
         let version = parts.tag.as_ref().or(parts.digest.as_ref());
         if let Supplier::Patch(site) = parts.original
             && !matches!(version, Some(ImagePart::Entry(_)))
-            && self.router.patches != PatchMode::ReadOnly
+            && self.router.scope.patches != PatchMode::ReadOnly
         {
             return Ok(self.router.in_patch(site)?);
         }

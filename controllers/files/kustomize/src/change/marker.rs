@@ -7,6 +7,7 @@ use model::RepoPath;
 use serde_json::Value;
 
 use super::delta::Steps;
+use super::record::split_record;
 use super::target::Written;
 use crate::FILE_NAMES;
 use yaml::encoding;
@@ -106,7 +107,7 @@ pub fn at<'v>(value: &'v Value, path: &[Step]) -> Option<&'v Value> {
     })
 }
 
-fn at_mut<'v>(value: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
+pub(super) fn at_mut<'v>(value: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
     super::text::find(value, path)
 }
 
@@ -130,7 +131,7 @@ pub(super) fn documents(text: &str) -> Value {
     yaml::values(text).unwrap_or_default().into()
 }
 
-fn inline_patches(documents: &Value) -> Vec<Steps> {
+pub(super) fn inline_patches(documents: &Value) -> Vec<Steps> {
     let key = |key: &str| Step::Key(key.to_owned());
     let mut paths = Vec::new();
     for (list, field) in [("patches", Some("patch")), ("patchesStrategicMerge", None)] {
@@ -189,7 +190,7 @@ fn marked_in(text: &str) -> Vec<Steps> {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     (0..lines.len())
         .filter(|at| {
-            lines[*at].trim_end().ends_with(MARKER) && !has_comment_above(&lines, *at, &all)
+            split_record(lines[*at]).0.ends_with(MARKER) && !has_comment_above(&lines, *at, &all)
         })
         .filter_map(|at| first_in(&index, &all, u32::try_from(at + 1).ok()?))
         .collect()

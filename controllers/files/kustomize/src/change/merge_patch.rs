@@ -57,7 +57,7 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
     Some(patch)
 }
 
-/// Has a patch delete the variables that an operation appends, so that none is there twice when the base gains it too.
+/// Has a patch delete the items that an operation appends, so that none is there twice when the base gains it too.
 pub(super) fn delete_appended(
     patch: &mut Value,
     object: &Node,
@@ -66,12 +66,13 @@ pub(super) fn delete_appended(
     let Difference::Items(_, items) = &appended.difference else {
         return None;
     };
+    let key = keys_of(object, &appended.way)?.first()?;
     let list = or_empty(slot(patch, object, &appended.way)?, json!([])).as_array_mut()?;
     for item in items {
-        if let Item::New(variable) = item
-            && list.iter().all(|known| known["name"] != variable["name"])
+        if let Item::New(new) = item
+            && list.iter().all(|known| known[key] != new[key])
         {
-            list.push(json!({"name": variable["name"], "$patch": "delete"}));
+            list.push(json!({key: new[key], "$patch": "delete"}));
         }
     }
     Some(())

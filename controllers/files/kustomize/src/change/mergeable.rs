@@ -185,6 +185,54 @@ pub(super) fn append_variables(delta: &mut Delta<'_>) -> bool {
     appends
 }
 
+/// Leaves out the new items that end a list of the live object. A merge would put them first, and Pods would roll again
+/// when that is applied. An operation appends them instead.
+pub(super) fn without_last_items<'n>(
+    object: &'n Node,
+    wanted: &'n Value,
+    live: &Value,
+    merged: Vec<Delta<'n>>,
+) -> Vec<Delta<'n>> {
+    let restated = merged.into_iter().filter_map(|mut delta| {
+        let (Difference::Items(list, items), Some(key)) =
+            (&mut delta.difference, appendable_key(object, &delta.way))
+        else {
+            return Some(delta);
+        };
+        let live_items = counterpart(object, live, &delta.way).and_then(Value::as_array);
+        let has_kept = items.iter().any(|item| matches!(item, Item::Kept(_)));
+        for last in live_items.into_iter().flatten().rev().filter(|_| has_kept) {
+            let is_last =
+                |item: &mut Item<'_>| matches!(item, Item::New(new) if new[key] == last[key]);
+            if items.pop_if(is_last).is_none() {
+                break;
+            }
+        }
+
+        let unchanged = (0..list.items().map_or(0, <[Node]>::len)).map(Item::Kept);
+        match items.iter().copied().eq(unchanged) {
+            true => container_name(object, wanted, &delta),
+            false => Some(delta),
+        }
+    });
+    restated.collect()
+}
+
+/// Whether a difference only adds items at the end of such a list.
+pub(super) fn appends_items(object: &Node, delta: &Delta<'_>) -> bool {
+    appendable_key(object, &delta.way).is_some() && only_appends(delta)
+}
+
+/// Returns the merge key of a list from which a patch can always delete an item.
+fn appendable_key(object: &Node, way: &[Step]) -> Option<&'static str> {
+    let [.., Step::Key(list)] = way else {
+        return None;
+    };
+    let is_appendable = ["env", "volumeMounts", "volumes"].contains(&list.as_str());
+    let key = keys_of(object, way).filter(|_| is_appendable)?.first()?;
+    Some(key)
+}
+
 /// Whether the merge has dropped items of a list that it does not name, as kustomize does with duplicate keys.
 pub(super) fn drops_items(object: &Node, rest: &[Delta<'_>]) -> bool {
     rest.iter().any(|delta| match delta.difference {
@@ -198,11 +246,15 @@ pub(super) fn drops_items(object: &Node, rest: &[Delta<'_>]) -> bool {
 
 /// An operation appends without an index, while a merge would have to name every other container.
 fn appends_containers(delta: &Delta<'_>) -> bool {
+    is_containers(&delta.way) && only_appends(delta)
+}
+
+fn only_appends(delta: &Delta<'_>) -> bool {
     let Difference::Items(list, items) = &delta.difference else {
         return false;
     };
     let old = (0..list.items().map_or(0, <[Node]>::len)).map(Item::Kept);
-    is_containers(&delta.way) && items.starts_with(&Vec::from_iter(old))
+    items.starts_with(&Vec::from_iter(old))
 }
 
 fn may_copy(node: &Node) -> bool {

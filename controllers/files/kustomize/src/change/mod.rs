@@ -6,12 +6,13 @@
 //! writes nothing, and neither places nor removes objects.
 //!
 //! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
-//! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification),
+//! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification), `batch`,
 //! `refuse`. Overrides of a base: `author` with `own_patches`, `alias`, `mergeable`, `merge_patch` and `operations`;
-//! `marker` and `unneeded` (undoing them).
+//! `scope` (where they go); `marker` and `unneeded` (undoing them); `overrides` and `record` (what they hide).
 
 mod alias;
 mod author;
+mod batch;
 mod delta;
 mod derived;
 mod entry;
@@ -23,11 +24,14 @@ mod merge_patch;
 mod mergeable;
 mod normalizer;
 mod operations;
+mod overrides;
 mod own_patches;
 mod patched;
 mod pin_comments;
+pub mod record;
 mod refuse;
 mod route;
+mod scope;
 mod source;
 mod target;
 #[cfg(test)]
@@ -39,24 +43,23 @@ mod unneeded;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use model::{FileTree, FolderPath, IssueKind, Refusal, RepoPath};
+use model::{FileTree, FolderPath, Refusal, RepoPath};
 use serde_json::Value;
 
 use super::cache::Cache;
 use super::issue::BuildError;
-use super::load::Loader;
 use super::node::Supplier;
 use super::overlay::Overlay;
 use super::{PatchMode, Render, Rendered, build_with, gave_up};
 use author::{Author, Files};
-use route::Router;
-use target::{DesiredValue, Edit};
-use trial::{Expected, Trial};
+use batch::route_changes;
 
 pub(crate) use delta::counterpart;
 pub use normalizer::Normalizer;
+pub use overrides::StaleOverrides;
 pub use own_patches::HEADER as PATCH_HEADER;
 pub use refuse::supplied;
+pub use scope::Scope;
 pub use source::way_in;
 
 /// Identifies an object of a build.
@@ -122,6 +125,29 @@ pub struct Changed {
     pub refused: Vec<(ObjectKey, Refusal)>,
 }
 
+impl Changed {
+    /// Returns the new content by path; `None` for a removed file.
+    pub fn contents(&self) -> BTreeMap<RepoPath, Option<Vec<u8>>> {
+        let written = self.files.iter();
+        written
+            .map(|(path, bytes)| (path.clone(), Some(bytes.clone())))
+            .chain(self.removed.iter().map(|path| (path.clone(), None)))
+            .collect()
+    }
+
+    /// Adds the changes that were computed on top of these.
+    fn extend(&mut self, later: Self) {
+        self.files.retain(|path, _| !later.removed.contains(path));
+        self.removed.retain(|path| !later.files.contains_key(path));
+        self.files.extend(later.files);
+        self.removed.extend(later.removed);
+        self.landed.extend(later.landed);
+        self.landed.sort();
+        self.refused.extend(later.refused);
+        self.refused.sort_by(|one, other| one.0.cmp(&other.0));
+    }
+}
+
 /// Computes the input edits that make a build produce the desired objects. Each object is changed completely or not at
 /// all, and only objects that share an input are refused together.
 ///
@@ -155,6 +181,7 @@ pub fn change_with(
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     let render = build_with(tree, root, cache)?;
+    let scope = Scope::new(scope.0, scope.1);
     change_render(tree, (root, &render), scope, desired_changes, cache)
 }
 
@@ -165,37 +192,82 @@ pub fn change_with(
 pub fn change_render(
     tree: FileTree<'_>,
     of: (&FolderPath, &Render),
-    scope: (&FolderPath, PatchMode),
+    scope: Scope<'_>,
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
     // A panic in the build must not take the process down.
     let change = || {
-        let changed = match scope {
-            (writable, PatchMode::Author) => {
-                route_or_author(tree, of, writable, desired_changes, cache)
-            }
-            (_, PatchMode::ReadOnly | PatchMode::Edit) => {
-                route_changes(tree, of, scope, desired_changes, cache)
-            }
-        }?;
-        unneeded::remove(tree, of, desired_changes, changed, cache)
+        let changed = change_innermost_first(tree, of, scope, desired_changes, cache)?;
+        let mut changed = unneeded::remove(tree, of, desired_changes, changed, cache)?;
+        if scope.is_owned {
+            overrides::update_records(tree, of, &mut changed, cache)?;
+        }
+        Ok(changed)
     };
     catch_unwind(AssertUnwindSafe(change)).unwrap_or_else(|_| Err(gave_up(of.0).into()))
+}
+
+/// Tries each refused object again with its overrides in the next overlay, until it has no more.
+fn change_innermost_first(
+    tree: FileTree<'_>,
+    (root, render): (&FolderPath, &Render),
+    mut scope: Scope<'_>,
+    desired_changes: &[DesiredChange],
+    cache: &mut Cache,
+) -> Result<Changed, BuildError> {
+    let of = (root, render);
+    let mut changed = match scope.patches {
+        PatchMode::Author => route_or_author(tree, of, scope, desired_changes, cache),
+        PatchMode::ReadOnly | PatchMode::Edit => {
+            route_changes(tree, of, scope, desired_changes, cache)
+        }
+    }?;
+    if changed.refused.is_empty() || !scope.is_owned {
+        return Ok(changed);
+    }
+
+    scope.tried_overlays += 1;
+    let graph = crate::graph_of(tree, [root.clone()], cache)?;
+    let has_next_overlay = |key: &ObjectKey| {
+        position(render, key).is_some_and(|at| {
+            scope.overlays(&graph, render, &render.objects[at]).len() > scope.tried_overlays
+        })
+    };
+    let retried = changed
+        .refused
+        .extract_if(.., |(key, _)| has_next_overlay(key));
+    let retried = BTreeSet::from_iter(retried.map(|(key, _)| key));
+    if retried.is_empty() {
+        return Ok(changed);
+    }
+
+    let mut desired_changes = desired_changes.to_vec();
+    desired_changes.retain(|desired| retried.contains(&desired.object));
+    let overlay = Overlay::new(tree, &changed.contents());
+    let render = build_with(overlay.tree(), root, cache)?;
+    let more = change_innermost_first(
+        overlay.tree(),
+        (root, &render),
+        scope,
+        &desired_changes,
+        cache,
+    )?;
+    changed.extend(more);
+    Ok(changed)
 }
 
 /// Routes what can be routed, then authors a patch for each other object and each that has one of ours already.
 fn route_or_author(
     tree: FileTree<'_>,
     of: (&FolderPath, &Render),
-    writable: &FolderPath,
+    scope: Scope<'_>,
     desired_changes: &[DesiredChange],
     cache: &mut Cache,
 ) -> Result<Changed, BuildError> {
-    let scope = (writable, PatchMode::Author);
     let (mut authored, mut routed) = (Vec::new(), Vec::new());
     for desired in desired_changes {
-        match Author::new(tree, of, writable, desired, cache)? {
+        match Author::new(tree, of, scope, desired, cache)? {
             Some(author) if author.has_patch() => authored.push(desired),
             Some(_) | None => routed.push(desired.clone()),
         }
@@ -216,7 +288,7 @@ fn route_or_author(
         let overlay = Overlay::new(tree, &files);
         let render = build_with(overlay.tree(), of.0, cache)?;
         let of = (of.0, &render);
-        let author = Author::new(overlay.tree(), of, writable, desired, cache)?;
+        let author = Author::new(overlay.tree(), of, scope, desired, cache)?;
         let more = match author
             .as_ref()
             .map(|author| author.author(desired, cache))
@@ -261,7 +333,7 @@ fn route_or_author(
         files.extend(more);
     }
     if let Some((_, paths)) = changed.landed.first_mut() {
-        let fewer = without_unneeded_aliases(tree, of.0, writable, &files, cache)?;
+        let fewer = without_unneeded_aliases(tree, of.0, scope, &files, cache)?;
         paths.extend(fewer.keys().cloned());
         files.extend(fewer);
     }
@@ -280,11 +352,11 @@ fn route_or_author(
 fn without_unneeded_aliases(
     tree: FileTree<'_>,
     root: &FolderPath,
-    writable: &FolderPath,
+    scope: Scope<'_>,
     files: &Files,
     cache: &mut Cache,
 ) -> Result<Files, BuildError> {
-    let has_alias = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).contains(alias::HOST);
+    let has_alias = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).contains(alias::DOMAIN);
     let mut more = Files::new();
     if !files.values().flatten().any(has_alias) {
         return Ok(more);
@@ -301,192 +373,12 @@ fn without_unneeded_aliases(
         let overlay = Overlay::new(tree, &all);
         let render = build_with(overlay.tree(), root, cache)?;
         let desired = DesiredChange::keeping(object);
-        let author = Author::new(overlay.tree(), (root, &render), writable, &desired, cache)?;
+        let author = Author::new(overlay.tree(), (root, &render), scope, &desired, cache)?;
         if let Some(author) = author.filter(Author::has_alias) {
             more.extend(author.without_aliases(&desired, cache)?.unwrap_or_default());
         }
     }
     Ok(more)
-}
-
-/// Sends each difference to the existing input that supplies the value.
-fn route_changes(
-    tree: FileTree<'_>,
-    of: (&FolderPath, &Render),
-    scope: (&FolderPath, PatchMode),
-    desired_changes: &[DesiredChange],
-    cache: &mut Cache,
-) -> Result<Changed, BuildError> {
-    route_or_retry(tree, of, scope, (desired_changes, BTreeSet::new()), cache)
-}
-
-/// Routes changes, and again without the preferred edits that fail. `in_documents` are the positions of the sorted
-/// changes whose new image names do not go to an entry.
-fn route_or_retry(
-    tree: FileTree<'_>,
-    (root, render): (&FolderPath, &Render),
-    scope: (&FolderPath, PatchMode),
-    (desired_changes, mut in_documents): (&[DesiredChange], BTreeSet<usize>),
-    cache: &mut Cache,
-) -> Result<Changed, BuildError> {
-    // The result must not depend on the order of the changes.
-    let mut desired_changes: Vec<DesiredChange> = desired_changes.to_vec();
-    desired_changes.sort_by(|one, other| one.object.cmp(&other.object));
-    let mut router = Router::new(tree, root, scope, render, cache)?;
-    let Routed {
-        mut refused,
-        expected,
-        mut routes,
-        respelled,
-        mut in_entries,
-    } = route_all(&mut router, render, &desired_changes, &in_documents)?;
-    for (index, edit) in conflicts(&routes) {
-        let text = router.bytes(&edit.target.file)?;
-        routes.remove(&index);
-        refused.insert(index, refuse::disagreement(text::place(&edit, &text)));
-    }
-    let readers = router
-        .graph
-        .folders()
-        .filter_map(|folder| router.graph.get(folder));
-    let patches = readers
-        .flat_map(|reader| &reader.patches)
-        .filter(|_| scope.1 == PatchMode::Edit);
-    let patch_files: BTreeSet<RepoPath> = patches.map(|patch| patch.path.clone()).collect();
-    let mut trial = Trial {
-        tree,
-        root,
-        render,
-        expected: &expected,
-        routes: &routes,
-        cache,
-    };
-    let mut settled = trial.settle(components(&routes))?;
-    for (path, after) in &mut settled.files {
-        if marker::is_kustomization(path) {
-            marker::mark_entries(
-                &Loader::new(tree, cache).bytes(path)?.unwrap_or_default(),
-                after,
-            );
-        }
-    }
-    refused.extend(settled.refused);
-    in_entries.retain(|index| refused.contains_key(index));
-    if !in_entries.is_empty() {
-        in_documents.extend(in_entries);
-        return route_or_retry(
-            tree,
-            (root, render),
-            scope,
-            (&desired_changes, in_documents),
-            cache,
-        );
-    }
-    let stuck: Vec<usize> = respelled
-        .into_iter()
-        .filter(|wish| refused.contains_key(wish))
-        .collect();
-    if !stuck.is_empty() {
-        // A patch may select the object by its current namespace, so retry without the namespace edit.
-        for wish in stuck {
-            desired_changes[wish].names_namespace = None;
-        }
-        return route_or_retry(
-            tree,
-            (root, render),
-            scope,
-            (&desired_changes, in_documents),
-            cache,
-        );
-    }
-    for (index, refusal) in &mut refused {
-        // A patch of the root overrides a base, and a patch that other objects share.
-        let edits_patch = routes.get(index).is_some_and(|edits| {
-            edits
-                .iter()
-                .any(|edit| patch_files.contains(&edit.target.file))
-        });
-        if edits_patch || refusal.issue == Some(IssueKind::WriteEscapesScope) {
-            refuse::suggest(refusal, PatchMode::Author, scope.1);
-        }
-    }
-    let landed = routes
-        .iter()
-        .filter(|(index, edits)| !edits.is_empty() && !refused.contains_key(index));
-    let landed = landed.map(|(index, edits)| {
-        let files = edits.iter().map(|edit| edit.target.file.clone());
-        (desired_changes[*index].object.clone(), files.collect())
-    });
-    Ok(Changed {
-        files: settled.files,
-        removed: BTreeSet::new(),
-        landed: landed.collect(),
-        refused: refused
-            .into_iter()
-            .map(|(index, refusal)| (desired_changes[index].object.clone(), refusal))
-            .collect(),
-    })
-}
-
-/// The result of routing the desired changes.
-#[derive(Default)]
-struct Routed {
-    refused: BTreeMap<usize, Refusal>,
-    expected: BTreeMap<usize, Expected>,
-    routes: BTreeMap<usize, Vec<Edit>>,
-    /// The changes whose documents gain or lose their namespace field.
-    respelled: Vec<usize>,
-    /// The changes whose new image name goes to an entry.
-    in_entries: Vec<usize>,
-}
-
-fn route_all(
-    router: &mut Router<'_>,
-    render: &Render,
-    desired_changes: &[DesiredChange],
-    in_documents: &BTreeSet<usize>,
-) -> Result<Routed, BuildError> {
-    let mut routed = Routed::default();
-    for (index, wish) in desired_changes.iter().enumerate() {
-        let Some(at) = position(render, &wish.object) else {
-            let refusal = refuse::not_rendered(router.root_path());
-            routed.refused.insert(index, refusal);
-            continue;
-        };
-        let object = &render.objects[at];
-        let mut wanted = in_place(&wish.wanted, object, &wish.object);
-        router.renames_in_entry = !in_documents.contains(&index);
-        let route = router.route(at, &wanted)?;
-        if std::mem::take(&mut router.has_renamed_in_entry) {
-            routed.in_entries.push(index);
-        }
-        let mut edits = match route {
-            Ok(edits) => edits,
-            Err(refusal) => {
-                routed.refused.insert(index, *refusal);
-                continue;
-            }
-        };
-        if let Some(names_it) = wish.names_namespace
-            && let Some(edit) = router.namespace(at, &edits, &wish.object, names_it)?
-        {
-            respell(&mut wanted, object, &edit);
-            edits.push(edit);
-            routed.respelled.push(index);
-        }
-        // The trial verifies only edits. A reference can be written as desired, and yet build to another name.
-        if edits.is_empty() && !object.agrees_with(&wanted) {
-            let differences = delta::deltas(&object.node, &wanted);
-            let field = differences.first().map(|it| delta::spelled(&it.way));
-            routed
-                .refused
-                .insert(index, refuse::overridden(router.root_path(), field));
-            continue;
-        }
-        routed.routes.insert(index, edits);
-        routed.expected.insert(index, Expected { at, wanted });
-    }
-    Ok(routed)
 }
 
 /// Finds an object by its full identity; failing that, one that the build leaves without a namespace, or a
@@ -540,62 +432,4 @@ fn in_place(wanted: &Value, object: &Rendered, key: &ObjectKey) -> Value {
         Some(_) => {}
     }
     wanted
-}
-
-/// Adjusts the desired value after the document gains or loses its namespace. A namespace set by a kustomization stays.
-fn respell(wanted: &mut Value, object: &Rendered, edit: &Edit) {
-    let metadata = object.node.get("metadata");
-    let rendered = metadata.and_then(|metadata| metadata.get("namespace"));
-    let is_given = rendered.is_some_and(|node| !matches!(node.supplier, Supplier::Document(_)));
-    let Some(metadata) = wanted.get_mut("metadata").and_then(Value::as_object_mut) else {
-        return;
-    };
-    match &edit.says {
-        _ if is_given => {}
-        DesiredValue::Value(namespace) => {
-            metadata.insert("namespace".to_owned(), namespace.clone());
-        }
-        DesiredValue::Nothing | DesiredValue::Items(_) => {
-            metadata.remove("namespace");
-        }
-    }
-}
-
-/// Finds changes that need different values in the same input.
-fn conflicts(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<(usize, Edit)> {
-    let mut said: BTreeMap<_, Vec<(usize, &Edit)>> = BTreeMap::new();
-    for (index, edit) in routes
-        .iter()
-        .flat_map(|(index, edits)| edits.iter().map(|edit| (*index, edit)))
-    {
-        said.entry(&edit.target).or_default().push((index, edit));
-    }
-    let disagree =
-        |edits: &&Vec<(usize, &Edit)>| edits.iter().any(|(_, edit)| edit.says != edits[0].1.says);
-    let edits = said.values().filter(disagree).flatten();
-    edits
-        .map(|(index, edit)| (*index, (*edit).clone()))
-        .collect()
-}
-
-/// Groups changes that share an input, ordered by the first of each group.
-fn components(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<BTreeSet<usize>> {
-    let mut groups: Vec<(BTreeSet<usize>, BTreeSet<&target::Target>)> = Vec::new();
-    for (index, edits) in routes.iter().filter(|(_, edits)| !edits.is_empty()) {
-        let mut members = BTreeSet::from([*index]);
-        let mut targets: BTreeSet<&target::Target> =
-            edits.iter().map(|edit| &edit.target).collect();
-        let (sharing, apart): (Vec<_>, Vec<_>) = groups
-            .into_iter()
-            .partition(|(_, others)| !others.is_disjoint(&targets));
-        for (others, shared) in sharing {
-            members.extend(others);
-            targets.extend(shared);
-        }
-        groups = apart;
-        groups.push((members, targets));
-    }
-    let mut groups: Vec<BTreeSet<usize>> = groups.into_iter().map(|(members, _)| members).collect();
-    groups.sort();
-    groups
 }

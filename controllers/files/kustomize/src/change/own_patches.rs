@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use yaml::encoding;
 
 use super::author::Files;
+use super::scope::Scope;
 use crate::graph::Reader;
 use crate::load::Loader;
 use crate::parse::PatchField;
@@ -16,15 +17,16 @@ use crate::{BuildError, Cache, Id, Render};
 /// The first line of a patch that is ours.
 pub const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
 
-/// The place of an object's patches in the root kustomization.
+/// The place of an object's patches in one kustomization.
 pub(super) struct OwnPatches<'a> {
     tree: FileTree<'a>,
-    root: &'a FolderPath,
+    /// The directory of the kustomization.
+    folder: FolderPath,
     render: &'a Render,
-    /// The id by which the root's patches select the object.
+    /// The id by which its patches select the object.
     pub(super) id: Id,
     pub(super) reader: Reader,
-    /// The text of the root kustomization.
+    /// The text of the kustomization.
     text: String,
     /// In the order of their entries.
     existing: Vec<OwnPatch>,
@@ -62,8 +64,8 @@ struct OwnPatch {
 impl<'a> OwnPatches<'a> {
     pub(super) fn find(
         tree: FileTree<'a>,
-        (root, render): (&'a FolderPath, &'a Render),
-        writable: &FolderPath,
+        render: &'a Render,
+        scope: Scope<'_>,
         reader: &Reader,
         id: &Id,
         cache: &mut Cache,
@@ -72,10 +74,10 @@ impl<'a> OwnPatches<'a> {
         let bytes = loader.bytes(&reader.path)?.unwrap_or_default();
         let text = encoding::decode(&bytes).unwrap_or_default().into_owned();
         let mut existing = existing(&mut loader, reader, &text, id)?;
-        existing.retain(|own| own.file.as_ref().is_none_or(|file| writable.contains(file)));
+        existing.retain(|own| own.file.as_ref().is_none_or(|file| scope.contains(file)));
         Ok(Self {
             tree,
-            root,
+            folder: reader.path.parent(),
             render,
             id: id.clone(),
             reader: reader.clone(),
@@ -89,7 +91,7 @@ impl<'a> OwnPatches<'a> {
     }
 
     pub(super) fn has_alias(&self) -> bool {
-        self.text.contains(&super::alias::prefix(&self.id))
+        self.text.contains(&super::alias::common_prefix(&self.id))
     }
 
     pub(super) fn has(&self, form: Form) -> bool {
@@ -179,7 +181,7 @@ impl<'a> OwnPatches<'a> {
                     .iter()
                     .filter(|patch| patch.entry.inline.is_none());
                 let others = Vec::from_iter(others.map(|patch| patch.entry.path.value.clone()));
-                let path = spelled_alike(&others, spell(self.root, &file));
+                let path = spelled_alike(&others, spell(&self.folder, &file));
                 files.insert(file, Some(text.into_bytes()));
                 json!({"path": path})
             }
@@ -190,7 +192,7 @@ impl<'a> OwnPatches<'a> {
         Some(entry)
     }
 
-    /// Returns the file for our patch: the one it has, or a free one where the root keeps its other patches.
+    /// Returns the file for our patch: the one it has, or a free one where the kustomization keeps its other patches.
     fn file_for(&self, form: Form) -> Option<RepoPath> {
         let own = self.existing.iter().find(|own| own.form == form);
         if let Some(file) = own.and_then(|own| own.file.clone()) {
@@ -200,7 +202,7 @@ impl<'a> OwnPatches<'a> {
             .render
             .objects
             .iter()
-            .filter_map(|object| known(object).next());
+            .filter_map(|object| known(object, self.render, &self.reader).next());
         let others: Vec<&Id> = others.filter(|other| **other != self.id).collect();
         let suffix = match form {
             Form::Merge => "patch",
@@ -217,10 +219,10 @@ impl<'a> OwnPatches<'a> {
             [folder] => folder
                 .join(&name)
                 .ok()
-                .filter(|file| self.root.contains(file)),
+                .filter(|file| self.folder.contains(file)),
             _ => None,
         };
-        let file = shared.or_else(|| self.root.join(&name).ok())?;
+        let file = shared.or_else(|| self.folder.join(&name).ok())?;
         (self.tree.files.get(&file).is_none() && !self.tree.files.is_folder(&file)).then_some(file)
     }
 }

@@ -66,7 +66,7 @@ impl Route<'_, '_> {
     /// Routes a difference to the patch that supplies the value, or the whole mapping or list around it. Returns whether
     /// there is such a patch that may be written.
     pub(super) fn patched(&mut self, delta: &Delta<'_>) -> Result<bool, Stop> {
-        if self.router.patches == PatchMode::ReadOnly {
+        if self.router.scope.patches == PatchMode::ReadOnly {
             return Ok(false);
         }
         let node = match &delta.difference {

@@ -50,7 +50,11 @@ pub(super) fn keep(before: &str, after: &str) -> Option<String> {
             };
             let is_replacement = had[own].is_none() && comments[own].is_empty();
             let carried = match comments[other] {
-                comment if has[other].is_some() || comment.is_empty() || comment == MARKER => {
+                comment
+                    if has[other].is_some()
+                        || comment.is_empty()
+                        || comment.starts_with(MARKER) =>
+                {
                     String::new()
                 }
                 comment if is_replacement && !comment.contains("$imagepolicy") => {

@@ -9,10 +9,11 @@ use serde_json::Value;
 use super::ObjectKey;
 use super::delta::{Delta, Difference, deltas, spelled};
 use super::refuse;
+use super::scope::Scope;
 use super::source::{Source, below, way_in};
 use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
 use crate::cache::{Cache, index};
-use crate::graph::Graph;
+use crate::graph::{Graph, Reader};
 use crate::load::Loader;
 use crate::node::{Content, FileId, Node, Site, Supplier};
 use crate::read::Purpose;
@@ -24,8 +25,7 @@ pub(super) struct Router<'r> {
     pub(super) loader: Loader<'r>,
     pub(super) graph: Graph,
     pub(super) root: &'r FolderPath,
-    pub(super) writable: &'r FolderPath,
-    pub(super) patches: PatchMode,
+    pub(super) scope: Scope<'r>,
     pub(super) render: &'r Render,
     /// Whether a new image name goes to the entry that supplies the tag, as opposed to the document.
     pub(super) renames_in_entry: bool,
@@ -63,7 +63,7 @@ impl<'r> Router<'r> {
     pub(super) fn new(
         tree: FileTree<'r>,
         root: &'r FolderPath,
-        (writable, patches): (&'r FolderPath, PatchMode),
+        scope: Scope<'r>,
         render: &'r Render,
         cache: &'r mut Cache,
     ) -> Result<Self, ReadError> {
@@ -73,8 +73,7 @@ impl<'r> Router<'r> {
             loader,
             graph,
             root,
-            writable,
-            patches,
+            scope,
             render,
             renames_in_entry: false,
             has_renamed_in_entry: false,
@@ -251,7 +250,7 @@ impl<'r> Router<'r> {
 
     pub(super) fn is_writable(&self, site: Site) -> bool {
         let path = self.render.files.get(index(site.file));
-        path.is_some_and(|path| self.writable.contains(path))
+        path.is_some_and(|path| self.scope.contains(path))
     }
 }
 
@@ -296,7 +295,7 @@ impl Route<'_, '_> {
         };
         match &node.supplier {
             Supplier::Document(site) => {
-                if !self.router.is_writable(*site) && self.override_in_root(way, old, wanted)? {
+                if !self.router.is_writable(*site) && self.override_in_overlay(way, old, wanted)? {
                     return Ok(());
                 }
                 let target = self.target(way)?;
@@ -305,7 +304,7 @@ impl Route<'_, '_> {
             }
             Supplier::Image(parts) => self.image(way, parts, old, wanted),
             Supplier::Replicas(site) => {
-                if !self.router.is_writable(*site) && self.override_in_root(way, old, wanted)? {
+                if !self.router.is_writable(*site) && self.override_in_overlay(way, old, wanted)? {
                     return Ok(());
                 }
                 self.count(*site, way, wanted)
@@ -322,12 +321,24 @@ impl Route<'_, '_> {
             }
             Err(stop) => {
                 let is_outside = self.origin().is_some_and(|it| !self.router.is_writable(it));
-                if is_outside && self.override_in_root(way, &Value::Null, wanted)? {
+                if is_outside && self.override_in_overlay(way, &Value::Null, wanted)? {
                     return Ok(());
                 }
                 Err(stop)
             }
         }
+    }
+
+    /// Returns the kustomization that takes the object's overrides.
+    pub(super) fn overlay(&self) -> Option<&Reader> {
+        let Router {
+            scope,
+            graph,
+            render,
+            ..
+        } = &*self.router;
+        let overlays = scope.overlays(graph, render, self.object);
+        overlays.get(scope.tried_overlays).copied()
     }
 
     /// Returns the location of the object itself.
@@ -401,7 +412,7 @@ impl Route<'_, '_> {
         if !self.router.is_writable(origin) {
             let at = self.nearest(way);
             let at = self.router.location(at.unwrap_or(origin), way)?;
-            return Err(refuse::read_only(at, self.router.writable).into());
+            return Err(refuse::read_only(at, self.router.scope.folder).into());
         }
         let Some(written) = self.written(way) else {
             let at = self.router.location(origin, way)?;
@@ -498,7 +509,7 @@ impl Route<'_, '_> {
         let mut refusal = refuse::supplied(at, by);
         if let Supplier::Patch(site) = supplier {
             let is_editable =
-                self.router.is_writable(*site) && self.router.patches == PatchMode::ReadOnly;
+                self.router.is_writable(*site) && self.router.scope.patches == PatchMode::ReadOnly;
             refuse::suggest(
                 &mut refusal,
                 if is_editable {
@@ -506,7 +517,7 @@ impl Route<'_, '_> {
                 } else {
                     PatchMode::Author
                 },
-                self.router.patches,
+                self.router.scope.patches,
             );
         }
         Ok(refusal.into())
@@ -539,7 +550,7 @@ impl Route<'_, '_> {
         let at = self.router.location(site, way)?;
         match self.router.is_writable(site) {
             true => Ok(at),
-            false => Err(refuse::read_only(at, self.router.writable).into()),
+            false => Err(refuse::read_only(at, self.router.scope.folder).into()),
         }
     }
 

@@ -6,7 +6,6 @@
 use model::{FileTree, FolderPath, RepoPath};
 use serde_json::{Map, Value};
 
-use super::author::Files;
 use super::delta::Steps;
 use super::marker::{self, IDENTITY, at, children};
 use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
@@ -215,7 +214,7 @@ fn without(file: &RepoPath, content: &[u8], path: &[Step]) -> Option<Vec<u8>> {
             .to_string()
             .matches('#')
             .count();
-        text.replace(marker::MARKER, "")
+        super::record::without_marks(text)
             .matches('#')
             .count()
             .wrapping_sub(in_values)
@@ -265,14 +264,7 @@ impl Check<'_> {
         is_normalized: bool,
         cache: &mut Cache,
     ) -> Result<bool, BuildError> {
-        let written = changed
-            .files
-            .iter()
-            .map(|(path, bytes)| (path.clone(), Some(bytes.clone())));
-        let files: Files = written
-            .chain(changed.removed.iter().map(|path| (path.clone(), None)))
-            .collect();
-        let overlay = Overlay::new(self.tree, &files);
+        let overlay = Overlay::new(self.tree, &changed.contents());
         let after = match build_with(overlay.tree(), self.root, cache) {
             Ok(after) => after,
             Err(BuildError::Refused(_)) => return Ok(false),

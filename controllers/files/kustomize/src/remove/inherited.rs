@@ -8,6 +8,7 @@ use super::patch::{authored, file_name, listed};
 use super::rewrite::{Held, Rewrite};
 use super::{Removed, refuse};
 use crate::build::fallback;
+use crate::cache::index;
 use crate::graph::{Graph, Reader};
 use crate::object::Id;
 use crate::{Render, Rendered};
@@ -35,13 +36,13 @@ pub fn inherited(
     let patches = listed(&rewrite, root, &rewrite.text(&reader.path)?)?;
     let mut refused = Vec::new();
     for (at, object) in objects.iter().enumerate() {
-        let Some(id) = alone(object, render) else {
+        let Some(id) = alone(object, render, reader) else {
             refused.push((at, refuse::not_nameable(&reader.path)));
             continue;
         };
         // Objects that patches already deleted count too, so that file names do not depend on the order of deletion.
         let kept = render.objects.iter().filter(|it| it.id != object.id);
-        let kept = kept.filter_map(|object| known(object).next());
+        let kept = kept.filter_map(|object| known(object, render, reader).next());
         let others = kept.chain(patches.iter().flat_map(|patch| &patch.ids));
         let others: Vec<&Id> = others.filter(|other| *other != id).collect();
         if let Some(refusal) = patch(&mut rewrite, reader, id, &others)? {
@@ -83,20 +84,31 @@ fn patch(
     })
 }
 
-/// Returns the ids by which the root's patches can select an object, latest first. Patches apply before the root
-/// changes names and namespaces.
-pub(crate) fn known(object: &Rendered) -> impl Iterator<Item = &Id> {
-    let then = object
-        .previous
-        .get(object.before_patches)
-        .unwrap_or(&object.id);
-    std::iter::once(then).chain(object.previous[..object.before_patches].iter().rev())
+/// Returns the ids by which the patches of a kustomization can select an object, latest first. Patches apply before
+/// their kustomization changes names and namespaces. There are none if the object does not pass through it.
+pub(crate) fn known<'o>(
+    object: &'o Rendered,
+    render: &Render,
+    kustomization: &Reader,
+) -> impl Iterator<Item = &'o Id> + use<'o> {
+    let mut levels = object.levels.iter();
+    let level =
+        levels.rfind(|level| render.files.get(index(level.file)) == Some(&kustomization.path));
+    level.into_iter().flat_map(|level| {
+        let (earlier, later) = object.previous.split_at(level.before_patches);
+        let then = later.first().unwrap_or(&object.id);
+        std::iter::once(then).chain(earlier.iter().rev())
+    })
 }
 
-/// Returns an id that selects only this object.
-pub(crate) fn alone<'o>(object: &'o Rendered, render: &Render) -> Option<&'o Id> {
-    known(object).find(|id| {
+/// Returns an id that selects only this object in a kustomization.
+pub(crate) fn alone<'o>(
+    object: &'o Rendered,
+    render: &Render,
+    kustomization: &Reader,
+) -> Option<&'o Id> {
+    known(object, render, kustomization).find(|id| {
         let mut others = render.objects.iter().filter(|other| other.id != object.id);
-        !others.any(|other| known(other).any(|known| known == *id))
+        !others.any(|other| known(other, render, kustomization).any(|known| known == *id))
     })
 }

@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
+use super::scope::{SharedFiles, scope};
 use super::settle::normalizer;
 use super::unwritten::Comparison;
 use super::wanted::{comparable_in, scaled, wanted, without_namespace};
@@ -241,25 +242,18 @@ impl Planner<'_, '_> {
         &mut self,
         ids: &BTreeSet<ResourceId>,
     ) -> Result<Result<Tried, Box<Refusal>>, ReadError> {
-        let folder = &self.policy.folder;
-        let has_overlay = self.build_changes.keys().any(|root| root != folder);
-        match self.try_within(Some(folder), ids)? {
+        match self.try_with(SharedFiles::Edit, ids)? {
             // A base that other builds read is overridden, like one outside the folder.
-            Err(refusal)
-                if has_overlay
-                    && ids.len() == 1
-                    && refusal.issue == Some(IssueKind::WriteFanIn) =>
-            {
-                Ok(self.try_within(None, ids)?.or(Err(refusal)))
+            Err(refusal) if ids.len() == 1 && refusal.issue == Some(IssueKind::WriteFanIn) => {
+                Ok(self.try_with(SharedFiles::Override, ids)?.or(Err(refusal)))
             }
             tried => Ok(tried),
         }
     }
 
-    /// Writes only below `writable`, or else below each build's own directory.
-    fn try_within(
+    fn try_with(
         &mut self,
-        writable: Option<&FolderPath>,
+        shared: SharedFiles,
         ids: &BTreeSet<ResourceId>,
     ) -> Result<Result<Tried, Box<Refusal>>, ReadError> {
         let mut tried = Tried {
@@ -269,7 +263,7 @@ impl Planner<'_, '_> {
             renders: BTreeMap::new(),
         };
         let all = std::mem::take(&mut self.build_changes);
-        let result = self.try_each(&all, writable, ids, &mut tried);
+        let result = self.try_each(&all, shared, ids, &mut tried);
         self.build_changes = all;
         if let Err(refusal) = result? {
             return Ok(Err(refusal));
@@ -296,9 +290,7 @@ impl Planner<'_, '_> {
         if let Some(refusal) = self.fan_in(ids, &mut tried)? {
             return Ok(Err(Box::new(refusal)));
         }
-        if writable.is_some()
-            && let Some(refusal) = self.refuse_common_base(&self.builds_of(ids), &tried.changed)
-        {
+        if let Some(refusal) = self.refuse_common_base(&self.builds_of(ids), &tried.changed) {
             return Ok(Err(Box::new(refusal)));
         }
         Ok(Ok(tried))
@@ -308,7 +300,7 @@ impl Planner<'_, '_> {
     fn try_each(
         &mut self,
         desired_changes: &BuildChanges,
-        writable: Option<&FolderPath>,
+        shared: SharedFiles,
         ids: &BTreeSet<ResourceId>,
         tried: &mut Tried,
     ) -> Result<Result<(), Box<Refusal>>, ReadError> {
@@ -331,10 +323,11 @@ impl Planner<'_, '_> {
                 .filter(|(id, _)| ids.contains(id))
                 .map(|(_, wish)| wish.clone())
                 .collect();
+            let read_only = self.read_only_files(root, &render, shared)?;
+            let scope = scope(self.policy, root, shared, &read_only);
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
-            let writable = (writable.unwrap_or(root), self.policy.kustomize.patches);
-            let changed = change_render(overlay.tree(), of, writable, &desired_changes, self.cache);
+            let changed = change_render(overlay.tree(), of, scope, &desired_changes, self.cache);
             let changed = match changed {
                 Ok(changed) => changed,
                 Err(BuildError::Refused(issues)) => {

@@ -58,6 +58,7 @@ mod readers;
 mod refuse;
 mod restore;
 mod scaling;
+mod scope;
 mod sections;
 mod sensitive;
 mod settle;

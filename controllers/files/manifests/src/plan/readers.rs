@@ -148,6 +148,32 @@ impl Planner<'_, '_> {
             .map(|(_, root)| refuse::shared_file(&kustomize::file_in(root)))
     }
 
+    /// Returns the inputs of a build that another deployment reads too. A build that includes this one is none.
+    pub(super) fn read_by_others(
+        &mut self,
+        root: &FolderPath,
+        render: &Render,
+    ) -> Result<BTreeSet<RepoPath>, ReadError> {
+        self.has_readers()?;
+        let folder = self.folder;
+        let inside = folder.builds().keys().chain(folder.closed_builds());
+        let outside = self
+            .readers
+            .iter()
+            .filter(|_| !self.policy.kustomize.edit_shared_files)
+            .flat_map(|Readers { graph, roots }| roots.iter().map(move |other| (graph, other)));
+        let others = inside
+            .map(|other| (folder.graph(), other))
+            .chain(outside)
+            .filter(|(graph, other)| !graph.reached_from(other).contains(&root));
+        let theirs = BTreeSet::from_iter(others.flat_map(|(graph, other)| graph.inputs(other)));
+
+        let is_shared = |file: &&RepoPath| {
+            theirs.contains(file) || self.refuse_shared_by_appliers(file).is_some()
+        };
+        Ok(render.reads.files().filter(is_shared).cloned().collect())
+    }
+
     /// No kustomization shows that appliers share a file. The operator sees only those of its own objects, so it takes a
     /// component beside an applier's path for shared.
     fn refuse_shared_by_appliers(&self, file: &RepoPath) -> Option<Refusal> {

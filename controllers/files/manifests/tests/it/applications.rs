@@ -22,7 +22,7 @@ fn build(path: &str) -> ApplierBuild {
 }
 
 /// Covers the appliers of these paths, which deploy to `demo`.
-fn cover(repo: &mut TestRepo, paths: &[&str], adjust: impl FnOnce(&mut Applications)) {
+pub(crate) fn cover(repo: &mut TestRepo, paths: &[&str], adjust: impl FnOnce(&mut Applications)) {
     let builds = Vec::from_iter(paths.iter().map(|path| build(path)));
     let mut applications = Applications {
         are_known: true,

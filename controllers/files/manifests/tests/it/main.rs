@@ -18,6 +18,7 @@ mod ignore_git;
 mod kustomize;
 mod kustomize_folders;
 mod ordinary_files;
+mod overrides;
 mod owned_folders;
 mod packages;
 mod plan_properties;

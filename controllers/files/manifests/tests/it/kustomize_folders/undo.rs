@@ -289,7 +289,7 @@ fn one_of_two_workloads_gets_an_alias_for_its_image_until_both_agree() {
     let mut repo = start.clone();
     repo.mirror(&web(1, "nginx:v2"));
     let entry = format!(
-        "- name: alias.invalid/deployment/web/web{MARKER}\n  newName: nginx\n  newTag: v2\n"
+        "- name: zz.alias.invalid/deployment/web/web{MARKER}\n  newName: nginx\n  newTag: v2\n"
     );
     assert!(
         repo.text(ROOT).contains(&format!("  newTag: v1\n{entry}")),

@@ -1,0 +1,70 @@
+//! Which inputs of a build a change may write, and which kustomization takes its overrides.
+
+use std::collections::BTreeSet;
+
+use model::{FolderPath, RepoPath};
+
+use crate::graph::{Graph, Reader};
+use crate::{PatchMode, Render, Rendered};
+
+/// The limits of a change.
+#[derive(Debug, Clone, Copy)]
+pub struct Scope<'s> {
+    /// Nothing outside of it is written.
+    pub(super) folder: &'s FolderPath,
+    pub(super) patches: PatchMode,
+    /// Files in the folder whose values are overridden instead of edited.
+    read_only: &'s BTreeSet<RepoPath>,
+    /// Whether people go on editing the files. An override then goes to the innermost overlay, keeps the order of
+    /// lists where it can, and records what it hides.
+    pub(super) is_owned: bool,
+    /// How many of an object's overlays have been tried without success.
+    pub(super) tried_overlays: usize,
+}
+
+impl<'s> Scope<'s> {
+    /// Allows writes below a folder. Overrides go to the root of the build.
+    pub fn new(folder: &'s FolderPath, patches: PatchMode) -> Self {
+        static NONE: BTreeSet<RepoPath> = BTreeSet::new();
+        Self {
+            folder,
+            patches,
+            read_only: &NONE,
+            is_owned: false,
+            tried_overlays: 0,
+        }
+    }
+
+    /// Returns the scope for a folder that people own, with the files that must stay as they are.
+    #[must_use]
+    pub fn owned(self, read_only: &'s BTreeSet<RepoPath>) -> Self {
+        Self {
+            read_only,
+            is_owned: true,
+            ..self
+        }
+    }
+
+    pub(super) fn with_patches(self, patches: PatchMode) -> Self {
+        Self { patches, ..self }
+    }
+
+    pub(super) fn contains(&self, file: &RepoPath) -> bool {
+        self.folder.contains(file) && !self.read_only.contains(file)
+    }
+
+    /// Returns the kustomizations that can take an override of an object, innermost first.
+    pub(super) fn overlays<'g>(
+        &self,
+        graph: &'g Graph,
+        render: &Render,
+        object: &Rendered,
+    ) -> Vec<&'g Reader> {
+        let mut overlays = graph.overlays_of(render, object);
+        if !self.is_owned {
+            overlays.drain(..overlays.len().saturating_sub(1));
+        }
+        overlays.retain(|overlay| self.contains(&overlay.path));
+        overlays
+    }
+}

@@ -1,0 +1,202 @@
+//! Where overrides go in a folder that people own, and what they record.
+
+use std::sync::Arc;
+
+use manifests::{Folder, Mode};
+
+use crate::applications::cover;
+use crate::owned_folders::{edit, event};
+use crate::support::{TestRepo, changed_lines};
+
+const BASE: &str = "apps/web/base/web.yaml";
+const OVERLAY: &str = "apps/web/production/kustomization.yaml";
+const PATCH: &str = "apps/web/production/deployment-web-patch.yaml";
+const LIST: &str = "apps/cluster/kustomization.yaml";
+const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
+const RESOURCES: &str = "resources:\n- ../base\n";
+
+const WEB: &str = "\
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+  namespace: demo
+spec:
+  replicas: 1
+  template:
+    spec:
+      containers:
+      - name: app
+        image: nginx:v1
+        args: [--queue=a, --threads=4]
+        env:
+        - {name: MODE, value: fast}
+      volumes:
+      - {name: data, hostPath: {path: /data}}
+";
+
+/// A cluster's list, an overlay, and a base that staging reads too.
+struct Site {
+    repo: TestRepo,
+    live: String,
+}
+
+impl Site {
+    fn new() -> Self {
+        let mut repo = TestRepo::new()
+            .with(
+                "apps/web/base/kustomization.yaml",
+                "resources:\n- web.yaml\n",
+            )
+            .with(BASE, WEB)
+            .with("apps/web/staging/kustomization.yaml", RESOURCES)
+            .with(OVERLAY, RESOURCES)
+            .with(LIST, "resources:\n- ../web/production\n");
+        repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+        Arc::make_mut(&mut repo.policy.capture).edits_only = true;
+        cover(&mut repo, &["apps/cluster"], |_| ());
+        let live = WEB.to_owned();
+        Self { repo, live }
+    }
+
+    /// Edits the live object, and returns the changed lines.
+    #[track_caller]
+    fn edit(&mut self, old: &str, new: &str) -> Vec<String> {
+        let (before, after) = (self.repo.clone(), self.live.replace(old, new));
+        let outcome = self.repo.apply(&event(edit(&before, &self.live, &after)));
+        assert_eq!(outcome.refusals().next(), None);
+        self.live = after;
+        changed_lines(&before, &self.repo)
+    }
+
+    fn push(&mut self, path: &str, old: &str, new: &str) {
+        let text = self.repo.text(path).replace(old, new);
+        self.repo.put(path, &text);
+    }
+
+    fn stale(&self) -> Vec<String> {
+        let (policy, tree) = (&self.repo.policy, self.repo.files.tree());
+        let mut folder = Folder::new(policy.folder.clone());
+        manifests::plan(&mut folder, tree, &[], policy, Mode::Inspect, None).unwrap();
+        let stale = folder.stale_overrides(tree).unwrap();
+        stale.iter().map(ToString::to_string).collect()
+    }
+}
+
+#[test]
+fn an_image_override_is_stale_once_the_base_has_a_third_image() {
+    let mut site = Site::new();
+    site.edit("nginx:v1", "nginx:v2");
+    assert_eq!(
+        site.repo.text(OVERLAY),
+        format!("{RESOURCES}images:\n- name: nginx{MARKER}; overrides nginx:v1\n  newTag: v2\n")
+    );
+
+    site.push(BASE, "nginx:v1", "nginx:v2");
+    assert_eq!(site.stale(), [""; 0]);
+    site.push(BASE, "nginx:v2", "nginx:v3");
+    assert_eq!(
+        site.stale(),
+        [format!(
+            "spec.template.spec.containers[app].image of Deployment demo/web has changed in Git, but the override \
+             from an earlier edit keeps that from being deployed; remove lines 4 to 5 of {OVERLAY}, or only the \
+             comment there to keep the override"
+        )]
+    );
+
+    // Another fix is made in view of that release, and the release itself ends the override.
+    site.edit("nginx:v2", "nginx:v4");
+    assert_eq!(site.stale(), [""; 0]);
+    site.edit("nginx:v4", "nginx:v3");
+    assert_eq!(site.repo.text(OVERLAY), RESOURCES);
+}
+
+#[test]
+fn a_copied_list_stays_stale_through_later_edits_until_its_comment_goes() {
+    let mut site = Site::new();
+    site.edit("threads=4", "threads=8");
+    site.push(BASE, "queue=a", "queue=b");
+    site.edit("fast", "careful");
+    site.edit("threads=8", "threads=9");
+    assert_eq!(site.stale().len(), 1, "{}", site.repo.text(PATCH));
+
+    let (_, record) = site.repo.text(PATCH).split_once("args:").unwrap();
+    let record = record.lines().next().unwrap().to_owned();
+    site.push(PATCH, &record, "");
+    site.edit("careful", "slow");
+    assert_eq!(site.stale(), [""; 0]);
+}
+
+#[test]
+fn overrides_of_earlier_releases_are_edited_where_they_are() {
+    let mut site = Site::new();
+    let header = manifests::kustomize::change::PATCH_HEADER;
+    let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: demo\nspec:\n  template:\n    \
+        spec:\n      containers:\n        - name: app\n          env:\n            - name: OLD\n              value: one\n";
+    site.repo.put(
+        "apps/cluster/deployment-web-patch.yaml",
+        &format!("{header}{patch}"),
+    );
+    site.push(
+        LIST,
+        "production\n",
+        &format!("production\nreplicas:\n- name: web{MARKER}\n  count: 2\npatches:\n- path: deployment-web-patch.yaml\n"),
+    );
+    site.live = WEB
+        .replace("replicas: 1", "replicas: 2")
+        .replace("env:\n", "env:\n        - {name: OLD, value: one}\n");
+
+    assert_eq!(
+        site.edit("replicas: 2", "replicas: 3"),
+        ["-  count: 2", "+  count: 3"]
+    );
+    assert_eq!(
+        site.edit("value: one", "value: two"),
+        ["-              value: one", "+              value: two"]
+    );
+    assert_eq!(site.repo.text(OVERLAY), RESOURCES);
+}
+
+#[test]
+fn the_list_of_a_cluster_takes_an_override_if_another_cluster_has_the_overlay() {
+    let mut site = Site::new();
+    let list = site.repo.text(LIST).to_owned();
+    site.repo.put("apps/other/kustomization.yaml", &list);
+    site.edit("replicas: 1", "replicas: 3");
+    assert_eq!(site.repo.text(OVERLAY), RESOURCES);
+    assert!(site.repo.text(LIST).contains("count: 3"));
+}
+
+#[test]
+fn a_new_variable_and_a_new_volume_stay_last() {
+    let mut site = Site::new();
+    site.edit("fast}\n", "fast}\n        - {name: TRACE, value: all}\n");
+    site.edit(
+        "/data}}\n",
+        "/data}}\n      - {name: logs, hostPath: {path: /logs}}\n",
+    );
+
+    let root = model::FolderPath::new("apps/cluster").unwrap();
+    let render = manifests::kustomize::build(site.repo.files.tree(), &root).unwrap();
+    let live = manifests::yaml::values(&site.live).unwrap().remove(0);
+    assert_eq!(render.objects[0].node.to_value(), live);
+}
+
+#[test]
+fn what_flux_bootstrap_generates_is_patched() {
+    let mut site = Site::new();
+    let generated = "apps/cluster/flux-system/gotk-components.yaml";
+    site.repo.put(generated, WEB);
+    site.repo.put(
+        "apps/cluster/flux-system/kustomization.yaml",
+        "resources:\n- gotk-components.yaml\n",
+    );
+    site.repo.put(LIST, "resources:\n- flux-system\n");
+
+    site.edit("threads=4", "threads=8");
+    assert_eq!(site.repo.text(generated), WEB);
+    let patch = site
+        .repo
+        .text("apps/cluster/flux-system/deployment-web-patch.yaml");
+    assert!(patch.contains("threads=8"));
+}
