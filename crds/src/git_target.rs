@@ -28,8 +28,8 @@ pub use helm::{Helm, HelmValues, PlainRelease, SideEffects};
 pub use keep_live::{Hold, KeepLive};
 pub use status::{
     AppliedBuild, ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
-    Placement as PlacementStatus, PlacementMode, Retention, Sharing, Streams, Unlisted,
-    UnobservedDeletions, Unwritten, UnwrittenChange,
+    Placement as PlacementStatus, PlacementMode, Retention, Sharing, StaleOverride, Streams,
+    Unlisted, UnobservedDeletions, Unwritten, UnwrittenChange,
 };
 
 /// The printer columns of `kubectl get`.

@@ -279,6 +279,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         layout,
         stale_recipients,
         broken,
+        stale_overrides,
         uncompared,
         collections,
         retention,
@@ -301,6 +302,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         && before.folder == *folder
         && before.layout == *layout
         && before.broken == *broken
+        && before.stale_overrides == *stale_overrides
         && before.stale_recipients == *stale_recipients
         && before.uncompared == *uncompared
         && before.unwritten == *unwritten

@@ -245,6 +245,8 @@ pub struct TargetView {
     pub stale_recipients: Option<StaleRecipients>,
     /// The appliers whose files cannot be read, each with the first issue.
     pub broken: Arc<[(model::ApplierOwner, Refusal)]>,
+    /// Our overrides that hide a later change.
+    pub stale_overrides: Arc<[model::StaleOverride]>,
 
     /// What differs and is not written.
     pub unwritten: Arc<crate::UnwrittenView>,

@@ -51,6 +51,9 @@ pub struct GitTargetStatus {
     /// The first 20 appliers that spec.keepLive holds, or whose hold has just expired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<Hold>,
+    /// The first 50 overrides from earlier edits that keep a later change in Git from being deployed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stale_overrides: Vec<StaleOverride>,
     /// The layout of the folder at the last scan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
@@ -85,6 +88,18 @@ pub struct Streams {
     pub blocked: i32,
     /// READY/TOTAL, for kubectl get.
     pub summary: String,
+}
+
+/// An override of an image or a list whose overridden value has changed since the operator wrote it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StaleOverride {
+    /// The value and the object that has it.
+    pub subject: String,
+    /// The file with the override.
+    pub file: String,
+    /// What happened, and which lines to remove.
+    pub message: String,
 }
 
 /// What the prune mode keeps in Git.

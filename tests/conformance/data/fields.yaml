@@ -320,6 +320,10 @@ GitTarget:
   - {path: "status.sharing.refusedFields[].field", type: "string", list: status}
   - {path: "status.sharing.refusedFields[].manager", type: "string", list: status}
   - {path: "status.sharing.refusedFields[].object", type: "string", required: true, list: status}
+  - {path: "status.staleOverrides", type: "[]Object", list: status}
+  - {path: "status.staleOverrides[].file", type: "string", required: true, list: status}
+  - {path: "status.staleOverrides[].message", type: "string", required: true, list: status}
+  - {path: "status.staleOverrides[].subject", type: "string", required: true, list: status}
   - {path: "status.staleRecipientFiles", type: "integer", list: status}
   - {path: "status.knownKeys", type: "[]string", list: status}
   - {path: "status.streams", type: "Object", list: status}

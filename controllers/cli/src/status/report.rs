@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use applier_api::census::{Census, Name};
 use applier_api::coverage::ClusterNames;
 use crds::GitTarget;
-use crds::git_target::{ApplierState, FolderApplier, Hold};
+use crds::git_target::{ApplierState, FolderApplier, Hold, StaleOverride};
 use kube::ResourceExt as _;
 use model::observation::Inventory;
 use schemars::JsonSchema;
@@ -70,6 +70,8 @@ struct Target {
     keep_live_problem: Option<String>,
     /// The appliers that wait for a commit.
     holds: Vec<Hold>,
+    /// The overrides from earlier edits that keep a later change in Git from being deployed.
+    stale_overrides: Vec<StaleOverride>,
     /// What is not written and belongs to none of its applications.
     unwritten: Vec<Unwritten>,
 }
@@ -435,6 +437,11 @@ impl Target {
                 .iter()
                 .flat_map(|status| status.holds.clone())
                 .collect(),
+            stale_overrides: target
+                .status
+                .iter()
+                .flat_map(|status| status.stale_overrides.clone())
+                .collect(),
             unwritten: Vec::new(),
         }
     }
@@ -442,7 +449,10 @@ impl Target {
     fn notes(&self) -> impl Iterator<Item = String> {
         let problems = self.message.iter().chain(&self.keep_live_problem);
         let problems = problems.map(|message| format!("GitTarget {}: {message}", self.name));
-        problems.chain(self.holds.iter().map(describe_hold))
+        let overrides = self.stale_overrides.iter();
+        problems
+            .chain(self.holds.iter().map(describe_hold))
+            .chain(overrides.map(|stale| format!("Not deployed: {}", stale.message)))
     }
 }
 

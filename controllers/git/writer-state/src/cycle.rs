@@ -201,6 +201,9 @@ pub struct FolderScan {
     /// The appliers whose files cannot be read, each with the first issue.
     #[serde(default)]
     pub broken: Vec<(model::ApplierOwner, Refusal)>,
+    /// Our overrides that hide a later change.
+    #[serde(default)]
+    pub stale_overrides: Vec<model::StaleOverride>,
     /// Those of the request's `unobserved` objects that have no document any more.
     #[serde(default)]
     pub removed: Vec<ResourceId>,

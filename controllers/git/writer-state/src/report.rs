@@ -130,6 +130,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         folder,
         layout: target.layout.clone(),
         broken: std::sync::Arc::clone(&target.broken),
+        stale_overrides: std::sync::Arc::clone(&target.stale_overrides),
         stale_recipients: target.stale_recipients.clone(),
         unwritten: target.record.view(),
         waiting: state.waiting_cause(key).cloned(),

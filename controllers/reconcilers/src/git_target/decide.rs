@@ -12,7 +12,7 @@ use supervisor::MirrorOrder;
 use super::observe::Observed;
 use super::{
     admission, coordination, deletions, gates, in_sync, keep_live, layout, owned, sharing,
-    unwritten,
+    stale_overrides, unwritten,
 };
 use crate::convert::{conditions, times};
 use crate::object_key::is_leaving;
@@ -219,6 +219,7 @@ fn status(observed: &Observed, set: &ConditionSet, known_keys: Vec<String>) -> G
         applied_by: Some(applied_by),
         sharing,
         holds: keep_live::status(observed),
+        stale_overrides: stale_overrides::status(observed, before.stale_overrides),
         observed_generation: generation,
         branch: admission::branch_name(&observed.subject),
         commit: view

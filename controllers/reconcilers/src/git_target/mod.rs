@@ -20,6 +20,7 @@ mod own_secrets;
 pub(crate) mod owned;
 pub(crate) mod refusal_hint;
 mod sharing;
+mod stale_overrides;
 #[cfg(test)]
 mod tests;
 mod unwritten;

@@ -495,5 +495,6 @@ pub(super) fn warnings(
         .into_iter()
         .filter(|it| observed.claim.is_none() && !known.contains(it));
     warnings.extend(new.map(|leftover| ("Leftover", applier::describe_leftover(&leftover))));
+    warnings.extend(super::stale_overrides::warnings(&before, after));
     warnings
 }

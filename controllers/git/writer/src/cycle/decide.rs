@@ -322,6 +322,7 @@ impl Cycle<'_> {
             exists: false,
             obstacle: None,
             broken: Vec::new(),
+            stale_overrides: Vec::new(),
             removed: Vec::new(),
         };
         let files = match snapshot {
@@ -381,6 +382,10 @@ impl Cycle<'_> {
             };
             scan.removed
                 .extend(unobserved.iter().filter(is_removed).cloned());
+        }
+        if policy.is_owned() {
+            let stale = folders.known(policy.index_key()).stale_overrides(tree);
+            scan.stale_overrides = stale.map_err(|error| from_read(&error))?;
         }
         if let Some(encryption) = keyring.encryption(&target.key) {
             let stale = folders

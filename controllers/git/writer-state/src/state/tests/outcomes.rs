@@ -159,6 +159,7 @@ fn end_cycle(sim: &mut Simulation, end: End, is_broken: bool) {
         exists: true,
         obstacle: None,
         broken: Vec::new(),
+        stale_overrides: Vec::new(),
         removed: Vec::new(),
     });
     sim.feed(Event::CycleDone(Box::new(outcome)));

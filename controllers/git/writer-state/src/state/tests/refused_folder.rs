@@ -59,6 +59,7 @@ impl Simulation {
                 exists: true,
                 obstacle: None,
                 broken: Vec::new(),
+                stale_overrides: Vec::new(),
                 removed: Vec::new(),
             }],
             drafts: drafts.collect(),
