@@ -117,10 +117,34 @@ impl Folder {
         let own = CHART_DIRECTORIES.iter().filter(|_| is_chart);
         let own = own.filter_map(|it| FolderPath::new(self.path.join(it).ok()?.as_str()).ok());
         let charts = charts.filter(|it| self.usage.skips_other_files && *it != self.path);
-        let files = charts
-            .chain(own)
-            .flat_map(|it| self.files.changes_since_below(&Files::default(), &it));
-        files.map(|it| it.path).collect()
+        let mut skipped = Vec::new();
+        for directory in charts.chain(own) {
+            let files = self
+                .files
+                .changes_since_below(&Files::default(), &directory);
+            let files = files.into_iter().map(|it| it.path);
+            skipped.extend(files.filter(|file| !self.is_applied_apart(file, &directory)));
+        }
+        skipped
+    }
+
+    /// Whether an applier takes a file from a subdirectory of a chart, as with an app of apps that keeps each
+    /// application beside its templates.
+    fn is_applied_apart(&self, file: &RepoPath, chart: &FolderPath) -> bool {
+        let appliers = self.appliers.of_file(file);
+        let mut paths = appliers
+            .iter()
+            .map(|(applier, _)| &applier.reach.build.path);
+        paths.any(|path| path != chart && path.is_in(chart))
+    }
+
+    /// Returns the `Chart.yaml` of each chart that a file is part of, innermost first.
+    fn charts_of(&self, file: &RepoPath) -> Vec<&RepoPath> {
+        let mut charts = self.packages.charts_of(file);
+        charts.retain(|chart| {
+            !self.path.contains(chart) || !self.is_applied_apart(file, &chart.parent())
+        });
+        charts
     }
 
     /// Replaces the issues of a chart's files with one that names the chart, and refuses a folder that has a chart or
@@ -179,7 +203,7 @@ impl Folder {
 
     /// Returns the `Chart.yaml` of the outermost chart around a file, so that a subchart counts as part of its parent.
     fn outermost_chart(&self, path: &RepoPath) -> Option<&RepoPath> {
-        let mut charts = self.packages.charts_of(path).into_iter();
+        let mut charts = self.charts_of(path).into_iter();
         charts.rfind(|chart| self.is_in_effect(chart))
     }
 
@@ -187,10 +211,11 @@ impl Folder {
     fn has_manifests(&self) -> bool {
         let mut charts = self.packages.charts.iter();
         if charts.any(|chart| chart.parent() == self.path && self.is_in_effect(chart)) {
-            return false;
+            let mut documents = self.documents();
+            return documents.any(|it| self.is_applied_apart(&it.path, &self.path));
         }
         let is_of_chart = |path: &RepoPath| {
-            let mut charts = self.packages.charts_of(path).into_iter();
+            let mut charts = self.charts_of(path).into_iter();
             self.packages.is_template(path)
                 || charts.any(|chart| self.path.contains(chart) && chart.parent() != self.path)
         };
@@ -253,7 +278,7 @@ impl<'a> AcceptedFolder<'a> {
     /// chart has manifests of its own, so something other than Helm applies it.
     pub(crate) fn chart_around(&self, path: &RepoPath) -> Option<&'a RepoPath> {
         let folder = self.0;
-        let mut charts = folder.packages.charts_of(path).into_iter();
+        let mut charts = folder.charts_of(path).into_iter();
         let chart = charts.rfind(|it| folder.path.contains(it) && folder.is_in_effect(it));
         chart.filter(|_| !folder.is_governed(path))
     }

@@ -261,3 +261,26 @@ fn the_explanation_of_a_refusal_shows_no_withheld_password() {
         assert_eq!(is_shown, !withholds);
     }
 }
+
+#[test]
+fn a_plain_application_below_a_chart_is_written() {
+    for edits_helm_values in [false, true] {
+        let mut repo = TestRepo::new()
+            .with("apps/all/Chart.yaml", "name: all\n")
+            .with("apps/all/values.yaml", "{}\n")
+            .with("apps/all/templates/mail.yaml", "{{ .Values.mail }}\n")
+            .with("apps/all/mail/mail.yaml", &config("mail", "k: one"));
+        repo.policy.edits_helm_values = edits_helm_values;
+        Arc::make_mut(&mut repo.policy.capture).edits_only = true;
+        cover(&mut repo, &["apps/all/mail"], |_| ());
+
+        assert_writes_below(
+            &change(&mut repo, "mail", "apps/all/mail"),
+            "apps/all/mail/",
+        );
+        assert_writes_below(
+            &create(&mut repo, &config("new", "k: one")),
+            "apps/all/mail/",
+        );
+    }
+}
