@@ -1,6 +1,6 @@
 //! Which files of a repository an applier takes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use model::ignore::SourceIgnore;
@@ -10,6 +10,9 @@ use regex::Regex;
 use crate::read_text;
 
 pub(crate) const SOURCE_IGNORE: &str = ".sourceignore";
+
+/// Argo CD leaves out a file of a plain directory that has this text anywhere.
+const SKIP_MARKER: &str = "+argocd:skip-file-rendering";
 
 /// The YAML files that Flux leaves out unless a source has patterns of its own.
 static FLUX_DEFAULTS: LazyLock<SourceIgnore> = LazyLock::new(|| {
@@ -29,6 +32,8 @@ pub(crate) enum Filter {
         path: FolderPath,
         include: Option<Regex>,
         exclude: Option<Regex>,
+        /// The files with [`SKIP_MARKER`].
+        skipped: BTreeSet<RepoPath>,
     },
 }
 
@@ -45,6 +50,7 @@ impl Filter {
                 path: build.path.clone(),
                 include: glob(&files.include),
                 exclude: glob(&files.exclude),
+                skipped: BTreeSet::new(),
             },
         }
     }
@@ -90,6 +96,7 @@ impl Filter {
                 path,
                 include,
                 exclude,
+                ..
             } => {
                 let matches =
                     |glob: &Regex| path.strip(file).is_some_and(|below| glob.is_match(below));
@@ -105,8 +112,27 @@ impl Filter {
             Some((_, "json")) => matches!(self, Self::ArgoCd { .. }),
             _ => false,
         };
-        is_manifest && self.takes(file)
+        let is_skipped = self.skipped().is_some_and(|skipped| skipped.contains(file));
+        is_manifest && self.takes(file) && !is_skipped
     }
+
+    /// Returns the files that are left out for their content, if the applier does that.
+    pub(crate) fn skipped(&self) -> Option<&BTreeSet<RepoPath>> {
+        match self {
+            Self::ArgoCd { skipped, .. } => Some(skipped),
+            Self::Flux { .. } => None,
+        }
+    }
+
+    pub(crate) fn skip(&mut self, file: RepoPath) {
+        if let Self::ArgoCd { skipped, .. } = self {
+            skipped.insert(file);
+        }
+    }
+}
+
+pub(crate) fn has_skip_marker(tree: FileTree<'_>, file: &RepoPath) -> Result<bool, ReadError> {
+    Ok(read_text(tree, file)?.is_some_and(|text| text.contains(SKIP_MARKER)))
 }
 
 /// Compiles one of Argo CD's globs, in which `*` matches slashes too. An invalid one matches nothing.

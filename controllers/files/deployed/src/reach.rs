@@ -6,7 +6,7 @@ use kustomize::{Additions, Cache, FILE_NAMES, Graph, Resource};
 use model::{ApplierBuild, ApplierOwner, FileTree, Files, FolderPath, Naming, ReadError, RepoPath};
 use serde_json::json;
 
-use crate::filter::{Filter, SOURCE_IGNORE};
+use crate::filter::{Filter, SOURCE_IGNORE, has_skip_marker};
 use crate::spec::Read;
 use crate::spec::argocd::Kustomize;
 use crate::{describe, read_text};
@@ -66,6 +66,7 @@ impl Reach {
             component_inputs: BTreeSet::new(),
         };
         reach.find_entries(tree)?;
+        reach.find_skipped(tree)?;
         reach.read_source_overrides(tree)?;
 
         let starts = reach.entries.iter().chain(&reach.build.components).cloned();
@@ -93,6 +94,20 @@ impl Reach {
         FILE_NAMES.contains(&name) || name == SOURCE_IGNORE || name.starts_with(SOURCE_OVERRIDES)
     }
 
+    /// Returns whether a changed file has gained or lost the marker with which Argo CD skips it.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read.
+    pub fn is_outdated_by(&self, tree: FileTree<'_>, file: &RepoPath) -> Result<bool, ReadError> {
+        Ok(match self.filter.skipped() {
+            Some(skipped) if skipped.contains(file) => !has_skip_marker(tree, file)?,
+            Some(_) if self.scans(file) && self.filter.takes_manifest(file) => {
+                has_skip_marker(tree, file)?
+            }
+            _ => false,
+        })
+    }
+
     /// Returns whether the applier builds a kustomization at its path.
     pub fn is_kustomized(&self) -> bool {
         self.entries.contains(&self.build.path)
@@ -114,6 +129,7 @@ impl Reach {
             == (&other.build, &other.entries, &other.kustomizations)
             && (&self.resources, &self.inputs, &self.component_inputs)
                 == (&other.resources, &other.inputs, &other.component_inputs)
+            && self.filter.skipped() == other.filter.skipped()
     }
 
     pub fn to_kustomization(&self, folder: &FolderPath) -> Option<&Route> {
@@ -261,6 +277,17 @@ impl Reach {
         Ok(())
     }
 
+    fn find_skipped(&mut self, tree: FileTree<'_>) -> Result<(), ReadError> {
+        if self.filter.skipped().is_some() {
+            for file in self.plain_files(tree.files, &self.build.path) {
+                if has_skip_marker(tree, &file)? {
+                    self.filter.skip(file);
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn source_overrides(&self) -> Vec<RepoPath> {
         let ApplierOwner::ArgoCd { instance } = &self.build.owner else {
             return Vec::new();
@@ -290,7 +317,8 @@ impl Reach {
             if !kustomize.images.is_empty() {
                 self.build.overrides.images = describe::argocd::overrides(&kustomize).images;
             }
-            if source != json!({"kustomize": {"images": kustomize.images}}) {
+            let has_only_images = source == json!({"kustomize": {"images": kustomize.images}});
+            if !has_only_images || describe::argocd::setting_with_variable(&kustomize).is_some() {
                 self.build.unmodelled = Some(path.to_string());
             }
         }

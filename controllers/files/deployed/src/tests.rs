@@ -179,6 +179,25 @@ fn a_generated_artifact_is_traced_only_if_its_directories_stay_in_place() {
 #[test]
 fn a_setting_with_an_unknown_output_is_named_and_values_are_never_shown() {
     let unmodelled = |deployment: Deployment| deployment.build.unwrap().unmodelled;
+    for (kustomize, expected) in [
+        (
+            json!({"images": ["web:v1"], "commonLabels": {"a": "b"}}),
+            None,
+        ),
+        (
+            json!({"images": ["web:$ARGOCD_APP_REVISION"]}),
+            Some("images"),
+        ),
+        (
+            json!({"commonLabels": {"a": "${ARGOCD_APP_NAME}"}}),
+            Some("commonLabels"),
+        ),
+    ] {
+        assert_eq!(
+            unmodelled(argocd(json!({"source": {"kustomize": kustomize}}))),
+            expected.map(|field| format!("a variable in kustomize.{field}"))
+        );
+    }
     assert_eq!(
         unmodelled(flux(json!({"futureField": true}), json!({}))).unwrap(),
         "spec.futureField"

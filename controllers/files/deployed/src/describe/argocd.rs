@@ -64,6 +64,7 @@ impl Application {
         };
         let files = source.directory.clone().unwrap_or_default();
         let kustomize = source.kustomize.clone().unwrap_or_default();
+        let unmodelled = unmodelled.or_else(|| setting_with_variable(&kustomize));
 
         let mut build = ApplierBuild {
             files: FileSelection {
@@ -101,6 +102,19 @@ impl Application {
 impl Deployment {
     /// Why a packaged chart has no build, and neither has a source that only lends values files to one.
     pub const HELM_SOURCE: &'static str = "it is a chart";
+}
+
+/// Argo CD substitutes its build environment in these. They still show which fields it supplies, but not their values.
+pub(crate) fn setting_with_variable(kustomize: &Kustomize) -> Option<String> {
+    let has_variable = |text: &String| text.contains('$');
+    let field = if kustomize.images.iter().any(has_variable) {
+        "images"
+    } else if kustomize.common_labels.values().any(has_variable) {
+        "commonLabels"
+    } else {
+        return None;
+    };
+    Some(format!("a variable in kustomize.{field}"))
 }
 
 pub(crate) fn overrides(kustomize: &Kustomize) -> Overrides {

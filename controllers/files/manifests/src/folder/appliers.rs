@@ -85,11 +85,12 @@ impl Appliers {
             return Ok(false);
         }
         let mut changes = tree.files.changes_since(&before);
+        let outdated = self.outdated_by(tree, &changes)?;
         // A kustomization may name a file before it exists.
         let is_new_or_gone =
             |change: &FileChange| change.entry.is_some() != before.get(&change.path).is_some();
         changes.retain(|change| Reach::depends_on(&change.path) || is_new_or_gone(change));
-        if changes.is_empty() && self.builds == builds {
+        if changes.is_empty() && outdated.is_empty() && self.builds == builds {
             return Ok(false);
         }
 
@@ -105,6 +106,7 @@ impl Appliers {
             let same = earlier.get(&(&build.owner, &build.path));
             if let Some((position, applier)) = same
                 && self.builds[*position] == *build
+                && !outdated.contains(position)
                 && affected
                     .as_ref()
                     .is_some_and(|affected| !affected.contains(position))
@@ -130,6 +132,25 @@ impl Appliers {
         }
         self.all = all;
         Ok(has_changed)
+    }
+
+    /// Returns the appliers of plain directories that skip other files now.
+    fn outdated_by(
+        &self,
+        tree: FileTree<'_>,
+        changes: &[FileChange],
+    ) -> Result<BTreeSet<usize>, ReadError> {
+        let mut outdated = BTreeSet::new();
+        for FileChange { path, .. } in changes {
+            let above = path.parent().ancestors();
+            let listing = above.flat_map(|folder| self.positions.by_directory.get(&folder));
+            for position in listing.flatten() {
+                if self.all[*position].reach.is_outdated_by(tree, path)? {
+                    outdated.insert(*position);
+                }
+            }
+        }
+        Ok(outdated)
     }
 
     /// Returns the appliers whose reach these changes can alter; `None` for all.

@@ -284,3 +284,21 @@ fn a_plain_application_below_a_chart_is_written() {
         );
     }
 }
+
+#[test]
+fn a_file_is_not_written_while_argo_cd_skips_it() {
+    let mut repo = company();
+    let document = config("mail", "k: one");
+    assert_writes_below(&change(&mut repo, "mail", "apps/mail"), "apps/mail/");
+
+    let skipped = format!("# +argocd:skip-file-rendering\n{document}");
+    repo.put("apps/mail/mail.yaml", &skipped);
+    change(&mut repo, "mail", "apps/mail");
+    assert_eq!(repo.text("apps/mail/mail.yaml"), skipped);
+
+    repo.put("apps/mail/mail.yaml", &document);
+    assert_writes_below(
+        &change(&mut repo, "mail", "apps/mail"),
+        "apps/mail/mail.yaml",
+    );
+}
