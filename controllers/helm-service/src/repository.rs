@@ -161,10 +161,14 @@ impl Download<'_> {
             .query_pairs_mut()
             .append_pair("scope", &scope)
             .extend_pairs(parameter("service").map(|service| ("service", service)));
-        // A registry's login is for its token service too, unless that is another server.
+        // A registry's login is for its token service too. On another server, only the Secret can vouch for that.
+        let is_trusted = |login: &ChartLogin| {
+            let mut named = login.token_url.iter();
+            realm.origin() == chart.origin() || named.any(|service| service.covers(&realm))
+        };
         let login = self
             .login
-            .filter(|login| login.url.covers(chart) && realm.origin() == chart.origin());
+            .filter(|login| login.url.covers(chart) && is_trusted(login));
         let login = login.map(|login| ChartLogin {
             url: ChartPrefix(realm.clone()),
             ..login.clone()

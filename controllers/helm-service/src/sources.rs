@@ -13,6 +13,8 @@ pub struct ChartPrefix(pub(crate) Url);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChartLogin {
     pub url: ChartPrefix,
+    /// The registry's token service, if that is on another server.
+    pub token_url: Option<ChartPrefix>,
     pub username: String,
     pub password: Secret<String>,
 }

@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
+use std::sync::mpsc::Receiver;
 
 use helm::ChartSource;
 use helm_runner::Remote;
@@ -47,17 +48,8 @@ fn answer(path: &str, request: &str) -> String {
     }
 }
 
-/// Returns the result and the requested paths, with `+` for the login. That is for the first allowed path.
-fn pull(repository: &str, version: &str, allowed: &[&str]) -> (Result<Vec<u8>, Failure>, String) {
-    pull_following(repository, version, allowed, false)
-}
-
-fn pull_following(
-    repository: &str,
-    version: &str,
-    allowed: &[&str],
-    follows_sources: bool,
-) -> (Result<Vec<u8>, Failure>, String) {
+/// Starts a server. Returns its host and the requested paths, with `+` for a login.
+fn serve(answer: impl Fn(&str, &str) -> String + Send + 'static) -> (String, Receiver<String>) {
     let _installed = rustls::crypto::ring::default_provider().install_default();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let host = listener.local_addr().unwrap().to_string();
@@ -72,12 +64,28 @@ fn pull_following(
             write!(stream, "HTTP/1.0 {}", answer(path, &request)).unwrap();
         }
     });
+    (host, requests)
+}
+
+/// Returns the result and the requested paths, with `+` for the login. That is for the first allowed path.
+fn pull(repository: &str, version: &str, allowed: &[&str]) -> (Result<Vec<u8>, Failure>, String) {
+    pull_following(repository, version, allowed, false)
+}
+
+fn pull_following(
+    repository: &str,
+    version: &str,
+    allowed: &[&str],
+    follows_sources: bool,
+) -> (Result<Vec<u8>, Failure>, String) {
+    let (host, requests) = serve(answer);
     let sources: Vec<ChartPrefix> = allowed
         .iter()
         .map(|it| format!("http://{host}{it}").parse().unwrap())
         .collect();
     let login = ChartLogin {
         url: sources[0].clone(),
+        token_url: None,
         username: "me".into(),
         password: "heron".to_owned().into(),
     };
@@ -140,6 +148,43 @@ fn a_token_service_must_be_allowed_too() {
     assert!(result.is_err() && !seen.contains("token"), "{seen}");
     let (result, seen) = pull("HOST", "1.0.0", &["/v2", "/token"]);
     assert!(result.is_ok() && seen.contains("/token+"), "{seen}");
+}
+
+#[test]
+fn a_token_service_on_another_server_gets_the_login_only_if_the_secret_names_it() {
+    let (service, requests) = serve(answer);
+    let realm = format!("realm=\"http://{service}/token\"");
+    let (registry, _requests) =
+        serve(move |path, request| answer(path, request).replace("realm=\"/token\"", &realm));
+    let prefix = |host: &str, path: &str| format!("http://{host}{path}").parse().unwrap();
+    let sources: [ChartPrefix; 2] = [prefix(&registry, "/v2"), prefix(&service, "/")];
+
+    for (named, expected) in [
+        (None, "/token"),
+        (Some("/other"), "/token"),
+        (Some("/token"), "/token+"),
+    ] {
+        let login = ChartLogin {
+            url: sources[0].clone(),
+            token_url: named.map(|path| prefix(&service, path)),
+            username: "me".into(),
+            password: "heron".to_owned().into(),
+        };
+        let download = repository::Download {
+            sources: &sources,
+            follows_sources: false,
+            source: None,
+            login: Some(&login),
+            deadline: Instant::now() + CACHE_AGE,
+        };
+        let result = download.pull(&Remote {
+            repository: &registry,
+            name: "web",
+            version: Some("1.0.0"),
+        });
+        assert_eq!(result.ok().unwrap(), b"abc");
+        assert_eq!(Vec::from_iter(requests.try_iter()), [expected]);
+    }
 }
 
 #[test]

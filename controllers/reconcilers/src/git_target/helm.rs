@@ -66,12 +66,17 @@ fn login(secret: &Secret) -> Result<ChartLogin, String> {
             .map(str::to_owned)
             .ok_or_else(|| format!("has no text under the key {key}; add it"))
     };
-    let url = text("url")?;
-    let url: ChartPrefix = url
-        .parse()
-        .map_err(|allowed| format!("has an invalid url; use {allowed}"))?;
+    let prefix = |key: &str| {
+        let prefix = text(key)?.parse::<ChartPrefix>();
+        prefix.map_err(|allowed| format!("has an invalid {key}; use {allowed}"))
+    };
+    let has_token_url = secret
+        .data
+        .as_ref()
+        .is_some_and(|it| it.contains_key("tokenUrl"));
     Ok(ChartLogin {
-        url,
+        url: prefix("url")?,
+        token_url: has_token_url.then(|| prefix("tokenUrl")).transpose()?,
         username: text("username")?,
         password: text("password")?.into(),
     })
@@ -106,5 +111,29 @@ mod tests {
                 .contains("key password")
         );
         assert!(!read("hunter2", "pass").unwrap_err().contains("hunter2"));
+    }
+
+    #[test]
+    fn a_login_may_name_its_token_service() {
+        let read = |token_url: &str| {
+            let data = [
+                ("url", "oci://registry.example.org"),
+                ("tokenUrl", token_url),
+                ("username", "ci"),
+                ("password", "pass"),
+            ];
+            let data = data.map(|(key, value)| (key.to_owned(), ByteString(value.into())));
+            login(&Secret {
+                data: Some(data.into()),
+                ..Secret::default()
+            })
+        };
+        let url = "https://example.org/jwt/auth";
+        assert_eq!(read(url).unwrap().token_url, url.parse().ok());
+        assert!(
+            read("example.org")
+                .unwrap_err()
+                .contains("invalid tokenUrl")
+        );
     }
 }
