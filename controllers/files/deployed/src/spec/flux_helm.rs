@@ -62,11 +62,12 @@ fields! {
         "valuesFile" => values_file: Option<String>,
         "valuesFiles" => values_files: Vec<String>,
         "ignoreMissingValuesFiles" => ignores_missing_files: bool,
+        "reconcileStrategy" => reconcile_strategy: String,
         "url" => url: String,
         "ref" => oci_ref: OciRef,
         no_effect: [
             "accessFrom", "certSecretRef", "insecure", "interval", "passCredentials", "provider", "proxySecretRef",
-            "reconcileStrategy", "secretRef", "serviceAccountName", "suspend", "timeout", "type", "verify",
+            "secretRef", "serviceAccountName", "suspend", "timeout", "type", "verify",
         ],
         unknown: ["ignore", "layerSelector"],
     }

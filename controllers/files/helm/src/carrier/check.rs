@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use manifests::kustomize::change::marker;
 use manifests::kustomize::overlay::Overlay;
-use manifests::{Mode, kustomize, yaml};
-use model::{FileTree, FolderPath, ReadError, RepoPath};
+use manifests::{Mode, yaml};
+use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use super::layer::Place;
-use super::repository::{Repository, read};
+use super::repository::read;
+use super::target::{UNSHARE, also_read_by};
 use super::write::{BY_HAND, stop};
-use super::{Release, Stop, Target, Workspace, Written, inflated, releases, text};
+use super::{Release, Stop, Target, Workspace, Written, releases, text};
 use crate::Values;
 use crate::search::dotted;
 
@@ -23,17 +24,6 @@ impl Workspace<'_> {
         values: &Values,
         written: &mut Written,
     ) -> Result<(), Stop> {
-        let place = release
-            .layers
-            .get(target.writable)
-            .map(|layer| &layer.place);
-        if matches!(place, Some(Place::Defaults { .. })) && release.has_own_values(values) {
-            return Err(stop(
-                "the release has values of its own, and the chart's are for every release",
-                "pass the folder of those values, or --helm-values",
-            ));
-        }
-
         let overlay = Overlay::new(self.tree, &written.files);
         let mut folder = self.folder.clone();
         let outcome = manifests::plan(
@@ -47,7 +37,7 @@ impl Workspace<'_> {
 
         let after = releases(&folder, overlay.tree(), self.settings)?;
         let new = after.iter().find(|candidate| {
-            let own = candidate.values(Some(target.writable));
+            let own = candidate.values(target.writes_defaults);
             candidate.is(release)
                 && candidate.problem.is_none()
                 && candidate.layers.len() == release.layers.len()
@@ -93,94 +83,36 @@ impl Workspace<'_> {
 
         let pairs = self.releases.iter().zip(&after);
         let changed = pairs.filter(|(old, new)| !old.is(release) && merged(old) != merged(new));
-        let mut others = BTreeSet::from_iter(changed.map(|(other, _)| title(other)));
-        if let Some(
-            Place::File(file) | Place::Defaults { path: file, .. } | Place::Entry { file, .. },
-        ) = release
-            .layers
-            .get(target.writable)
-            .map(|layer| &layer.place)
-            && written.files.contains_key(file)
-        {
-            others.extend(self.other_readers(release, file)?);
+        let mut others = BTreeSet::from_iter(changed.map(|(other, _)| other.title()));
+        let mut file = written.values.first().map(|(_, file)| file);
+        for (at, layer) in release.layers.iter().enumerate() {
+            let is_written = values.layers[at] != target.values.layers[at]
+                && layer
+                    .file()
+                    .is_some_and(|own| written.files.contains_key(own));
+            if is_written && !target.other_readers[at].is_empty() {
+                others.extend(target.other_readers[at].iter().cloned());
+                file = layer.file();
+            }
         }
 
-        if let Some(file) = written.layer_file.as_ref().filter(|_| !others.is_empty()) {
-            let note = format!(
-                "{file} is also read by {}",
-                Vec::from_iter(others).join(", ")
-            );
+        let file = file.or(written.parameter_files.values().next());
+        if let Some(file) = file.filter(|_| !others.is_empty()) {
+            let note = also_read_by(file, &others);
             if !self.policy.kustomize.edit_shared_files {
-                return Err(stop(
-                    note,
-                    "give the release values of its own, or set spec.kustomize.sharedFiles: Edit to change all of them",
-                ));
+                return Err(stop(note, UNSHARE));
             }
             written.notes.push(note);
         }
         Ok(())
     }
-
-    /// Names the releases and builds of the whole repository that take values from a file too.
-    fn other_readers(&self, release: &Release, file: &RepoPath) -> Result<Vec<String>, ReadError> {
-        let repository = Repository::read(self.folder, self.tree, self.settings)?;
-        let graph = kustomize::graph(self.tree, &FolderPath::root())?;
-        let mut all = repository.releases_of(repository.everywhere()?)?;
-        all.extend(repository.releases_of(&repository.live)?);
-        for reader in graph.folders().filter_map(|folder| graph.get(folder)) {
-            all.extend(inflated::of_file(&reader.path, self.tree)?);
-        }
-        let mut found = Vec::new();
-        for other in &all {
-            let is_same = is_source_of(other, release);
-            let reads = other.files().contains(&file);
-            if reads && !is_same {
-                found.push(title(other));
-            } else if let Some(carrier) = other
-                .file
-                .as_ref()
-                .filter(|carrier| is_same && (reads || *carrier == file))
-            {
-                let mut roots = graph.roots(&FolderPath::root());
-                roots.retain(|root| graph.may_change(root, |input| input == carrier));
-                found.extend(
-                    roots
-                        .iter()
-                        .filter(|_| roots.len() > 1)
-                        .map(|root| format!("the build {root}")),
-                );
-            }
-        }
-        Ok(found)
-    }
-}
-
-/// Whether a release, read from a document as it is written or from the cluster, is one of the folder.
-fn is_source_of(written: &Release, own: &Release) -> bool {
-    match (&written.object, &own.object) {
-        (Some(_), Some(_)) if own.file.is_none() && written.files() != own.files() => false,
-        (Some(written), Some(own)) => {
-            own.names.iter().any(|name| name == written.name())
-                && (own.file.is_none()
-                    || written
-                        .file
-                        .as_ref()
-                        .is_none_or(|file| own.inputs.contains(file)))
-        }
-        _ => written.name.name == own.name.name && (own.file.is_none() || own.file == written.file),
-    }
-}
-
-fn title(release: &Release) -> String {
-    let place = release.file.as_ref().map(|file| format!(" in {file}"));
-    format!("release {}{}", release.name.name, place.unwrap_or_default())
 }
 
 /// Merges every layer, also the chart's own file, which is the first.
-fn merged(release: &Release) -> Value {
+pub(super) fn merged(release: &Release) -> Value {
     Values {
         hidden: Value::Null,
-        ..release.values(Some(0))
+        ..release.values(true)
     }
     .merged()
 }
@@ -192,7 +124,7 @@ fn contains(outer: &str, inner: &str) -> bool {
 }
 
 /// Returns the keys of each changed value, with what it was. A list is one value.
-fn changes(old: &Value, new: &Value, above: &[String]) -> Vec<(Vec<String>, Value)> {
+pub(super) fn changes(old: &Value, new: &Value, above: &[String]) -> Vec<(Vec<String>, Value)> {
     if old == new {
         return Vec::new();
     }

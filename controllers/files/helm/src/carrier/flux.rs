@@ -62,9 +62,9 @@ pub(super) fn release(
         }
     }
     release.replaces_defaults = !release.layers.is_empty();
+    release.waits_for_chart_version = template.reconcile_strategy != "Revision";
     if !release.replaces_defaults {
-        // By default, Flux ignores a change of the chart until its version changes.
-        release.add_defaults(tree, false)?;
+        release.add_defaults(tree, !release.waits_for_chart_version)?;
     }
 
     for reference in &spec.values_from {

@@ -8,17 +8,17 @@ use serde_json::{Map, Value, json};
 
 use super::Release;
 use super::layer::Place;
-use crate::{ChartSource, Failure, Values};
+use crate::{ChartSource, Failure};
 
 impl Release {
     /// Returns what it passes to Helm, in the form that Helm stores.
     pub fn all_values(&self) -> Value {
-        self.values(None).all()
+        self.values(false).all()
     }
 
     /// Returns the part of that which files give.
     pub fn values_in_git(&self) -> Value {
-        let mut values = self.values(None);
+        let mut values = self.values(false);
         if self.is_live() {
             // An Application's inline values are its last layer.
             values.layers.pop();
@@ -92,7 +92,7 @@ impl Release {
     /// turn it into a float.
     pub(super) fn hide_live_parameters(&mut self) {
         if self.is_live() {
-            self.live_parameters = self.values(None).parameters;
+            self.live_parameters = self.values(false).parameters;
             self.hide(&self.all_values(), &[self.values_in_git()]);
             self.hide_parameters(&self.live_parameters.clone());
             self.parameters.retain(|(parameter, _)| {
@@ -145,8 +145,8 @@ impl Release {
     }
 
     /// Returns whether anything but the chart's own file gives it values.
-    pub(super) fn has_own_values(&self, values: &Values) -> bool {
-        self.files().len() > 1 || self.all_values() != json!({}) || !values.hidden.is_null()
+    pub(super) fn has_own_values(&self) -> bool {
+        self.files().len() > 1 || self.all_values() != json!({})
     }
 }
 

@@ -1,16 +1,16 @@
-//! The layers of a release's values, and the one that is written.
+//! The layers of a release's values.
 
 use std::sync::Arc;
 
-use manifests::kustomize::change::{PATCH_HEADER, marker};
+use manifests::kustomize::change::marker;
 use manifests::yaml::{self, Step};
-use model::{FileTree, FolderPath, ReadError, RepoPath};
-use serde_json::{Value, json};
+use model::{FileTree, ReadError, RepoPath};
+use serde_json::Value;
 
+use super::Release;
 use super::repository::{Object, bytes, read};
 use super::values_text::parse;
-use super::{Release, Stop, text};
-use crate::{ChartSource, Values};
+use crate::ChartSource;
 
 #[derive(Clone)]
 pub(super) struct Layer {
@@ -70,24 +70,6 @@ impl Field {
     }
 }
 
-/// The start of a search.
-pub struct Target {
-    pub values: Values,
-    /// The layer to change. If none can be written, it is an extra one, so that the refusal can name the value.
-    pub writable: usize,
-    /// The keys of that layer that we added.
-    pub marked: Vec<Vec<String>>,
-    /// Whether we added the field that holds the layer.
-    pub(super) is_ours: bool,
-}
-
-/// What one document or patch gives to a layer.
-struct Part {
-    file: RepoPath,
-    value: Value,
-    marked: Vec<Vec<Step>>,
-}
-
 impl Release {
     pub(super) fn add(&mut self, place: Place, value: &Value) {
         if !value.is_object() && !value.is_null() {
@@ -138,8 +120,7 @@ impl Release {
         tree: FileTree<'_>,
         is_writable: bool,
     ) -> Result<(), ReadError> {
-        if let ChartSource::Git(chart) = &self.chart
-            && let Ok(path) = chart.join("values.yaml")
+        if let Some(path) = self.chart_values_file()
             && let Some(Ok(value)) = read(tree, &path)?.as_deref().map(parse)
         {
             self.add(
@@ -150,147 +131,37 @@ impl Release {
         Ok(())
     }
 
-    /// Chooses the highest layer that exists in the folder, or else the inline field. No hidden layer may be above it.
-    ///
-    /// # Errors
-    /// Fails if the values cannot be read.
-    pub fn target(&self, tree: FileTree<'_>, folder: &FolderPath) -> Result<Target, Stop> {
-        if let Some(problem) = &self.problem {
-            return Err(problem.clone().into());
+    /// Whether a layer is a field of its HelmRelease or Application.
+    pub(super) fn is_inline(&self, layer: &Layer) -> bool {
+        match (&layer.place, &self.object) {
+            (Place::Map(field) | Place::Text(field), Some(own)) => Arc::ptr_eq(&field.object, own),
+            _ => false,
         }
-        let mut chosen = None;
-        for (at, layer) in self.layers.iter().enumerate().rev() {
-            let can_be_created = match &layer.place {
-                Place::Hidden(_)
-                | Place::Defaults {
-                    is_writable: false, ..
-                } => break,
-                Place::Map(field) | Place::Text(field) if !field.object.is_own => continue,
-                Place::Map(_) | Place::Text(_) => true,
-                Place::Entry { file, .. } => folder.contains(file),
-                Place::File(_) | Place::Defaults { .. } => false,
-            };
-            let parts = layer.parts(tree)?;
-            if parts.iter().any(|part| folder.contains(&part.file)) {
-                chosen = Some((at, parts));
-                break;
-            }
-            chosen = chosen.or(can_be_created.then_some((at, parts)));
+    }
+
+    /// Whether the planner can edit its HelmRelease or Application.
+    pub(super) fn has_own_document(&self) -> bool {
+        self.object.as_ref().is_some_and(|object| object.is_own)
+    }
+
+    /// Returns the path of the `values.yaml` of a chart in Git.
+    pub(super) fn chart_values_file(&self) -> Option<RepoPath> {
+        match &self.chart {
+            ChartSource::Git(chart) => chart.join("values.yaml").ok(),
+            _ => None,
         }
-        let (writable, parts) = chosen.unwrap_or((self.layers.len(), Vec::new()));
-        let mut values = self.values(Some(writable));
-        values
-            .layers
-            .resize(self.layers.len().max(writable + 1), json!({}));
-        Ok(Target {
-            marked: marked_keys(&values.layers[writable], &[], &parts),
-            is_ours: is_ours(&parts, &[]),
-            values,
-            writable,
-        })
     }
 }
 
 impl Layer {
-    fn parts(&self, tree: FileTree<'_>) -> Result<Vec<Part>, ReadError> {
-        let whole = |file: &RepoPath, text: &str| {
-            let marked = marker::marked(file, text)
-                .into_iter()
-                .map(|mark| mark[1..].to_vec());
-            Part {
-                file: file.clone(),
-                value: self.value.clone(),
-                marked: marked.collect(),
+    /// Returns the file that has the whole layer. Documents and patches may each give a part of a map.
+    pub(super) fn file(&self) -> Option<&RepoPath> {
+        match &self.place {
+            Place::File(file) | Place::Defaults { path: file, .. } | Place::Entry { file, .. } => {
+                Some(file)
             }
-        };
-
-        Ok(match &self.place {
-            Place::Hidden(_) => Vec::new(),
-            Place::File(path) | Place::Defaults { path, .. } => {
-                vec![whole(path, &read(tree, path)?.unwrap_or_default())]
-            }
-            Place::Text(field) => Vec::from_iter(
-                field
-                    .object
-                    .file
-                    .iter()
-                    .map(|file| whole(file, text(field.get()))),
-            ),
-            Place::Entry { file, path } => {
-                parts_in(tree, file, path, &|value| value.get("helmCharts").is_some())?
-            }
-            Place::Map(Field { object, path }) => {
-                let is_its = |document: &Value| {
-                    document["kind"] == object.value["kind"]
-                        && object
-                            .names
-                            .iter()
-                            .any(|name| document["metadata"]["name"] == *name)
-                };
-                let mut parts = Vec::new();
-                for file in &*object.inputs {
-                    parts.extend(parts_in(tree, file, path, &is_its)?);
-                }
-                parts
-            }
-        })
-    }
-}
-
-/// Finds a field in the matching documents, `List` items and inline patches of a file.
-fn parts_in(
-    tree: FileTree<'_>,
-    file: &RepoPath,
-    field: &[Step],
-    matches: &dyn Fn(&Value) -> bool,
-) -> Result<Vec<Part>, ReadError> {
-    let text = read(tree, file)?.unwrap_or_default();
-    let (all, mut marks) = (marker::expanded(file, &text), marker::marked(file, &text));
-    marks.extend(text.starts_with(PATCH_HEADER.trim_end()).then(Vec::new));
-    let (mut open, mut parts) = (vec![(Vec::new(), &all)], Vec::new());
-    while let Some((path, value)) = open.pop() {
-        if !matches(value) {
-            open.extend(
-                marker::children(value)
-                    .into_iter()
-                    .map(|(step, child)| ([&path[..], &[step]].concat(), child)),
-            );
-        } else if let Some(value) = marker::at(value, field) {
-            let path = [&path[..], field].concat();
-            let marked = marks.iter().filter_map(|mark| {
-                mark.strip_prefix(&path[..])
-                    .or(path.starts_with(mark).then_some(&[]))
-            });
-            parts.push(Part {
-                file: file.clone(),
-                value: value.clone(),
-                marked: marked.map(<[_]>::to_vec).collect(),
-            });
+            Place::Text(field) => field.object.supplier_of(&field.path),
+            Place::Map(_) | Place::Hidden(_) => None,
         }
     }
-    Ok(parts)
-}
-
-/// Whether a key is marked wherever it is written.
-fn is_ours(parts: &[Part], keys: &[String]) -> bool {
-    let path = Vec::from_iter(keys.iter().cloned().map(Step::Key));
-    let mut holders = parts
-        .iter()
-        .filter(|part| marker::at(&part.value, &path).is_some())
-        .peekable();
-    holders.peek().is_some()
-        && holders.all(|part| part.marked.iter().any(|mark| path.starts_with(mark)))
-}
-
-fn marked_keys(value: &Value, above: &[String], parts: &[Part]) -> Vec<Vec<String>> {
-    let entries = value.as_object().into_iter().flatten();
-    let found = entries.flat_map(|(key, below)| {
-        let keys = [above, std::slice::from_ref(key)].concat();
-        if is_ours(parts, &keys) {
-            vec![keys]
-        } else {
-            marked_keys(below, &keys, parts)
-        }
-    });
-    found.collect()
 }

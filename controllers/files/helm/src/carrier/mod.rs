@@ -1,8 +1,9 @@
 //! The documents and files that hold the values of a release.
 //!
 //! `repository` reads the objects that [`releases`] are made of, by `flux`, `argocd` and `inflated` (kustomize's
-//! `helmCharts`). `layer` chooses where to write, `write` does it with `values_text`, and `check` verifies the result. `rewrite` knows what
-//! changes a chart's output after Helm, and `hidden` which deployed values Git does not give.
+//! `helmCharts`). Each has a `layer` for every source of values, with its `parts`. `target` decides which may be written, by
+//! their other `readers`. `write` does it with `values_text`, `overrides` records what a new value hides, and `check` verifies the
+//! result. `rewrite` knows what changes a chart's output after Helm, and `hidden` which deployed values Git does not give.
 
 mod argocd;
 mod check;
@@ -10,9 +11,12 @@ mod flux;
 mod hidden;
 mod inflated;
 mod layer;
+mod parts;
+mod readers;
 mod release;
 mod repository;
 mod rewrite;
+mod target;
 #[cfg(test)]
 mod tests;
 mod values_text;
@@ -27,9 +31,9 @@ use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use crate::{ChartSource, ReleaseName};
-pub use layer::Target;
 pub use release::{Release, installed_as};
 use repository::Repository;
+pub use target::{HiddenValues, Target};
 pub use write::{Stop, Workspace, Written};
 
 /// What the files do not say. Not `Debug`, because manifests may hold passwords.

@@ -36,6 +36,8 @@ pub struct Release {
     pub(super) layers: Vec<Layer>,
     /// Whether the chart's own `values.yaml` is left out.
     pub(super) replaces_defaults: bool,
+    /// Whether Flux reads the chart and its values files again only when the chart's version changes.
+    pub(super) waits_for_chart_version: bool,
     /// Each with its place, if it can be written.
     pub(super) parameters: Vec<(Parameter, Option<Field>)>,
     /// The paths that something unreadable sets above every layer, each with its description.
@@ -67,6 +69,7 @@ impl Release {
             sources: Arc::default(),
             layers: Vec::new(),
             replaces_defaults: false,
+            waits_for_chart_version: false,
             parameters: Vec::new(),
             hidden_paths: Vec::new(),
             rewrites: Vec::new(),
@@ -142,7 +145,7 @@ impl Release {
     /// Whether both have the same chart source and values.
     pub fn has_inputs_of(&self, other: &Self) -> bool {
         self.chart == other.chart
-            && self.values(Some(0)).without_hidden() == other.values(Some(0)).without_hidden()
+            && self.values(true).without_hidden() == other.values(true).without_hidden()
     }
 
     /// Whether it is an entry of `helmCharts`, whose objects have no mark.
@@ -228,18 +231,18 @@ impl Release {
         .concat()
     }
 
-    /// Returns one value for each layer. The chart's own file is empty unless it is written.
-    pub(super) fn values(&self, written: Option<usize>) -> Values {
-        let layers = self
-            .layers
-            .iter()
-            .enumerate()
-            .map(|(at, layer)| match layer.place {
-                Place::Defaults { .. } if written != Some(at) => {
-                    Value::Object(serde_json::Map::new())
-                }
-                _ => layer.value.clone(),
-            });
+    /// Names it in a message.
+    pub(super) fn title(&self) -> String {
+        let place = self.file.as_ref().map(|file| format!(" in {file}"));
+        format!("release {}{}", self.name.name, place.unwrap_or_default())
+    }
+
+    /// Returns one value for each layer. That of the chart's own file is empty unless it is asked for.
+    pub(super) fn values(&self, has_defaults: bool) -> Values {
+        let layers = self.layers.iter().map(|layer| match layer.place {
+            Place::Defaults { .. } if !has_defaults => Value::Object(serde_json::Map::new()),
+            _ => layer.value.clone(),
+        });
         Values {
             layers: layers.collect(),
             hidden: self.hidden.clone(),
@@ -251,7 +254,7 @@ impl Release {
         }
     }
 
-    /// Gets its chart for a search that changes this layer.
+    /// Gets its chart. One whose own values a search changes comes without them.
     ///
     /// # Errors
     /// Fails if the chart cannot be had.
@@ -260,16 +263,11 @@ impl Release {
         program: &mut dyn Program,
         tree: FileTree<'_>,
         name: &ReleaseName,
-        written: Option<usize>,
+        writes_defaults: bool,
     ) -> Result<Arc<Chart>, Failure> {
         program.select(self, name);
-        let place = written
-            .and_then(|at| self.layers.get(at))
-            .map(|layer| &layer.place);
         match &self.chart {
-            ChartSource::Git(path)
-                if self.replaces_defaults || matches!(place, Some(Place::Defaults { .. })) =>
-            {
+            ChartSource::Git(path) if self.replaces_defaults || writes_defaults => {
                 program.load(name, &ChartSource::GitTemplates(path.clone()), tree)
             }
             source => program.load(name, source, tree),
@@ -298,12 +296,12 @@ impl Release {
         tree: FileTree<'_>,
         release: &ReleaseName,
     ) -> Result<String, Failure> {
-        let chart = self.load(program, tree, release, None)?;
+        let chart = self.load(program, tree, release, false)?;
         program.render(
             &chart,
             &RenderRequest {
                 release,
-                values: &self.values(None),
+                values: &self.values(false),
                 options: self.options,
                 prints_values: false,
             },

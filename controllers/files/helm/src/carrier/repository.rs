@@ -8,7 +8,9 @@ use deployed::spec::flux_helm::HELM_RELEASE;
 use deployed::spec::{ObjectRef, Read, type_of};
 use deployed::{Index, OwnSources};
 use manifests::folder::helm::resolve;
-use manifests::kustomize::FILE_NAMES;
+use manifests::kustomize::node::{Node, Supplier};
+use manifests::kustomize::{FILE_NAMES, Home, Rendered};
+use manifests::yaml::Step;
 use manifests::yaml::position::Position;
 use manifests::{Folder, yaml};
 use model::{Content, FileEntry, FileTree, Files, FolderPath, ReadError, RepoPath};
@@ -33,8 +35,14 @@ pub(super) struct Object {
     pub(super) file: Option<RepoPath>,
     /// The files that may supply its fields.
     pub(super) inputs: Arc<[RepoPath]>,
+    /// The files that do, beginning with `file`.
+    pub(super) suppliers: Vec<RepoPath>,
+    /// Its content with the supplier of each value, as an index into these files, if a build makes it.
+    traced: Option<(Rendered, Arc<[RepoPath]>)>,
     /// Its name at each stage of its build.
     pub(super) names: Vec<String>,
+    /// Its namespace at each stage.
+    namespaces: Vec<String>,
     /// Whether it is an object of the folder, which the planner can edit.
     pub(super) is_own: bool,
 }
@@ -43,7 +51,10 @@ impl Object {
     pub(super) fn new(value: Value, file: Option<&RepoPath>, is_own: bool) -> Arc<Self> {
         Arc::new(Self {
             names: vec![text(&value["metadata"]["name"]).to_owned()],
+            namespaces: vec![text(&value["metadata"]["namespace"]).to_owned()],
             inputs: file.into_iter().cloned().collect(),
+            suppliers: file.into_iter().cloned().collect(),
+            traced: None,
             file: file.cloned(),
             value,
             is_own,
@@ -56,6 +67,28 @@ impl Object {
 
     pub(super) fn namespace(&self) -> &str {
         text(&self.value["metadata"]["namespace"])
+    }
+
+    /// Whether a document or a patch is about this object.
+    pub(super) fn is_described_by(&self, document: &Value) -> bool {
+        let [name, namespace] = ["name", "namespace"].map(|key| text(&document["metadata"][key]));
+        document["kind"] == self.value["kind"]
+            && self.names.iter().any(|own| own == name)
+            && (namespace.is_empty() || self.namespaces.iter().any(|own| own == namespace))
+    }
+
+    /// Returns the file that has the text of a field.
+    pub(super) fn supplier_of(&self, path: &[Step]) -> Option<&RepoPath> {
+        let traced = self.traced.as_ref().and_then(|(rendered, files)| {
+            let node = path
+                .iter()
+                .try_fold(&rendered.node, |node, step| match step {
+                    Step::Key(key) => node.get(key),
+                    Step::Item(at) => node.items()?.get(*at),
+                })?;
+            file_of(node, files)
+        });
+        traced.or(self.file.as_ref())
     }
 
     pub(super) fn is(&self, kind: &str, namespace: &str, name: &str) -> bool {
@@ -187,6 +220,7 @@ fn objects_of(
             .into_iter()
             .filter_map(|reached| graph.get(reached));
         let patches = Vec::from_iter(readers.flat_map(|reader| reader.patch_files()));
+        let files = OnceCell::<Arc<[RepoPath]>>::new();
 
         for object in render
             .objects
@@ -198,21 +232,49 @@ fn objects_of(
             inputs.sort();
             inputs.dedup();
 
+            let files = files.get_or_init(|| render.files.as_slice().into());
+            let mut suppliers = Vec::from_iter(file.cloned());
+            add_suppliers(&object.node, files, &mut suppliers);
+            let ids = || object.previous.iter().chain([&object.id]);
+            let namespaces = ids().filter_map(|id| match &id.namespace {
+                Home::Namespace(namespace) => Some(namespace.clone()),
+                Home::Cluster => None,
+            });
+
             found.push(Arc::new(Object {
                 value: object.applied_value(),
                 file: file.cloned(),
                 inputs: inputs.into(),
-                names: object
-                    .previous
-                    .iter()
-                    .chain([&object.id])
-                    .map(|id| id.name.clone())
+                suppliers,
+                traced: Some((object.clone(), Arc::clone(files))),
+                names: ids().map(|id| id.name.clone()).collect(),
+                namespaces: namespaces
+                    .chain(object.applied_namespace().map(str::to_owned))
                     .collect(),
                 is_own: true,
             }));
         }
     }
     Ok(found)
+}
+
+fn file_of<'f>(node: &Node, files: &'f [RepoPath]) -> Option<&'f RepoPath> {
+    let file = match &node.supplier {
+        Supplier::Document(site) | Supplier::Patch(site) | Supplier::Literal(site) => site.file,
+        Supplier::Content(file) => *file,
+        _ => return None,
+    };
+    files.get(usize::try_from(file.0).ok()?)
+}
+
+fn add_suppliers(node: &Node, files: &[RepoPath], found: &mut Vec<RepoPath>) {
+    if let Some(file) = file_of(node, files).filter(|file| !found.contains(file)) {
+        found.push(file.clone());
+    }
+    let fields = node.fields().into_iter().flat_map(|fields| fields.values());
+    for child in fields.chain(node.items().into_iter().flatten()) {
+        add_suppliers(child, files, found);
+    }
 }
 
 /// Whether the folder has a file that an Application elsewhere may take values from.
@@ -237,7 +299,7 @@ pub(super) fn has_other_yaml(folder: &Folder, tree: FileTree<'_>) -> bool {
     })
 }
 
-fn is_yaml(path: &RepoPath) -> bool {
+pub(super) fn is_yaml(path: &RepoPath) -> bool {
     let name = path.file_name();
     (name.ends_with(".yaml") || name.ends_with(".yml"))
         && !name.starts_with('.')

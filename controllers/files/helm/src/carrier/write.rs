@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use manifests::kustomize::FILE_NAMES;
 use manifests::kustomize::change::{PATCH_HEADER, marker};
+use manifests::kustomize::overlay::Overlay;
 use manifests::yaml::{Step, encoding};
 use manifests::{FileContent, Folder, Intent, Mode, Policy};
 use model::{FileTree, FolderPath, LiveObject, Namespace, ReadError, RepoPath, ServedType, TypeId};
 use serde_json::{Map, Value};
 
+use super::check::changes;
 use super::layer::{Field, Place};
 use super::release::not_writable;
 use super::repository::{Object, bytes, read};
 use super::{Release, Settings, Target, text, values_text};
+use crate::search::dotted;
 use crate::{Failure, Values};
 
 pub(super) const BY_HAND: &str = "make the change in Git";
@@ -41,6 +44,7 @@ pub(super) fn stop(reason: impl Into<String>, remedy: &str) -> Stop {
 }
 
 /// A folder that is up to date with a tree, and its releases.
+#[derive(Clone, Copy)]
 pub struct Workspace<'a> {
     pub folder: &'a Folder,
     pub tree: FileTree<'a>,
@@ -54,13 +58,59 @@ pub struct Workspace<'a> {
 pub struct Written {
     /// New content; `None` removes the file.
     pub files: BTreeMap<RepoPath, Option<Vec<u8>>>,
-    /// The file that has the changed layer.
-    pub layer_file: Option<RepoPath>,
+    /// The keys of each changed value, with its file.
+    pub(super) values: Vec<(Vec<String>, RepoPath)>,
     /// The file of each changed parameter.
-    pub parameter_files: BTreeMap<String, RepoPath>,
+    pub(super) parameter_files: BTreeMap<String, RepoPath>,
     /// The builds outside the folder that change too.
     pub shared_builds: BTreeSet<FolderPath>,
     pub notes: Vec<String>,
+}
+
+impl Written {
+    /// Returns the file that has taken a value.
+    pub fn file_of(&self, keys: &[String]) -> Option<&RepoPath> {
+        let overlaps = |changed: &[String]| changed.starts_with(keys) || keys.starts_with(changed);
+        let in_layer = self.values.iter().rfind(|(changed, _)| overlaps(changed));
+        let parameter = self.parameter_files.get(&dotted(keys));
+        parameter.or(in_layer.or(self.values.first()).map(|(_, file)| file))
+    }
+
+    fn add_values(&mut self, old: &Value, new: &Value, file: &RepoPath) {
+        let changed = changes(old, new, &[]).into_iter();
+        self.values
+            .extend(changed.map(|(keys, _)| (keys, file.clone())));
+    }
+}
+
+/// The changes of one HelmRelease, Application or ConfigMap.
+struct ObjectEdit<'r> {
+    object: &'r Arc<Object>,
+    value: Value,
+    layers: Vec<usize>,
+    parameters: Vec<String>,
+}
+
+/// Sets or removes a field, in the edit of its object.
+fn change_field<'e, 'r>(
+    edits: &'e mut Vec<ObjectEdit<'r>>,
+    field: &'r Field,
+    new: Option<Value>,
+) -> &'e mut ObjectEdit<'r> {
+    let known = edits
+        .iter()
+        .position(|edit| Arc::ptr_eq(edit.object, &field.object));
+    let at = known.unwrap_or_else(|| {
+        edits.push(ObjectEdit {
+            object: &field.object,
+            value: field.object.value.clone(),
+            layers: Vec::new(),
+            parameters: Vec::new(),
+        });
+        edits.len() - 1
+    });
+    put(&mut edits[at].value, &field.path, new);
+    &mut edits[at]
 }
 
 impl Workspace<'_> {
@@ -75,41 +125,41 @@ impl Workspace<'_> {
         values: &Values,
     ) -> Result<Written, Stop> {
         let mut written = Written::default();
-        // All of these are in one object: only an Application has parameters that can be written.
-        let mut fields: Vec<(&Field, Option<Value>)> = Vec::new();
-        let new = &values.layers[target.writable];
-        let has_changed = *new != target.values.layers[target.writable];
-        let inline = Some(new.clone()).filter(|layer| !(target.is_ours && is_empty(layer)));
-        match release
-            .layers
-            .get(target.writable)
-            .map(|layer| &layer.place)
-        {
-            _ if !has_changed => {}
-            Some(Place::File(path) | Place::Defaults { path, .. }) => {
-                self.edit_file(path, &mut written, |value| value.clone_from(new))?;
+        let mut edits = Vec::new();
+        for (at, layer) in release.layers.iter().enumerate() {
+            let (old, new) = (&target.values.layers[at], &values.layers[at]);
+            let inline = Some(new.clone()).filter(|_| !(target.is_ours[at] && is_empty(new)));
+            match &layer.place {
+                _ if old == new => {}
+                Place::File(file) | Place::Defaults { path: file, .. } => {
+                    self.edit_file(file, &mut written, |value| value.clone_from(new))?;
+                    written.add_values(old, new, file);
+                }
+                Place::Entry { file, path } => {
+                    self.edit_file(file, &mut written, |document| put(document, path, inline))?;
+                    written.add_values(old, new, file);
+                }
+                Place::Map(field) => change_field(&mut edits, field, inline).layers.push(at),
+                Place::Text(field) => {
+                    let edited =
+                        values_text::edit(text(field.get()), false, |value| value.clone_from(new))
+                            .map_err(|reason| stop(reason, BY_HAND))?;
+                    change_field(&mut edits, field, Some(edited.into()))
+                        .layers
+                        .push(at);
+                }
+                // The search never changes one, and the check would find it.
+                Place::Hidden(_) => {}
             }
-            Some(Place::Entry { file, path }) => {
-                self.edit_file(file, &mut written, |document| put(document, path, inline))?;
-            }
-            Some(Place::Map(field)) => fields.push((field, inline)),
-            Some(Place::Text(field)) => {
-                let edited =
-                    values_text::edit(text(field.get()), false, |value| value.clone_from(new));
-                fields.push((
-                    field,
-                    Some(edited.map_err(|reason| stop(reason, BY_HAND))?.into()),
-                ));
-            }
-            Some(Place::Hidden(_)) | None => return Err(no_layer(release)),
         }
 
-        let mut names = Vec::new();
         for ((old, field), new) in release.parameters.iter().zip(&values.parameters) {
             match field {
-                _ if old == new => continue,
+                _ if old == new => {}
                 Some(field) if !new.value.contains('$') => {
-                    fields.push((field, Some(new.value.clone().into())));
+                    change_field(&mut edits, field, Some(new.value.clone().into()))
+                        .parameters
+                        .push(old.name.clone());
                 }
                 _ => {
                     return Err(stop(
@@ -121,19 +171,23 @@ impl Workspace<'_> {
                     ));
                 }
             }
-            names.push(old.name.clone());
         }
 
-        if let Some(object) = fields.first().map(|(field, _)| Arc::clone(&field.object)) {
-            let mut value = object.value.clone();
-            for (field, new) in fields {
-                put(&mut value, &field.path, new);
+        // The HelmRelease goes first: an edit of a generated ConfigMap changes the name by which it refers to that.
+        for edit in edits.into_iter().rev() {
+            let overlay = Overlay::new(self.tree, &written.files);
+            let workspace = Workspace {
+                tree: overlay.tree(),
+                ..*self
+            };
+            let file = workspace.edit_object(edit.object, edit.value, &mut written)?;
+            for at in edit.layers {
+                written.add_values(&target.values.layers[at], &values.layers[at], &file);
             }
-            let file = self.edit_object(&object, value, &mut written)?;
+            let parameters = edit.parameters.into_iter();
             written
                 .parameter_files
-                .extend(names.into_iter().map(|name| (name, file.clone())));
-            written.layer_file.get_or_insert(file);
+                .extend(parameters.map(|name| (name, file.clone())));
         }
 
         self.check(release, target, values, &mut written)?;
@@ -146,24 +200,6 @@ impl Workspace<'_> {
         written: &mut Written,
         change: impl FnOnce(&mut Value),
     ) -> Result<(), Stop> {
-        if self
-            .folder
-            .accept()
-            .is_ok_and(|accepted| accepted.ignores(path))
-        {
-            return Err(stop(
-                format!(".gittargetignore hides {path}"),
-                "remove that rule",
-            ));
-        }
-        if let Some(folder) = self
-            .folder
-            .accept()
-            .ok()
-            .and_then(|folder| folder.holder_of(path))
-        {
-            return Err(stop(format!("another GitTarget writes {folder}"), BY_HAND));
-        }
         let before = read(self.tree, path)?.unwrap_or_default();
         let after = values_text::edit(&before, encoding::is_json_name(path.file_name()), change)
             .map_err(|reason| stop(format!("{path}: {reason}"), BY_HAND))?;
@@ -174,7 +210,6 @@ impl Workspace<'_> {
         written
             .files
             .insert(path.clone(), Some(encoded(&original, after)));
-        written.layer_file = Some(path.clone());
         Ok(())
     }
 
@@ -285,26 +320,6 @@ impl Workspace<'_> {
     }
 }
 
-fn no_layer(release: &Release) -> Stop {
-    let hidden = release
-        .layers
-        .iter()
-        .rev()
-        .find_map(|layer| match &layer.place {
-            Place::Hidden(description) => Some(description),
-            _ => None,
-        });
-    let reason = match (hidden, release.files().pop().or(release.file.as_ref())) {
-        (Some(hidden), _) => format!("{hidden} is not read, and may override it"),
-        (None, Some(file)) => format!("{file} is outside of the folder"),
-        (None, None) => "the release has no values file".to_owned(),
-    };
-    stop(
-        reason,
-        "give the release a values file in the folder as its last layer",
-    )
-}
-
 /// The plurals of HelmRelease, Application and ConfigMap are regular.
 fn served(object: &Value) -> ServedType {
     let (api_version, kind) = (text(&object["apiVersion"]), text(&object["kind"]));
@@ -318,7 +333,7 @@ fn served(object: &Value) -> ServedType {
     }
 }
 
-fn encoded(original: &[u8], text: String) -> Vec<u8> {
+pub(super) fn encoded(original: &[u8], text: String) -> Vec<u8> {
     encoding::encode_like(original, &text).unwrap_or_else(|| text.into_bytes())
 }
 

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Request;
+use super::layer_choice::{Obstacle, choose};
 use super::path::{Path, dotted, get, is_empty, keys, set};
 use super::text::text_of;
 use crate::Values;
@@ -14,8 +15,8 @@ pub(super) type Guess = Vec<(Path, Value)>;
 pub(super) struct Change {
     pub guess: Guess,
     pub values: Values,
-    /// A higher layer that had to be written in place of the writable one.
-    pub shadowed_by: Option<usize>,
+    /// Why no layer can take one of its values.
+    pub obstacle: Option<Obstacle>,
     /// Whether a hidden value had to be changed.
     pub is_hidden: bool,
     /// The lists that were copied from a lower layer or the chart.
@@ -41,7 +42,7 @@ impl Change {
         let mut change = Self {
             guess: guess.clone(),
             values: values.clone(),
-            shadowed_by: None,
+            obstacle: None,
             is_hidden: false,
             copied: Vec::new(),
         };
@@ -73,19 +74,9 @@ impl Change {
             }
 
             let keys = keys(path);
-            let higher = values
-                .layers
-                .iter()
-                .rposition(|layer| get(layer, keys).is_some())
-                .filter(|at| *at > request.writable);
-            change.shadowed_by = change.shadowed_by.or(higher);
-            let Some(layer) = change
-                .values
-                .layers
-                .get_mut(higher.unwrap_or(request.writable))
-            else {
-                continue;
-            };
+            let (at, obstacle) = choose(&request.layers, &values.layers, keys);
+            change.obstacle = change.obstacle.take().or(obstacle);
+            let (layer, marked) = (&mut change.values.layers[at], &request.layers[at].marked);
 
             let list = get(effective, keys).filter(|value| value.is_array() && !is_empty(value));
             if list.is_some() && get(layer, keys).is_none() {
@@ -93,12 +84,12 @@ impl Change {
                 change.copied.push(keys.to_vec());
             }
 
-            let holds_ours = !is_ours(path, &request.marked)
-                && request.marked.iter().any(|mark| mark.starts_with(path));
+            let holds_ours =
+                !is_ours(path, marked) && marked.iter().any(|mark| mark.starts_with(path));
             if value.is_null() && removal == Removal::Delete && holds_ours {
                 set(layer, path, Some(&json!({})));
             } else if value.is_null() && (removal == Removal::Delete || keys != path) {
-                delete(layer, path, &request.marked);
+                delete(layer, path, marked);
             } else {
                 set(layer, path, Some(value));
             }

@@ -1,8 +1,8 @@
 //! Finds the values that give the edits of one release.
 //!
 //! `goal` lists the fields that the render lacks. `candidates` guesses values for each, with `text`, `image` and
-//! `reshape`, and `rank` orders them. `trial` has Helm render each `change`, and `effects` judges the result. A bad
-//! guess only costs a render: correctness rests on `goal`, `fidelity` and `effects`.
+//! `reshape`, and `rank` orders them. `trial` has Helm render each `change`, in the layer from `layer_choice`, and
+//! `effects` judges the result. A bad guess only costs a render: correctness rests on `goal`, `fidelity` and `effects`.
 
 mod candidates;
 mod change;
@@ -11,6 +11,7 @@ mod fidelity;
 mod goal;
 mod image;
 mod known;
+mod layer_choice;
 mod path;
 mod rank;
 mod reason;
@@ -31,6 +32,9 @@ use serde_json::Value;
 
 use crate::{Chart, ReleaseName, Values};
 
+#[cfg(test)]
+pub(crate) use layer_choice::choose;
+pub use layer_choice::{Access, LayerAccess, Obstacle};
 pub use path::dotted;
 pub use render::{Manifest, manifests};
 pub use trial::search;
@@ -42,10 +46,8 @@ pub struct Request {
     pub chart: Arc<Chart>,
     pub options: crate::RenderOptions,
     pub values: Values,
-    /// The index of the layer to write. Existing parameters are changed too.
-    pub writable: usize,
-    /// The keys of that layer that carry our marker.
-    pub marked: Vec<Vec<String>>,
+    /// How each layer of `values` may be written. Existing parameters are changed too.
+    pub layers: Vec<LayerAccess>,
     /// Without changed fields, every difference from the render counts as edited.
     pub edits: Vec<Edit>,
     /// The manifests that the applier last applied, if they are known.
@@ -69,8 +71,7 @@ impl Hash for Request {
             chart,
             options,
             values,
-            writable,
-            marked,
+            layers,
             edits,
             applied,
             earlier,
@@ -85,8 +86,7 @@ impl Hash for Request {
             &chart.digest,
             options,
             values,
-            writable,
-            marked,
+            layers,
             applied,
             earlier,
             may_lack_values,

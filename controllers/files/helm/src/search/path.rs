@@ -29,7 +29,7 @@ pub(super) fn keys(path: &[String]) -> &[String] {
     &path[..path.iter().take_while(|step| index(step).is_none()).count()]
 }
 
-pub(super) fn get<'a>(root: &'a Value, path: &[String]) -> Option<&'a Value> {
+pub(crate) fn get<'a>(root: &'a Value, path: &[String]) -> Option<&'a Value> {
     path.iter().try_fold(root, |at, step| match at {
         Value::Array(items) => items.get(index(step)?),
         _ => at.get(step),

@@ -5,7 +5,7 @@ use model::{Actor, DesiredObject, FieldPath, IssueKind, Refusal, RefusalCode, Re
 
 use super::effects::Effects;
 use super::render::field_name;
-use super::{FieldOutcome, Verdict};
+use super::{FieldOutcome, Obstacle, Verdict};
 
 pub(super) enum Reason {
     Unsupported(&'static str),
@@ -26,9 +26,9 @@ pub(super) enum Reason {
         value: String,
         effects: Effects,
     },
-    Shadowed {
+    NoLayer {
         value: String,
-        layer: usize,
+        obstacle: Obstacle,
     },
 }
 
@@ -145,13 +145,10 @@ impl Reason {
                     remedy,
                 )
             }
-            Self::Shadowed { value, layer } => (
+            Self::NoLayer { value, obstacle } => (
                 Some(IssueKind::HelmValuesNotWritable),
-                format!(
-                    "{value} is set in layer {} of the values, counted from the lowest, which cannot be written",
-                    layer + 1
-                ),
-                "change the value there",
+                format!("its value {value} cannot be set: {}", obstacle.reason),
+                obstacle.remedy,
             ),
         }
     }

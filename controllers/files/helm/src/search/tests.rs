@@ -107,9 +107,17 @@ impl Release {
             },
             chart: Arc::default(),
             options: Default::default(),
+            layers: Vec::from_iter((0..values.layers.len()).map(|at| LayerAccess {
+                access: match at {
+                    1 => Access::Own,
+                    _ => Access::Closed(Obstacle {
+                        reason: format!("layer {} is elsewhere", at + 1),
+                        remedy: "",
+                    }),
+                },
+                marked: Vec::new(),
+            })),
             values,
-            writable: 1,
-            marked: Vec::new(),
             edits: vec![model::Edit::of(&object, Some(diff_by_name(&before, &live)))],
             applied: vec![before],
             may_lack_values: self.may_lack_values,

@@ -14,7 +14,7 @@ use super::path::{Path, children, dotted, get, is_empty, set};
 use super::reason::Reason;
 use super::render::{Random, Render, at};
 use super::text::text_of;
-use super::{FieldOutcome, Found, Request, Verdict};
+use super::{Access, FieldOutcome, Found, Request, Verdict};
 use crate::{Failure, RenderRequest, Values};
 
 /// The most guesses that are rendered for one goal.
@@ -305,8 +305,8 @@ impl Search<'_> {
         ) {
             return Some(Reason::Text(finding));
         }
-        if let Some(layer) = change.shadowed_by {
-            return Some(Reason::Shadowed { value, layer });
+        if let Some(obstacle) = change.obstacle.clone() {
+            return Some(Reason::NoLayer { value, obstacle });
         }
 
         if change
@@ -404,17 +404,24 @@ impl Search<'_> {
 
     /// Drops each key of ours, at or above a changed one, without which the release means the same.
     fn drop_overrides(&mut self) -> Result<(), Failure> {
-        let (writable, marked) = (self.request.writable, &self.request.marked);
+        let request = self.request;
         let changed = self.found.changed.clone();
         let paths = changed
             .iter()
             .flat_map(|path| (1..=path.len()).map(|depth| &path[..depth]));
         let mut tried = Vec::new();
-        for path in paths.filter(|path| is_ours(path, marked)) {
+        let writable = request
+            .layers
+            .iter()
+            .enumerate()
+            .filter(|(_, layer)| !matches!(layer.access, Access::Closed(_) | Access::Absent));
+        let ours = writable.flat_map(|(at, layer)| {
+            let paths = paths.clone().filter(|path| is_ours(path, &layer.marked));
+            paths.map(move |path| (at, path))
+        });
+        for (at, path) in ours {
             let mut values = self.found.values.clone();
-            if let Some(layer) = values.layers.get_mut(writable) {
-                delete(layer, path, marked);
-            }
+            delete(&mut values.layers[at], path, &request.layers[at].marked);
             if values == self.found.values || tried.contains(&values) {
                 continue;
             }

@@ -18,7 +18,7 @@ mod versions;
 
 use std::collections::BTreeMap;
 
-use helm::carrier::{Settings, Stop, Workspace, Written, releases};
+use helm::carrier::{HiddenValues, Settings, Stop, Workspace, Written, releases};
 use helm::search::{FieldOutcome, Request, SideEffect, Verdict, dotted};
 use helm::{Failure, Program, ReleaseName};
 use manifests::kustomize::overlay::Overlay;
@@ -345,13 +345,19 @@ impl<'a> Work<'a> {
                 output: None,
             })?;
 
-        let mut target = release.target(workspace.tree, &workspace.policy.folder)?;
-        target.values.hidden = self.group.release.hidden.clone();
+        let is_unknown = self.group.unknown_values().is_some();
+        let may_lack_values =
+            is_unknown || release.may_lack_values(self.group.installed.values.current());
+        let hidden = HiddenValues {
+            values: &self.group.release.hidden,
+            are_complete: !may_lack_values,
+        };
+        let target = workspace.target(release, hidden)?;
         let chart = release.load(
             program,
             workspace.tree,
             &self.group.name,
-            Some(target.writable),
+            target.writes_defaults,
         )?;
         self.report.chart = format!("{}-{}", chart.name, chart.version);
         self.report.notes.extend(chart.notes.iter().cloned());
@@ -366,20 +372,17 @@ impl<'a> Work<'a> {
 
         self.check.add_encodings();
 
-        let is_unknown = self.group.unknown_values().is_some();
         let mut request = Request {
             release: self.group.name.clone(),
             chart,
             options: self.group.release.options,
             values: target.values.clone(),
-            writable: target.writable,
-            marked: target.marked.clone(),
+            layers: target.layers.clone(),
             edits: self.merged_edits(),
             applied: self.applied.clone(),
             earlier: earlier.deployed(program, &self.applied)?,
             checks_unchanged: is_unknown && earlier.live.is_some(),
-            may_lack_values: is_unknown
-                || release.may_lack_values(self.group.installed.values.current()),
+            may_lack_values,
             check: self.check.clone(),
             defaults: workspace.policy.defaults.clone(),
             allows_side_effects: workspace.settings.allows_side_effects,
@@ -435,15 +438,10 @@ impl<'a> Work<'a> {
             Err(Stop::Refused(_)) => return Ok(Written::default()),
             result => result?,
         };
-        self.report
-            .values
-            .extend(paths.into_iter().filter_map(|path| {
-                let file = written
-                    .parameter_files
-                    .get(&path)
-                    .or(written.layer_file.as_ref())?;
-                Some((path, file.clone()))
-            }));
+        let changed = found.changed.iter();
+        self.report.values.extend(
+            changed.filter_map(|keys| Some((dotted(keys), written.file_of(keys)?.clone()))),
+        );
 
         if passwords::is_added(
             &target.values.without_hidden(),

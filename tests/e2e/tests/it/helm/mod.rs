@@ -3,6 +3,7 @@
 
 mod case;
 pub(crate) mod limits;
+mod next_release;
 mod operator;
 mod planted;
 mod property;
@@ -24,7 +25,7 @@ fn undoing_an_override_restores_every_byte() {
 }
 
 #[test]
-fn only_the_highest_layer_in_the_folder_is_written() {
+fn a_value_goes_to_a_layer_in_which_it_has_its_effect() {
     case::run_all(include_str!("cases/layers.yaml"));
 }
 

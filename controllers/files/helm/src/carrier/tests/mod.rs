@@ -5,6 +5,9 @@ use model::{FilesInMemory, FolderPath, Sensitivity};
 use serde_json::json;
 
 use super::*;
+use crate::search::choose;
+
+mod layers;
 
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: web\nspec:\n  interval: 1m\n";
 const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata:\n  name: web\nspec:\n  source:\n    path: chart\n";
@@ -22,45 +25,78 @@ fn repository(files: &[(&str, &str)]) -> FilesInMemory {
 
 /// Sets `tag` for the first release of `prod`, or drops it if it is ours. Returns the file or the reason for refusing.
 fn write_tag(files: &mut FilesInMemory, tag: Option<&str>) -> Result<String, String> {
+    let written = write(files, &Setup::default(), &[("tag", tag.map(Value::from))])?;
+    Ok(written.concat())
+}
+
+#[derive(Default)]
+struct Setup {
+    is_at_root: bool,
+    knows_deployed_values: bool,
+    edits_shared_files: bool,
+    settings: Settings,
+}
+
+/// Writes top-level values of the first release, each to the layer that a search would choose. Returns their files.
+fn write(
+    files: &mut FilesInMemory,
+    setup: &Setup,
+    changes: &[(&str, Option<Value>)],
+) -> Result<Vec<String>, String> {
     let catalog = TypeCatalog::from_iter(&built_in_types(&Sensitivity::default()));
-    let mut policy = Policy::new(FolderPath::new("prod").unwrap(), catalog);
+    let path = match setup.is_at_root {
+        true => FolderPath::root(),
+        false => FolderPath::new("prod").unwrap(),
+    };
+    let mut policy = Policy::new(path, catalog);
     policy.edits_helm_values = true;
     policy.kustomize.patches = PatchMode::Author;
-    let (mut folder, tree, settings) = (
-        Folder::new(policy.folder.clone()),
-        files.tree(),
-        &Settings::default(),
-    );
+    policy.kustomize.edit_shared_files = setup.edits_shared_files;
+    let (mut folder, tree) = (Folder::new(policy.folder.clone()), files.tree());
     manifests::plan(&mut folder, tree, &[], &policy, Mode::Inspect, None).unwrap();
-    let releases = &releases(&folder, tree, settings).unwrap();
-    let written = releases[0].target(tree, &policy.folder).and_then(|target| {
-        let mut values = target.values.clone();
-        let layer = values.layers[target.writable].as_object_mut().unwrap();
-        layer.retain(|key, _| !target.marked.contains(&vec![key.clone()]));
-        layer.extend(tag.map(|it| ("tag".to_owned(), json!(it))));
-        Workspace {
-            folder: &folder,
-            tree,
-            policy: &policy,
-            settings,
-            releases,
-        }
-        .write(&releases[0], &target, &values)
-    });
-    let written = written.map_err(|stop| match stop {
+    let releases = &releases(&folder, tree, &setup.settings).unwrap();
+    let workspace = Workspace {
+        folder: &folder,
+        tree,
+        policy: &policy,
+        settings: &setup.settings,
+        releases,
+    };
+    let explain = |stop| match stop {
         Stop::Read(error) => error.to_string(),
         Stop::Refused(failure) => failure.message,
-    })?;
+    };
+
+    let hidden = HiddenValues {
+        values: &Value::Null,
+        are_complete: setup.knows_deployed_values,
+    };
+    let target = workspace.target(&releases[0], hidden).map_err(explain)?;
+    let mut values = target.values.clone();
+    for (key, value) in changes {
+        let keys = vec![(*key).to_owned()];
+        let (at, obstacle) = choose(&target.layers, &values.layers, &keys);
+        obstacle.map_or(Ok(()), |it| Err(format!("{}; {}", it.reason, it.remedy)))?;
+        let layer = values.layers[at].as_object_mut().unwrap();
+        if target.layers[at].marked.contains(&keys) {
+            layer.remove(*key);
+        }
+        layer.extend(value.clone().map(|it| ((*key).to_owned(), it)));
+    }
+
+    let written = workspace.write(&releases[0], &target, &values);
+    let written = written.map_err(explain)?;
+    let changed = changes
+        .iter()
+        .filter_map(|(key, _)| written.file_of(&[(*key).to_owned()]));
+    let changed = changed.map(ToString::to_string).collect();
     for (path, bytes) in written.files {
         match bytes {
             Some(bytes) => files.put(&path, bytes),
             None => files.remove(&path),
         }
     }
-    Ok(written
-        .layer_file
-        .map(|it| it.to_string())
-        .unwrap_or_default())
+    Ok(changed)
 }
 
 #[track_caller]
@@ -178,15 +214,16 @@ fn an_automated_line_is_edited_and_never_shadowed() {
 }
 
 #[test]
-fn a_file_that_others_read_is_refused() {
+fn a_file_that_others_read_is_refused_without_another_layer() {
     let application = [APPLICATION, WITH_FILE].concat();
+    let other = application.replace("name: web", "name: other");
     let files = [
-        ("prod/web.yaml", &*application),
-        ("test/web.yaml", &application),
+        ("argocd/a.yaml", &*application),
+        ("argocd/b.yaml", &other),
         ("prod/values.yaml", "a: 1\n"),
         CHART,
     ];
-    assert_refused(&files, "also read by release web in test/web.yaml");
+    assert_refused(&files, "also read by release other in argocd/b.yaml");
     let overlay = "resources: [../prod]\n";
     let files = [
         ("prod/kustomization.yaml", "helmCharts:\n- name: web\n"),
@@ -243,5 +280,5 @@ fn a_live_parameter_is_hidden_even_if_git_has_its_value_and_is_no_argument() {
     )
     .unwrap();
     assert_eq!(found[0].hidden, json!({"tag": "v1"}));
-    assert_eq!(found[0].values(None).arguments().count(), 0);
+    assert_eq!(found[0].values(false).arguments().count(), 0);
 }

@@ -1,0 +1,119 @@
+//! Finds the other deployments that read a layer of a release.
+
+use std::collections::BTreeSet;
+
+use manifests::kustomize::{self, Graph};
+use model::{Files, FolderPath, ReadError, RepoPath};
+
+use super::layer::{Layer, Place};
+use super::repository::{Repository, is_yaml};
+use super::{Release, Workspace, inflated};
+
+/// The releases and builds of the whole repository.
+pub(super) struct Readers<'a> {
+    workspace: &'a Workspace<'a>,
+    graph: Graph,
+    /// As their documents are written, and as the cluster has them.
+    declared: Vec<Release>,
+}
+
+impl<'a> Readers<'a> {
+    pub(super) fn find(workspace: &'a Workspace<'a>) -> Result<Self, ReadError> {
+        let tree = workspace.tree;
+        let repository = Repository::read(workspace.folder, tree, workspace.settings)?;
+        let graph = kustomize::graph(tree, &FolderPath::root())?;
+        let mut declared = repository.releases_of(repository.everywhere()?)?;
+        declared.extend(repository.releases_of(&repository.live)?);
+        for reader in graph.folders().filter_map(|folder| graph.get(folder)) {
+            declared.extend(inflated::of_file(&reader.path, tree)?);
+        }
+        Ok(Self {
+            workspace,
+            graph,
+            declared,
+        })
+    }
+
+    /// Names the other releases and builds that change with a layer, which is in this file.
+    pub(super) fn of(&self, release: &Release, layer: &Layer, file: &RepoPath) -> BTreeSet<String> {
+        // One file may have the ConfigMaps of several releases.
+        let is_same_layer =
+            |other: &Layer| other.file() == Some(file) && other.value == layer.value;
+        let neighbours = self.workspace.releases.iter().filter(|other| {
+            !other.is(release)
+                && !matches!(layer.place, Place::Entry { .. })
+                && other.layers.iter().any(is_same_layer)
+        });
+        let mut found = BTreeSet::from_iter(neighbours.map(Release::title));
+
+        if matches!(layer.place, Place::Text(_)) {
+            found.extend(self.builds_sharing(file));
+            return found;
+        }
+        for other in &self.declared {
+            let is_same = is_source_of(other, release);
+            let reads = other.files().contains(&file);
+            if reads && !is_same {
+                found.insert(other.title());
+            } else if let Some(carrier) = &other.file
+                && is_same
+                && (reads || carrier == file)
+            {
+                found.extend(self.builds_sharing(carrier));
+            }
+        }
+        found
+    }
+
+    /// Names the builds that read a file, if there are several.
+    pub(super) fn builds_sharing(&self, file: &RepoPath) -> Vec<String> {
+        let mut roots = self.graph.roots(&FolderPath::root());
+        roots.retain(|root| self.graph.may_change(root, |input| input == file));
+        let shared = roots.iter().filter(|_| roots.len() > 1);
+        shared.map(|root| format!("the build {root}")).collect()
+    }
+
+    /// Whether a lower values file looks like one for several environments. No document shows the siblings of a
+    /// generated Application or of a plain release, so there the files around it have to tell.
+    pub(super) fn looks_common(&self, release: &Release, file: &RepoPath) -> bool {
+        let own = release.files();
+        let Some(last) = own.last().filter(|last| **last != file) else {
+            return false;
+        };
+        if release.chart_values_file().as_ref() == Some(file) {
+            return true;
+        }
+        if release.file.is_some() {
+            return false;
+        }
+
+        let stem = file.file_name().split('.').next().unwrap_or_default();
+        let has_variant = last.file_name().starts_with(stem);
+        let mut above = file.parent().ancestors();
+        let around_both = above
+            .find(|folder| folder.contains(last))
+            .unwrap_or_else(FolderPath::root);
+        let files = self.workspace.tree.files;
+        let has_other_files = files
+            .changes_since_below(&Files::default(), &around_both)
+            .iter()
+            .any(|other| is_yaml(&other.path) && !release.reads(&other.path));
+        has_variant || has_other_files
+    }
+}
+
+/// Whether a release, read from a document as it is written or from the cluster, is one of the folder.
+fn is_source_of(written: &Release, own: &Release) -> bool {
+    match (&written.object, &own.object) {
+        (Some(_), Some(_)) if own.file.is_none() && written.files() != own.files() => false,
+        (Some(written), Some(own)) => {
+            own.names.iter().any(|name| name == written.name())
+                && (own.file.is_none()
+                    || written
+                        .file
+                        .as_ref()
+                        .is_none_or(|file| own.inputs.contains(file)))
+        }
+        _ => written.name.name == own.name.name && (own.file.is_none() || own.file == written.file),
+    }
+}

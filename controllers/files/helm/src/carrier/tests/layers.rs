@@ -1,0 +1,198 @@
+//! Which layer takes a value.
+
+use super::*;
+
+const TAG: &str = "tag: v1\n";
+const SIZE: &str = "replicas: 1\n";
+const REFERENCES: &str = "nameReference:\n- kind: ConfigMap\n  fieldSpecs:\n  - {kind: HelmRelease, path: spec/valuesFrom/name}\n";
+
+fn at_root() -> Setup {
+    Setup {
+        is_at_root: true,
+        ..Setup::default()
+    }
+}
+
+fn application(name: &str, files: &str) -> String {
+    let helm = format!("    helm:\n      valueFiles: [{files}]\n");
+    APPLICATION.replace("name: web", &format!("name: {name}")) + &helm
+}
+
+/// Returns the files that take a new `tag`, a new `replicas` and a key that nothing sets.
+#[track_caller]
+fn files_for(files: &[(&str, &str)], setup: &Setup) -> Vec<String> {
+    let changes = [
+        ("tag", json!("v2")),
+        ("replicas", json!(2)),
+        ("new", json!(1)),
+    ];
+    let changes = changes.map(|(key, value)| (key, Some(value)));
+    write(&mut repository(files), setup, &changes).unwrap()
+}
+
+#[test]
+fn each_value_is_written_where_it_is_set_and_a_new_one_not_beside_the_image() {
+    let web =
+        application("web", "/prod/image.yaml, /prod/size.yaml") + "      valuesObject: {a: 1}\n";
+    let files = [
+        ("prod/web.yaml", &*web),
+        ("prod/image.yaml", TAG),
+        ("prod/size.yaml", SIZE),
+        CHART,
+    ];
+    assert_eq!(
+        files_for(&files, &Setup::default()),
+        ["prod/image.yaml", "prod/size.yaml", "prod/size.yaml"]
+    );
+}
+
+#[test]
+fn a_common_file_is_overridden_in_the_innermost_own_layer() {
+    let web = application("web", "/prod/common.yaml, /prod/a.yaml, /prod/b.yaml");
+    let other = application("other", "/prod/common.yaml");
+    let files = [
+        ("prod/web.yaml", &*web),
+        ("test/web.yaml", &other),
+        ("prod/common.yaml", TAG),
+        ("prod/a.yaml", "a: 1\n"),
+        ("prod/b.yaml", SIZE),
+        CHART,
+    ];
+    assert_eq!(
+        files_for(&files, &Setup::default()),
+        ["prod/a.yaml", "prod/b.yaml", "prod/a.yaml"]
+    );
+}
+
+#[test]
+fn a_shared_file_yields_to_an_inline_field_unless_it_may_be_edited() {
+    let web = application("web", "/prod/common.yaml");
+    let files = [
+        ("prod/web.yaml", &*web),
+        ("test/web.yaml", &web),
+        ("prod/common.yaml", TAG),
+        CHART,
+    ];
+    assert_eq!(files_for(&files, &Setup::default()), ["prod/web.yaml"; 3]);
+    let setup = Setup {
+        edits_shared_files: true,
+        ..Setup::default()
+    };
+    assert_eq!(files_for(&files, &setup), ["prod/common.yaml"; 3]);
+}
+
+#[test]
+fn without_a_document_the_files_around_a_lower_one_tell_whether_it_is_common() {
+    for (lower, other, expected) in [
+        ("prod/image.yaml", "test/size.yaml", "prod/image.yaml"),
+        (
+            "prod/common.yaml",
+            "prod/eu/size.yaml",
+            "prod/values-a.yaml",
+        ),
+        ("common/image.yaml", "test/size.yaml", "prod/values-a.yaml"),
+        ("prod/values.yaml", "README.md", "prod/values-a.yaml"),
+    ] {
+        let live = application("web", &format!("/{lower}, /prod/values-a.yaml"));
+        let mut setup = at_root();
+        setup.settings.cluster_objects = manifests::yaml::values(&live).unwrap();
+        let files = [
+            (lower, TAG),
+            ("prod/values-a.yaml", SIZE),
+            (other, SIZE),
+            CHART,
+        ];
+        assert_eq!(files_for(&files, &setup)[0], expected, "{lower}");
+    }
+}
+
+#[test]
+fn below_a_secret_only_a_key_that_is_known_to_have_its_effect_is_written() {
+    let kustomization = "namespace: shop\nresources: [web.yaml]\nconfigurations: [names.yaml]\nconfigMapGenerator:\n- name: a\n  files: [values.yaml=image.yaml]\n- name: b\n  files: [values.yaml=size.yaml]\n";
+    let from = "  valuesFrom:\n  - {kind: ConfigMap, name: a}\n  - {kind: ConfigMap, name: b}\n  - {kind: Secret, name: c}\n";
+    let files = [
+        ("prod/kustomization.yaml", kustomization),
+        ("prod/names.yaml", REFERENCES),
+        ("prod/web.yaml", &[RELEASE, from].concat()),
+        ("prod/image.yaml", TAG),
+        ("prod/size.yaml", SIZE),
+    ];
+    assert_eq!(files_for(&files, &Setup::default()), ["prod/web.yaml"; 3]);
+    let setup = Setup {
+        knows_deployed_values: true,
+        ..Setup::default()
+    };
+    assert_eq!(
+        files_for(&files, &setup),
+        ["prod/image.yaml", "prod/size.yaml", "prod/web.yaml"]
+    );
+}
+
+#[test]
+fn the_config_map_of_a_shared_base_is_not_copied() {
+    let base = "resources: [web.yaml]\nconfigurations: [names.yaml]\nconfigMapGenerator:\n- name: a\n  files: [values.yaml]\n";
+    let from = "  valuesFrom:\n  - {kind: ConfigMap, name: a}\n";
+    let mut files = repository(&[
+        ("base/kustomization.yaml", base),
+        ("base/names.yaml", REFERENCES),
+        ("base/web.yaml", &[RELEASE, from].concat()),
+        ("base/values.yaml", "tag: v1\nkept: 1\n"),
+        (
+            "prod/kustomization.yaml",
+            "namespace: a\nresources: [../base]\n",
+        ),
+        (
+            "test/kustomization.yaml",
+            "namespace: b\nresources: [../base]\n",
+        ),
+    ]);
+    let file = write(&mut files, &at_root(), &[("tag", Some(json!("v2")))]).unwrap();
+    let patch = files.bytes(&RepoPath::new(&*file[0]).unwrap()).unwrap();
+    let patch = String::from_utf8_lossy(patch);
+    assert!(file[0].starts_with("prod/"), "{file:?}");
+    assert!(
+        patch.contains("HelmRelease") && !patch.contains("kept"),
+        "{patch}"
+    );
+}
+
+#[test]
+fn the_patch_of_a_namesake_is_no_part_of_a_release() {
+    let of =
+        |namespace| RELEASE.replace("name: web", &format!("name: web\n  namespace: {namespace}"));
+    let from = "  valuesFrom:\n  - {kind: ConfigMap, name: a}\n";
+    let values = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: a}\ndata:\n  values.yaml: |\n    tag: v1\n";
+    let both = format!("{}{from}---\n{}  values: {{a: 1}}\n", of("a"), of("b"));
+    let files = [("prod/web.yaml", &*both), ("prod/z.yaml", values)];
+    assert_eq!(files_for(&files, &Setup::default()), ["prod/z.yaml"; 3]);
+}
+
+#[test]
+fn flux_gets_a_value_in_a_file_only_if_it_reads_that_again() {
+    let source =
+        "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\nmetadata: {name: git}\n";
+    for (more, expected) in [
+        (
+            "valuesFiles: [chart/values.yaml, chart/prod.yaml]",
+            "prod/web.yaml",
+        ),
+        (
+            "valuesFiles: [chart/values.yaml, chart/prod.yaml], reconcileStrategy: Revision",
+            "chart/prod.yaml",
+        ),
+        ("reconcileStrategy: ChartVersion", "prod/web.yaml"),
+        ("reconcileStrategy: Revision", "chart/values.yaml"),
+    ] {
+        let chart = format!(
+            "  chart:\n    spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: git}}, {more}}}\n"
+        );
+        let files = [
+            ("prod/web.yaml", &*[RELEASE, &chart].concat()),
+            ("prod/source.yaml", source),
+            ("chart/values.yaml", SIZE),
+            ("chart/prod.yaml", TAG),
+            CHART,
+        ];
+        assert_eq!(files_for(&files, &at_root()), [expected; 3], "{more}");
+    }
+}
