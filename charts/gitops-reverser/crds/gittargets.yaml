@@ -1035,6 +1035,26 @@ spec:
                       type: object
                     type: array
                 type: object
+              staleOverrides:
+                description: The first 50 overrides from earlier edits that keep a later change in Git from being deployed.
+                items:
+                  description: An override of an image or a list whose overridden value has changed since the operator wrote it.
+                  properties:
+                    file:
+                      description: The file with the override.
+                      type: string
+                    message:
+                      description: What happened, and which lines to remove.
+                      type: string
+                    subject:
+                      description: The value and the object that has it.
+                      type: string
+                  required:
+                  - file
+                  - message
+                  - subject
+                  type: object
+                type: array
               staleRecipientFiles:
                 description: Number of encrypted files whose recipients differ from their creation rule or, without one, from this target. Absent when there are none.
                 format: int32
