@@ -1,6 +1,6 @@
 //! What a target with `spec.appliers` covers, beyond the builds of its appliers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,9 @@ pub struct Applications {
     pub are_known: bool,
     /// The covered appliers that deploy to each namespace.
     pub namespaces: BTreeMap<String, Vec<ApplierOwner>>,
+    /// The covered appliers that substitute `${…}` tokens.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub substituting: BTreeSet<ApplierOwner>,
     /// The folders of other targets, which are never written.
     pub held: Vec<FolderPath>,
     /// The builds that deploy files of the branch elsewhere, or are not covered.
@@ -43,6 +46,20 @@ impl Applications {
             .as_ref()
             .and_then(|namespace| self.namespaces.get(namespace.as_str()));
         appliers.map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns whether an applier has marked an object, or else deploys to its namespace. Any could deploy one without
+    /// a namespace.
+    pub fn could_deploy(
+        &self,
+        applier: &ApplierOwner,
+        id: &ResourceId,
+        mark: Option<&ApplierOwner>,
+    ) -> bool {
+        match mark.filter(|mark| mark.kind().is_some()) {
+            Some(mark) => mark == applier,
+            None => id.namespace.is_none() || self.neighbours_of(id).contains(applier),
+        }
     }
 
     /// Returns whether an object names no applier, and is in a namespace to which no covered one deploys.

@@ -120,7 +120,7 @@ pub enum ApplierRole {
 /// What the planner has to know about the appliers of a shared folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sharing {
-    /// Whether an applier substitutes `${…}` tokens.
+    /// Whether any applier substitutes `${…}` tokens.
     pub substitutes: bool,
     /// The directories that the appliers build. Those below the target's folder are never removed, like the folder
     /// itself.
@@ -141,6 +141,26 @@ pub struct Sharing {
     /// Set with `spec.appliers`. Only the files of `builds` are read then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applications: Option<std::sync::Arc<crate::applications::Applications>>,
+}
+
+impl Sharing {
+    /// Returns whether the settings of the appliers could be read.
+    pub fn knows_builds(&self) -> bool {
+        let is_read =
+            |build: &ApplierBuild| build.unmodelled.as_deref() != Some(ApplierBuild::UNREADABLE);
+        !self.builds.is_empty() && self.builds.iter().all(is_read)
+    }
+
+    /// Returns whether an applier that could deploy an object substitutes tokens. `mark` is the one that it names.
+    pub fn substitutes_in(&self, id: &crate::ResourceId, mark: Option<&ApplierOwner>) -> bool {
+        match self.applications.as_deref() {
+            Some(applications) if !applications.substituting.is_empty() => {
+                let mut appliers = applications.substituting.iter();
+                appliers.any(|applier| applications.could_deploy(applier, id, mark))
+            }
+            _ => self.substitutes,
+        }
+    }
 }
 
 /// What a Kustomization substitutes from Secrets. It cannot be serialized, so no message or record can have it.

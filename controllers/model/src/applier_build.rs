@@ -99,6 +99,15 @@ impl ApplierBuild {
     pub const CHART: &str = "a chart";
     /// The same for a branch that Argo CD's hydrator writes.
     pub const HYDRATOR: &str = "the hydrator";
+    /// The same for a build that only the status has recorded, after a start. Edits wait until it is read.
+    pub const UNREAD: &str = "a spec that has not been read yet";
+    /// The same once the API server has refused that read, or the applier is gone.
+    pub const UNREADABLE: &str = "a spec that cannot be read";
+
+    /// Returns whether its settings are still to be read.
+    pub fn is_unread(&self) -> bool {
+        self.unmodelled.as_deref() == Some(Self::UNREAD)
+    }
 
     /// Returns a build without settings.
     pub fn new(owner: ApplierOwner, path: FolderPath) -> Self {

@@ -111,7 +111,7 @@ vocabulary!(
         Suspended = "Suspended",
         /// The object was changed while it was paused.
         Paused = "Paused",
-        /// The appliers of `spec.appliers` have not been listed yet.
+        /// The appliers of `spec.appliers` have not been listed yet, or a recorded applier has not been read.
         AppliersUnknown = "AppliersUnknown",
         /// The files of the object's application cannot be read or built.
         BuildFailed = "BuildFailed",

@@ -184,6 +184,16 @@ impl Output {
         closest.map(|object| self.value_of(object))
     }
 
+    /// Returns the document of a file that is deployed with this kind and name.
+    pub fn provenance_of(&self, file: &RepoPath, kind: &str, name: &str) -> Option<Provenance> {
+        let found = self.render.objects.iter().find(|object| {
+            object.id.name == name
+                && object.id.kind == kind
+                && self.render.source(object) == Some(file)
+        });
+        Provenance::of(&self.render, found?)
+    }
+
     /// Returns the deployed objects of some kinds.
     pub fn objects_of<'a>(&'a self, kinds: &'a [&str]) -> impl Iterator<Item = Value> + 'a {
         let objects = self.render.objects.iter();

@@ -102,6 +102,15 @@ pub enum Resource {
     Folder(FolderPath),
 }
 
+impl Resource {
+    fn folder(&self) -> Option<&FolderPath> {
+        match self {
+            Self::Folder(folder) => Some(folder),
+            Self::File(_) => None,
+        }
+    }
+}
+
 /// Loads every kustomization in a folder and those that they reference elsewhere.
 ///
 /// # Errors
@@ -400,6 +409,28 @@ impl Reader {
         !self.patches.is_empty() || !self.transformers.is_empty()
     }
 
+    /// Whether more than its `namespace:` may put objects into another namespace.
+    pub fn may_move_objects(&self) -> bool {
+        let moves = |step: &Transformer| {
+            matches!(
+                step,
+                Transformer::Namespace(..) | Transformer::Replacement(_)
+            )
+        };
+        !self.replacements.is_empty() || self.transformers.iter().any(|(_, step)| moves(step))
+    }
+
+    /// Returns its inputs that are not rendered.
+    pub fn opaque_inputs(&self) -> &[OpaqueInput] {
+        &self.opaque
+    }
+
+    /// Returns the kustomizations that it reads outside of `resources:`: its components, and those of its applier.
+    pub fn component_folders(&self) -> impl Iterator<Item = &FolderPath> {
+        let mentioned = self.mentioned.iter().filter_map(Resource::folder);
+        mentioned.chain(self.components.iter().map(|component| &component.value))
+    }
+
     /// Returns the referenced files outside its own folder. Kustomize loads them only with load restrictions off, as
     /// Flux does and Argo CD by default does not.
     pub fn unrestricted(&self) -> Vec<&RepoPath> {
@@ -441,12 +472,8 @@ impl Reader {
     fn folders(&self) -> impl Iterator<Item = &FolderPath> {
         let resources = self.resources.iter().map(|resource| &resource.value);
         resources
-            .chain(&self.mentioned)
-            .filter_map(|resource| match resource {
-                Resource::Folder(folder) => Some(folder),
-                Resource::File(_) => None,
-            })
-            .chain(self.components.iter().map(|component| &component.value))
+            .filter_map(Resource::folder)
+            .chain(self.component_folders())
     }
 
     /// Returns the line of the first entry that leads to a folder of a kind.

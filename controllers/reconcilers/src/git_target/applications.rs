@@ -176,6 +176,7 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
     }
     let mut applications = Applications {
         target: Some(observed.key.clone()),
+        substituting: observed.findings.substituting().cloned().collect(),
         held: observed
             .held
             .iter()

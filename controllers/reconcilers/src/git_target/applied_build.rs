@@ -32,19 +32,21 @@ pub(super) fn from_status(
             .iter()
             .flat_map(|path| FolderPath::new(path))
             .collect(),
-        unmodelled: Some(UNREAD.to_owned()),
+        unmodelled: Some(ApplierBuild::UNREAD.to_owned()),
         ..ApplierBuild::new(owner.clone(), path)
     };
     build.files.is_recursive = recorded.recursive == Some(true);
     build
 }
 
-const UNREAD: &str = "a spec that has not been read yet";
-
 /// Names a setting whose output is not known. Charts have rules of their own.
 pub(super) fn unmodelled(build: &ApplierBuild) -> Option<&str> {
-    build
-        .unmodelled
-        .as_deref()
-        .filter(|setting| ![UNREAD, ApplierBuild::CHART].contains(setting))
+    build.unmodelled.as_deref().filter(|setting| {
+        ![
+            ApplierBuild::UNREAD,
+            ApplierBuild::UNREADABLE,
+            ApplierBuild::CHART,
+        ]
+        .contains(setting)
+    })
 }

@@ -57,9 +57,20 @@ impl Findings {
 
     /// Returns whether an applier of the folder substitutes tokens.
     pub fn substitutes(&self) -> bool {
-        self.appliers
-            .values()
-            .any(|found| found.substitutes && found.role() == ApplierRole::Own)
+        self.substituting().next().is_some()
+    }
+
+    /// Returns those that do.
+    pub fn substituting(&self) -> impl Iterator<Item = &ApplierOwner> {
+        self.appliers.iter().filter_map(|(owner, found)| {
+            (found.substitutes && found.role() == ApplierRole::Own).then_some(owner)
+        })
+    }
+
+    /// Returns whether an applier of the folder builds and applies.
+    pub fn has_working_applier(&self) -> bool {
+        let mut all = self.appliers.values();
+        all.any(|found| found.state == ApplierState::Applying && found.is_failing != Some(true))
     }
 
     /// Returns whether the only known appliers apply something else.

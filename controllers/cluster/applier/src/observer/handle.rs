@@ -146,7 +146,12 @@ impl State {
                 ..
             }) if !applications.are_known => false,
             Some(sharing) if !sharing.has_no_applier => {
-                (sharing.substitutes || !self.findings.substitutes())
+                let is_listed = |applier| {
+                    let applications = sharing.applications.as_ref();
+                    sharing.substitutes
+                        && applications.is_none_or(|it| it.substituting.contains(applier))
+                };
+                self.findings.substituting().all(is_listed)
                     && build.is_none_or(|it| sharing.builds.contains(it))
             }
             _ => self.findings.detected().is_none(),
@@ -172,8 +177,8 @@ impl Handle {
         });
     }
 
-    /// Adds the appliers' values to the builds from the status. The observer's first read may need the branch writer,
-    /// which has then planned the edits in its journal.
+    /// Adds the appliers' values to the builds from the status. The edits in the journal wait for those, and the
+    /// observer's first read takes longer, because it needs the branch.
     pub async fn read_overrides(&self) {
         let clients = self.state.borrow().clients.clone();
         let api = Api(clients
@@ -197,9 +202,11 @@ impl Handle {
                         .get_mut(&owner)
                         .and_then(|found| found.build.as_mut())
                     {
-                        (build.overrides, build.files) = (live.overrides, live.files);
-                        (build.decryption, build.git_credential) =
-                            (live.decryption, live.git_credential);
+                        *build = model::ApplierBuild {
+                            naming: recorded.naming,
+                            components: recorded.components,
+                            ..live
+                        };
                     }
                 });
             }

@@ -375,6 +375,9 @@ impl Observer {
                 && let Some(before) = before
             {
                 (found.path, found.build) = (before.path.clone(), before.build.clone());
+                if let Some(build) = found.build.as_mut().filter(|build| build.is_unread()) {
+                    build.unmodelled = Some(model::ApplierBuild::UNREADABLE.to_owned());
+                }
             }
             let is_new = before != Some(&found) || state.others.contains_key(owner);
             state.others.remove(owner);

@@ -10,7 +10,8 @@ use super::index::{AcceptedFolder, RULES, Shadow};
 use super::role::Part;
 use crate::plan::FolderFacts;
 use kustomize::fidelity::has_variable;
-use kustomize::{Graph, OpaqueInput, Render, Rendered, file_in};
+use kustomize::register::governing;
+use kustomize::{Graph, Render, Rendered, file_in};
 
 /// The identity of a document or rendered object, with tokens that the applier substitutes.
 pub(crate) struct NameTemplate<'a> {
@@ -157,10 +158,13 @@ impl<'a> AcceptedFolder<'a> {
         self.0.builds.has_families()
     }
 
-    /// Returns an input of a build that is not rendered, if there is one.
-    pub(crate) fn opaque_input(&self) -> Option<&'a OpaqueInput> {
-        let mut builds = self.builds().values();
-        builds.find_map(|build| build.render.unrendered.inputs.first())
+    /// Returns the build that would read a new file, if there is exactly one.
+    pub(crate) fn only_build_of(&self, path: &RepoPath) -> Option<&'a FolderPath> {
+        let graph = self.graph();
+        let listing = governing(graph, path, &self.0.path)?.path.parent();
+        let roots = self.builds().keys();
+        let mut reading = roots.filter(|root| graph.reached_from(root).contains(&&listing));
+        reading.next().filter(|_| reading.next().is_none())
     }
 
     /// Returns the documents and rendered objects that have a token in their name or namespace.

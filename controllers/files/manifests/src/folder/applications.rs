@@ -24,8 +24,14 @@ impl Folder {
 
     /// Returns the refusal of the folder while its appliers are not known.
     pub(super) fn unknown_appliers(&self) -> Option<Refusal> {
-        self.applications()
-            .filter(|applications| !applications.are_known)?;
+        let unknown = match self.applications() {
+            Some(applications) if applications.are_known => return None,
+            Some(_) => "the appliers of spec.appliers have not been listed".to_owned(),
+            None => {
+                let unread = self.usage.applied.iter().find(|build| build.is_unread())?;
+                format!("{} has not been read", unread.owner)
+            }
+        };
         Some(Refusal {
             code: RefusalCode::AppliersUnknown,
             issue: None,
@@ -33,8 +39,7 @@ impl Folder {
             object: None,
             at: None,
             actor: Actor::Platform,
-            message: "the appliers of spec.appliers have not been listed yet, so edits wait"
-                .to_owned(),
+            message: format!("{unknown} yet, so edits wait"),
             remedy: "if this lasts, see the condition AppliersObserved".to_owned(),
         })
     }

@@ -18,9 +18,10 @@ impl Folder {
     pub fn accept(&self) -> Result<AcceptedFolder<'_>, Vec<Refusal>> {
         let mut issues = self.way_issues();
         issues.extend_from_slice(&self.rule_issues);
-        match self.applications() {
-            Some(_) => issues.extend(self.unknown_appliers()),
-            None => self.content_issues(&mut issues),
+        match self.unknown_appliers() {
+            Some(unknown) => issues.push(unknown),
+            None if self.applications().is_none() => self.content_issues(&mut issues),
+            None => {}
         }
         issues.extend(self.too_large());
         if issues.is_empty() {

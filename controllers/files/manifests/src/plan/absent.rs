@@ -118,7 +118,7 @@ impl Planner<'_, '_> {
             let at = self.supply(&after, rendered, &divergence.field, &kustomization)?;
             return Ok(Some(Box::new(refuse::token_at(id, at, divergence))));
         }
-        if let Some(field) = self.new_token(&held, &value) {
+        if let Some(field) = self.new_token(object, &held, &value) {
             let at = self.supply(&after, rendered, &field, &kustomization)?;
             return Ok(Some(Box::new(self.refuse_token(id, at, &field))));
         }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The labels that name an application.
-const APP_LABELS: [&str; 2] = ["app", "app.kubernetes.io/name"];
+pub(super) const APP_LABELS: [&str; 2] = ["app", "app.kubernetes.io/name"];
 
 /// What connects an object with those of one application. The strongest evidence comes first, and compares as greater.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +33,12 @@ impl Affinity {
         }
         affinity
     }
+}
+
+/// Whether an object runs Pods, or installs a chart that does.
+pub(super) fn is_workload(object: &Value) -> bool {
+    let has_template = |key: &&str| object["spec"].get(key).is_some();
+    ["template", "jobTemplate"].iter().any(has_template) || object["kind"] == "HelmRelease"
 }
 
 /// Whether a value has the name in a field such as `secretName` or `configMapRef.name`.

@@ -69,7 +69,7 @@ impl Planner<'_, '_> {
                 let refusal = refuse::token_at(id, at, divergence);
                 return Ok(Decision::refused(refusal));
             }
-            if let Some(field) = self.new_token(&held, &value) {
+            if let Some(field) = self.new_token(object, &held, &value) {
                 let at = self.supply(render, rendered, &field, &path)?;
                 return Ok(Decision::refused(self.refuse_token(id, at, &field)));
             }

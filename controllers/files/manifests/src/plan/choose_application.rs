@@ -7,6 +7,7 @@ use model::{ApplierBuild, FolderPath, ReadError, ResourceId};
 use serde_json::Value;
 
 use super::Affinity;
+use super::affinity::is_workload;
 use super::choose_build::choose_build;
 use super::planner::Planner;
 use crate::folder::{Document, Join};
@@ -23,6 +24,8 @@ struct Candidate<'a> {
     home: Home<'a>,
     /// Whether it may take the object.
     is_eligible: bool,
+    /// Whether it runs a workload in the object's namespace.
+    has_workload: bool,
     affinity: Affinity,
 }
 
@@ -35,17 +38,14 @@ impl<'a> Candidate<'a> {
         is_local: bool,
     ) -> Self {
         // A build of several namespaces without a workload in this one is the platform's, such as the quotas of all teams.
-        let is_workload = |object: &Value| {
-            ["template", "jobTemplate"]
-                .iter()
-                .any(|key| object["spec"].get(key).is_some())
-        };
-        let is_application = id.namespace.is_none() || beside.iter().any(is_workload);
+        let has_workload = id.namespace.is_some() && beside.iter().any(is_workload);
+        let is_application = id.namespace.is_none() || has_workload;
 
         let affinity = Affinity::of(live, beside);
         Self {
             home,
             is_eligible: is_local || (is_application && affinity != Affinity::default()),
+            has_workload,
             affinity,
         }
     }
@@ -71,7 +71,12 @@ impl<'a> Planner<'a, '_> {
         candidates.extend(self.directory_candidates(id, live)?);
         let all = Vec::from_iter(candidates.iter().map(|candidate| candidate.home.clone()));
 
-        candidates.retain(|candidate| candidate.is_eligible);
+        if candidates.iter().any(|candidate| candidate.is_eligible) {
+            candidates.retain(|candidate| candidate.is_eligible);
+        } else {
+            // A cluster's list deploys to many namespaces, and may still have the only application of this one.
+            candidates.retain(|candidate| candidate.has_workload);
+        }
         if candidates
             .iter()
             .all(|candidate| matches!(candidate.home, Home::Build(_)))

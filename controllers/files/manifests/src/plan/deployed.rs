@@ -118,11 +118,12 @@ impl<'a> DeployedBuilds<'a> {
     /// Finds the applier that would read a new file.
     pub(super) fn supply_of_new(&self, file: &model::RepoPath) -> Option<Supply<'a>> {
         let appliers = self.folder.appliers();
-        let above = file
-            .parent()
-            .ancestors()
-            .flat_map(|folder| appliers.of_kustomization(&folder));
-        let (applier, route) = appliers.of_file(file).into_iter().chain(above).next()?;
+        let root = self.folder.only_build_of(file);
+        let routes = root.map_or_else(
+            || appliers.of_file(file),
+            |root| appliers.of_kustomization(root),
+        );
+        let (applier, route) = routes.into_iter().next()?;
         let provenance = Provenance {
             file: file.clone(),
             kind: String::new(),
@@ -132,7 +133,22 @@ impl<'a> DeployedBuilds<'a> {
             applier,
             route,
             provenance,
-            root: None,
+            root,
+        })
+    }
+
+    /// Narrows the supply of a new file to one of its objects. `None` if the applier does not deploy that.
+    pub(super) fn narrow_to(
+        &self,
+        supply: Supply<'a>,
+        object: &DesiredObject,
+    ) -> Option<Supply<'a>> {
+        let (file, kind) = (&supply.provenance.file, &object.served().kind);
+        let output = self.output(&supply)?;
+        let provenance = output.provenance_of(file, kind, object.id().name.as_str())?;
+        Some(Supply {
+            provenance,
+            ..supply
         })
     }
 

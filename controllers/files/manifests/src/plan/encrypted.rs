@@ -16,6 +16,7 @@ use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, File
 use super::planner::{Planner, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
+use super::substitution::is_substituted;
 use super::texts::OpenFile;
 use crate::folder::{Document, Made};
 use crate::yaml::{self, FieldPath};
@@ -45,7 +46,8 @@ impl Planner<'_, '_> {
             text,
             value: &value,
             keeps_tokens: self.policy.keeps_tokens_of(&value),
-            is_substituted: self.policy.sharing.is_some() && self.policy.is_substituted(),
+            is_substituted: self.policy.sharing.is_some()
+                && is_substituted(self.folder, self.policy, object),
             path: &document.path,
             config: config
                 .as_ref()
@@ -258,7 +260,8 @@ impl Planner<'_, '_> {
             is_writable: false,
             loses_namespace: false,
             keeps_tokens: self.policy.keeps_tokens_of(value),
-            is_substituted: self.policy.sharing.is_some() && self.policy.is_substituted(),
+            is_substituted: self.policy.sharing.is_some()
+                && is_substituted(self.folder, self.policy, object),
             path: &path,
             config: None,
             defaults: &self.policy.defaults,

@@ -6,14 +6,15 @@
 //!
 //! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
 //! one change per object, and `generations` matches hashed names. `planner` turns the changes into work on files, using
-//! `encrypted`, `annotations` and `erased` (sensitive objects), `place` and `choose_build` (new documents),
+//! `encrypted`, `annotations` and `erased` (sensitive objects), `place`, `choose_application`, `choose_build`,
+//! `choose_overlay` and `broken_neighbours` (new documents),
 //! `built` (built objects), `absent` (those
 //! without a document), `substitution` (tokens) and `omission` (objects that are left out). `wanted` computes a
 //! document's desired content (with `added_metadata`, `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
 //! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `readers` (builds outside
 //! the folder). `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
 //! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
-//! takes from elsewhere, `deployed` and `overridden` show what it makes of the files,
+//! takes from elsewhere, `deployed`, `overridden` and `overridden_new` show what it makes of the files,
 //! and `placeholder` keeps its directories in place. `unwritten` records what differs.
 //! `environments` handles objects of several builds, `undocumented` new objects in a folder that people own, and `lines`
 //! merges multi-line texts. `restore` decides whether a removed document may return.
@@ -25,10 +26,12 @@ mod annotations;
 mod applied;
 mod automation;
 mod bootstrap;
+mod broken_neighbours;
 mod built;
 mod check;
 mod choose_application;
 mod choose_build;
+mod choose_overlay;
 mod compare;
 mod decryption;
 pub mod defaults;
@@ -47,9 +50,11 @@ mod generations;
 mod images;
 mod intent;
 mod lines;
+mod new_objects;
 mod omission;
 mod outcome;
 mod overridden;
+mod overridden_new;
 mod place;
 mod placeholder;
 mod planner;
@@ -64,6 +69,7 @@ mod sensitive;
 mod settle;
 mod structure;
 mod substitution;
+mod subtree;
 mod supplied;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -79,6 +85,7 @@ use model::{FileTree, ReadError, Refusal, ResourceId};
 use crate::folder::{Folder, Joining};
 use desired_changes::DesiredChanges;
 use explain::PlanContext;
+use new_objects::NewObjects;
 use planner::Planner;
 
 pub use affinity::Affinity;
@@ -217,18 +224,25 @@ fn plan_accepted(
     cache: &mut kustomize::Cache,
 ) -> Result<(Outcome, supplied::SuppliedFields), ReadError> {
     let (folder, tree, policy) = (rendered.folder, rendered.texts.tree, rendered.policy);
+    let mut new_objects = NewObjects::default();
+    let mut plan =
+        |changes: &DesiredChanges, new: &mut NewObjects, cache: &mut kustomize::Cache| loop {
+            let encryption = encryption.as_mut().map(EncryptionContext::reborrow);
+            let outcome = Planner::new(tree, folder, policy, encryption, cache, new)
+                .plan(changes, intents)?;
+            if !new.leave_overlays(&outcome) {
+                return Ok::<_, ReadError>(outcome);
+            }
+        };
     if policy.sharing.is_none() && folder.appliers().is_empty() {
-        let outcome =
-            Planner::new(tree, folder, policy, encryption, cache).plan(changes, intents)?;
+        let outcome = plan(changes, &mut new_objects, cache)?;
         return Ok((outcome, supplied::SuppliedFields::default()));
     }
 
     let (all, mut overridden) = (changes.clone(), overridden::Overridden::new());
     loop {
         let supplied = supplied::take_out(changes, &mut rendered, &overridden)?;
-        let encryption = encryption.as_mut().map(EncryptionContext::reborrow);
-        let outcome =
-            Planner::new(tree, folder, policy, encryption, cache).plan(changes, intents)?;
+        let outcome = plan(changes, &mut new_objects, cache)?;
 
         let mut is_settled = true;
         for (id, mut fields) in rendered.overridden(&outcome, changes, cache) {
@@ -236,6 +250,12 @@ fn plan_accepted(
             fields.retain(|field| !known.contains(field));
             is_settled &= fields.is_empty();
             known.append(&mut fields);
+        }
+        // A build that fails shows nothing of the other new objects.
+        if is_settled {
+            let refused = rendered.overridden_new(&outcome, changes, cache);
+            is_settled = refused.is_empty();
+            new_objects.refused.extend(refused);
         }
         if is_settled {
             return Ok((outcome, supplied));

@@ -3,11 +3,13 @@
 use std::fmt;
 
 use model::capture::NoDocumentReason;
-use model::{ApplierOwner, DesiredObject, RefusalCode, RepoPath};
+use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, RepoPath};
 use serde::Serialize;
 
 use super::outcome::Decision;
 use super::planner::Planner;
+use super::subtree::Subtree;
+use kustomize::OpaqueInput;
 use kustomize::fidelity::matches_template;
 
 /// Why an object is left out.
@@ -154,7 +156,7 @@ impl fmt::Display for Omission {
     }
 }
 
-impl Planner<'_, '_> {
+impl<'a> Planner<'a, '_> {
     /// Leaves out an object without a document if the folder may make it in a way that we cannot see.
     pub(super) fn leave_out_unknown(&self, object: &DesiredObject) -> Option<Decision> {
         let (id, kind) = (object.id(), &object.served().kind);
@@ -180,13 +182,38 @@ impl Planner<'_, '_> {
         }
         // A document without a namespace is the likelier origin, and its refusal names the remedy.
         let input = self
-            .folder
-            .opaque_input()
+            .opaque_input_of(object)
             .filter(|_| self.folder.unresolved(id, kind).is_none())?;
         let why = Omission::UnknownOrigin {
             input: input.kind.as_str(),
             path: input.at.path.clone(),
         };
         Some(Decision::LeftOut { why })
+    }
+
+    /// Returns an input that is not rendered and could deploy an object. For a mirror, every such input could.
+    fn opaque_input_of(&self, object: &DesiredObject) -> Option<&'a OpaqueInput> {
+        let (folder, id) = (self.folder, object.id());
+        let is_applied_there = |root: &FolderPath| {
+            let Some(applications) = self.policy.applications() else {
+                return !folder.is_unapplied_build(root);
+            };
+            let appliers = folder.appliers().of_kustomization(root);
+            appliers.iter().any(|(applier, _)| {
+                applications.could_deploy(&applier.reach.build.owner, id, object.applier())
+            })
+        };
+
+        folder.builds().iter().find_map(|(root, build)| {
+            let first = build.render.unrendered.inputs.first()?;
+            match &id.namespace {
+                _ if !self.policy.is_owned() => Some(first),
+                _ if !is_applied_there(root) => None,
+                Some(namespace) if object.applier().is_none() => {
+                    Subtree::of(folder, root, namespace)?.opaque_input()
+                }
+                _ => Some(first),
+            }
+        })
     }
 }

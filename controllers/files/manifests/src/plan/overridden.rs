@@ -122,13 +122,8 @@ impl RenderedFolder<'_> {
             .collect()
     }
 
-    /// Deploys a plan in memory, and returns the changes that do not arrive.
-    pub(super) fn overridden(
-        &self,
-        outcome: &Outcome,
-        changes: &DesiredChanges,
-        cache: &mut Cache,
-    ) -> Overridden {
+    /// Returns the files as they are after a plan.
+    pub(super) fn with_edits(&self, outcome: &Outcome) -> Overlay<'_> {
         let files = outcome.edits.iter().map(|edit| {
             let bytes = match &edit.content {
                 FileContent::Plain(bytes) => Some(bytes.clone()),
@@ -137,7 +132,17 @@ impl RenderedFolder<'_> {
             };
             (edit.path.clone(), bytes)
         });
-        let overlay = Overlay::new(self.texts.tree, &files.collect());
+        Overlay::new(self.texts.tree, &files.collect())
+    }
+
+    /// Deploys a plan in memory, and returns the changes that do not arrive.
+    pub(super) fn overridden(
+        &self,
+        outcome: &Outcome,
+        changes: &DesiredChanges,
+        cache: &mut Cache,
+    ) -> Overridden {
+        let overlay = self.with_edits(outcome);
         let after = DeployedBuilds::new(self.folder, overlay.tree());
 
         let mut found = Overridden::new();

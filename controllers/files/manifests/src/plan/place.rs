@@ -29,7 +29,10 @@ impl<'a> Planner<'a, '_> {
         id: &ResourceId,
         object: &Arc<Edit>,
     ) -> Result<Option<Decision>, ReadError> {
-        if let Some(decision) = self.refuse_placement(id, object) {
+        if let Some(refusal) = self.new_objects.refused.get(id) {
+            return Ok(Some(Decision::refused(refusal.clone())));
+        }
+        if let Some(decision) = self.refuse_placement(id, object)? {
             return Ok(Some(decision));
         }
         if let Some(refusal) = self.refuse_credential(object) {
@@ -37,7 +40,7 @@ impl<'a> Planner<'a, '_> {
         }
         // An object that has a document is placed to be encrypted.
         if self.policy.applications().is_none() || !self.folder.made(id).is_empty() {
-            return Ok(self.place_in(id, object, None));
+            return self.place_in(id, object, None);
         }
 
         let home = match self.folder.find(id) {
@@ -45,24 +48,31 @@ impl<'a> Planner<'a, '_> {
             None => self.choose_application(id, &object.new_document().into())?,
         };
         Ok(match home {
-            Ok(home) => self.place_in(id, object, Some(&home)),
+            Ok(home) => self.place_in(id, object, Some(&home))?,
             Err(homes) => {
                 let paths = Vec::from_iter(homes.iter().map(Home::path));
-                Some(Decision::refused(refuse::no_single_application(id, &paths)))
+                // The application that fits may be one that cannot be read.
+                let refusal = self.folder.wait_for_build(id, None);
+                let refusal = refusal.unwrap_or_else(|| refuse::no_single_application(id, &paths));
+                Some(Decision::refused(refusal))
             }
         })
     }
 
     /// Decides about an object that may have a document which is not known.
-    fn refuse_placement(&self, id: &ResourceId, object: &Edit) -> Option<Decision> {
+    fn refuse_placement(
+        &self,
+        id: &ResourceId,
+        object: &Edit,
+    ) -> Result<Option<Decision>, ReadError> {
         if let Some(left_out) = self.leave_out_unknown(object) {
-            return Some(left_out);
+            return Ok(Some(left_out));
         }
         if let Some(refused) = self.refuse_unreadable(id) {
-            return Some(refused);
+            return Ok(Some(refused));
         }
-        if let Some(refusal) = self.folder.wait_for_build(id, None) {
-            return Some(Decision::refused(refusal));
+        if let Some(refusal) = self.folder.wait_for_edit(self.tree, object)? {
+            return Ok(Some(Decision::refused(refusal)));
         }
         if let Some(root) = self
             .folder
@@ -76,37 +86,29 @@ impl<'a> Planner<'a, '_> {
                 .map(|document| document.path.clone());
             let refusal =
                 refuse::closed_build(&path.unwrap_or_else(|| self.kustomization_of(root)));
-            return Some(Decision::refused(refuse::of_object(id, refusal)));
+            return Ok(Some(Decision::refused(refuse::of_object(id, refusal))));
         }
         if self.folder.find(id).is_none()
             && let Some((at, is_missing)) = self.folder.unresolved(id, &object.served().kind)
         {
-            return Some(Decision::refused(refuse::unresolved_namespace(
-                id, at, is_missing,
-            )));
+            let refusal = refuse::unresolved_namespace(id, at, is_missing);
+            return Ok(Some(Decision::refused(refusal)));
         }
-        None
+        Ok(None)
     }
 
+    /// Chooses the build of a new document, and the kustomization in it.
     fn place_in(
         &mut self,
         id: &ResourceId,
         object: &Arc<Edit>,
         home: Option<&Home<'a>>,
-    ) -> Option<Decision> {
+    ) -> Result<Option<Decision>, ReadError> {
         let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
-        let ambiguous = || {
-            Some(Decision::refused(match home {
-                Some(home) => refuse::no_single_application(id, &[home.path()]),
-                None => refuse::ambiguous(id, &roots),
-            }))
-        };
-        let value = object.new_document();
-        let omits_defaults = self.policy.follows_owner() && !object.is_sensitive();
-        let whole = if omits_defaults {
+        let whole = if self.omits_defaults(object) {
             without_defaults(object, &self.policy.defaults)
         } else {
-            Value::Object(value.clone())
+            Value::Object(object.new_document())
         };
 
         let build = match (home, roots.as_slice()) {
@@ -114,11 +116,32 @@ impl<'a> Planner<'a, '_> {
             (Some(Home::Directory(_)), _) | (None, []) => None,
             (None, [only]) => Some(*only),
             (None, _) => match choose_build(self.folder, id, &whole, |_| true) {
-                None => return ambiguous(),
+                None => return Ok(Some(Decision::refused(refuse::ambiguous(id, &roots)))),
                 chosen => chosen,
             },
         };
-        let root = build.or_else(|| self.makes_root().then_some(&self.policy.folder));
+        let overlay = build
+            .map(|root| self.choose_overlay(root, id, &whole))
+            .transpose()?;
+        Ok(self.place_file(object, whole, home, build, overlay))
+    }
+
+    fn omits_defaults(&self, object: &Edit) -> bool {
+        self.policy.follows_owner() && !object.is_sensitive()
+    }
+
+    /// Chooses the file of a new document with the content `whole`, and checks that it would be deployed from there.
+    fn place_file(
+        &mut self,
+        object: &Arc<Edit>,
+        whole: Value,
+        home: Option<&Home<'a>>,
+        build: Option<&FolderPath>,
+        overlay: Option<&FolderPath>,
+    ) -> Option<Decision> {
+        let (id, value) = (object.id(), object.new_document());
+        let roots: Vec<&FolderPath> = self.folder.builds().keys().collect();
+        let root = overlay.or_else(|| self.makes_root().then_some(&self.policy.folder));
 
         let place = |as_id: &ResourceId| {
             let subject = Subject {
@@ -136,7 +159,7 @@ impl<'a> Planner<'a, '_> {
             line: None,
             field: None,
         };
-        if let Some(refusal) = self.refuse_new_template(id, &whole, at) {
+        if let Some(refusal) = self.refuse_new_template(object, &whole, at) {
             return Some(Decision::refused(refusal));
         }
 
@@ -159,9 +182,13 @@ impl<'a> Planner<'a, '_> {
             _ => false,
         };
         if has_left_home
-            || ((roots.len() > 1 || home.is_some()) && self.only_build_of(&placed.path) != build)
+            || ((roots.len() > 1 || home.is_some())
+                && self.folder.only_build_of(&placed.path) != build)
         {
-            return ambiguous();
+            return Some(Decision::refused(match home {
+                Some(home) => refuse::no_single_application(id, &[home.path()]),
+                None => refuse::ambiguous(id, &roots),
+            }));
         }
         if let (Some(root), Some(true)) = (build, self.policy.placement.use_kustomize())
             && governing(self.folder.graph(), &placed.path, &self.policy.folder).is_none()
@@ -181,7 +208,9 @@ impl<'a> Planner<'a, '_> {
             .or_default()
             .insert(id.clone(), object.is_sensitive());
         self.placed.insert(id.clone(), (Arc::clone(object), placed));
-        if let Some(Value::Object(unrenamed)) = unrenamed.or(omits_defaults.then_some(whole)) {
+        if let Some(Value::Object(unrenamed)) =
+            unrenamed.or(self.omits_defaults(object).then_some(whole))
+        {
             self.unrenamed.insert(id.clone(), unrenamed);
         }
         None
@@ -242,15 +271,6 @@ impl<'a> Planner<'a, '_> {
         }
         let shadow = self.folder.shadow(path)?;
         Some(refuse::shadowed(id, path, &shadow))
-    }
-
-    /// Returns the build that would read a new file, if there is exactly one.
-    fn only_build_of(&self, path: &RepoPath) -> Option<&FolderPath> {
-        let graph = self.folder.graph();
-        let listing = governing(graph, path, &self.policy.folder)?.path.parent();
-        let roots = self.folder.builds().keys();
-        let mut reading = roots.filter(|root| graph.reached_from(root).contains(&&listing));
-        reading.next().filter(|_| reading.next().is_none())
     }
 
     /// Returns a new document with its name and references as a file has to spell them, if the build changes any.

@@ -15,6 +15,7 @@ use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::{DocumentEdit, FileWork, NewText, apply, apply_in_sections, document_at};
 use super::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
+use super::new_objects::NewObjects;
 use super::omission::Omission;
 use super::outcome::{
     Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
@@ -57,6 +58,7 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) readers: Option<Readers>,
     /// The cache of parsed kustomize files.
     pub(super) cache: &'a mut Cache,
+    pub(super) new_objects: &'a mut NewObjects,
     pub(super) newcomers: NewDocuments,
     pub(super) placed: BTreeMap<ResourceId, (Arc<Edit>, Placed)>,
     /// The content of new documents whose names a build changes, or that omit defaults.
@@ -79,12 +81,13 @@ pub(crate) struct Planner<'a, 's> {
 }
 
 impl<'a, 's> Planner<'a, 's> {
-    pub(crate) fn new(
+    pub(super) fn new(
         tree: FileTree<'a>,
         folder: AcceptedFolder<'a>,
         policy: &'a Policy,
         encryption_context: Option<EncryptionContext<'s>>,
         cache: &'a mut Cache,
+        new_objects: &'a mut NewObjects,
     ) -> Self {
         Self {
             encryption_context,
@@ -101,6 +104,7 @@ impl<'a, 's> Planner<'a, 's> {
             absent: BTreeMap::new(),
             readers: None,
             cache,
+            new_objects,
             newcomers: NewDocuments::new(),
             placed: BTreeMap::new(),
             unrenamed: BTreeMap::new(),
@@ -183,10 +187,8 @@ impl<'a, 's> Planner<'a, 's> {
                     why: Omission::NoApplication,
                 }));
             }
-            if let Some(refusal) = self
-                .folder
-                .wait_for_build(id, object.applier())
-                .filter(|_| is_edit(object))
+            if is_edit(object)
+                && let Some(refusal) = self.folder.wait_for_edit(self.tree, object)?
             {
                 return Ok(Some(Decision::refused(refusal)));
             }
@@ -309,7 +311,7 @@ impl<'a, 's> Planner<'a, 's> {
             let refusal = refuse::token(id, document, line, divergence);
             return Ok(Decision::refused(refusal));
         }
-        if let Some(field) = self.new_token(held, &value) {
+        if let Some(field) = self.new_token(object, held, &value) {
             let refusal = self.refuse_token(id, refuse::at_document(document), &field);
             return Ok(Decision::refused(refusal));
         }

@@ -20,6 +20,13 @@ pub(super) struct Readers {
     roots: Vec<FolderPath>,
 }
 
+impl Readers {
+    /// Returns the kustomizations that each of them includes.
+    pub(super) fn reaches(&self) -> impl Iterator<Item = Vec<&FolderPath>> {
+        self.roots.iter().map(|root| self.graph.reached_from(root))
+    }
+}
+
 impl Planner<'_, '_> {
     /// Whether something outside of the folder reads it.
     pub(super) fn has_readers(&mut self) -> Result<bool, ReadError> {

@@ -10,6 +10,7 @@ use model::{Edit, FieldPath, ReadError};
 
 use super::fields::RenderedFolder;
 use super::outcome::Outcome;
+use super::substitution::is_substituted;
 
 impl RenderedFolder<'_> {
     /// Returns the fields whose live values come neither from this commit nor from the edit, or the root if a value has
@@ -25,7 +26,8 @@ impl RenderedFolder<'_> {
         // Only a sensitive object would be encrypted again.
         if (rendered.get("sops").is_some() && !object.is_sensitive())
             || has_reference(&rendered, &object.value().into())
-            || (self.policy.is_substituted() && !divergences(&rendered, &live).is_empty())
+            || (is_substituted(self.folder, self.policy, object)
+                && !divergences(&rendered, &live).is_empty())
         {
             return Ok(Some(vec![FieldPath::default()]));
         }

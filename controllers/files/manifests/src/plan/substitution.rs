@@ -1,6 +1,8 @@
 //! Planner steps for `${…}` tokens that the applier substitutes.
 
-use model::{Actor, Edit, Location, ReadError, Refusal, RefusalCode, ResourceId};
+use model::{
+    Actor, ApplierBuild, DesiredObject, Edit, Location, ReadError, Refusal, RefusalCode, ResourceId,
+};
 use serde_json::Value;
 
 use super::applied::is_edit;
@@ -8,16 +10,20 @@ use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::wanted::without_namespace;
-use super::{RenderedFolder, refuse, sensitive};
+use super::{Policy, RenderedFolder, refuse, sensitive};
+use crate::folder::AcceptedFolder;
 use crate::yaml::{self, FieldPath, Way};
 use kustomize::fidelity::{divergences, keep_tokens};
 
 impl Planner<'_, '_> {
     /// Returns a field in which a write would add a token, which the applier would then replace.
-    pub(super) fn new_token(&self, held: &Value, wanted: &Value) -> Option<FieldPath> {
-        self.policy
-            .is_substituted()
-            .then(|| added_token(held, wanted))?
+    pub(super) fn new_token(
+        &self,
+        object: &DesiredObject,
+        held: &Value,
+        wanted: &Value,
+    ) -> Option<FieldPath> {
+        is_substituted(self.folder, self.policy, object).then(|| added_token(held, wanted))?
     }
 
     /// Refuses a write that would add a token. In a shared folder that does not stall the target.
@@ -32,12 +38,12 @@ impl Planner<'_, '_> {
     /// Refuses a new document that contains a token.
     pub(super) fn refuse_new_template(
         &self,
-        id: &ResourceId,
+        object: &DesiredObject,
         value: &Value,
         at: Location,
     ) -> Option<Refusal> {
-        let field = self.new_token(&Value::Null, value)?;
-        Some(self.refuse_token(id, at, &field))
+        let field = self.new_token(object, &Value::Null, value)?;
+        Some(self.refuse_token(object.id(), at, &field))
     }
 
     /// Whether a sensitive object is what substitution makes of its unencrypted document.
@@ -102,6 +108,56 @@ impl Planner<'_, '_> {
             }
         }
     }
+}
+
+/// Whether the tokens in an object's document are substituted, or would be in a new one.
+///
+/// Among applications, `substitutions: Keep` is there for some of them. It says nothing about a build that is known.
+pub(super) fn is_substituted(
+    folder: AcceptedFolder<'_>,
+    policy: &Policy,
+    object: &DesiredObject,
+) -> bool {
+    let Some(applications) = policy.applications() else {
+        return policy.is_substituted();
+    };
+    let is_unknown = |build: &ApplierBuild| {
+        build.unmodelled.is_some()
+            && applications.could_deploy(&build.owner, object.id(), object.applier())
+    };
+    applier_substitutes(folder, policy, object)
+        || (policy.kustomize.keep_substitutions && policy.applier_builds().iter().any(is_unknown))
+}
+
+/// Whether an applier that reads an object's document, has marked it, or else deploys to its namespace has `postBuild`.
+pub(super) fn applier_substitutes(
+    folder: AcceptedFolder<'_>,
+    policy: &Policy,
+    object: &DesiredObject,
+) -> bool {
+    let Some(sharing) = policy.sharing.as_ref().filter(|it| it.substitutes) else {
+        return false;
+    };
+    let (id, appliers) = (object.id(), folder.appliers());
+    let readers = match (folder.made(id), folder.find(id)) {
+        ([], None) => Vec::new(),
+        ([], Some(document)) => appliers.of_file(&document.path),
+        (made, _) => made
+            .iter()
+            .flat_map(|it| appliers.of_kustomization(&it.root))
+            .collect(),
+    };
+    if readers.is_empty() {
+        return sharing.substitutes_in(id, object.applier());
+    }
+
+    let owners = readers
+        .iter()
+        .map(|(applier, _)| &applier.reach.build.owner);
+    let mark = object.applier().filter(|mark| mark.kind().is_some());
+    owners
+        .chain(mark)
+        .any(|owner| sharing.substitutes_in(id, Some(owner)))
 }
 
 /// Whether Flux skips an object when it substitutes.

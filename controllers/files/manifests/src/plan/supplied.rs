@@ -18,6 +18,7 @@ use super::explain::{Difference, Explanation, ShownValue};
 use super::fields::RenderedFolder;
 use super::outcome::{Decision, ObjectDecision, Outcome};
 use super::overridden::Overridden;
+use super::substitution::applier_substitutes;
 use super::wanted::{as_stored, wanted_whole};
 use super::{Mode, images, refuse, sensitive};
 use kustomize::fidelity::{divergences, has_reference};
@@ -162,12 +163,8 @@ impl RenderedFolder<'_> {
         };
         let has_tokens = !divergences(rendered, &Value::Null).is_empty();
         // A renamed key or item has the substituted value under its new name, and a recreated object has all of them.
-        let substitutes = self
-            .policy
-            .sharing
-            .as_ref()
-            .is_some_and(|it| it.substitutes)
-            || has_reference(&stored, &whole);
+        let substitutes =
+            applier_substitutes(self.folder, self.policy, object) || has_reference(&stored, &whole);
         let has_moved_token = substitutes
             && divergences(&stored, &whole)
                 .iter()

@@ -12,7 +12,7 @@ use crate::support::{TestRepo, decision};
 
 const OVERLAY: &str = "resources:\n- ../base\n";
 
-fn build(path: &str) -> ApplierBuild {
+pub(crate) fn build(path: &str) -> ApplierBuild {
     ApplierBuild::new(
         ApplierOwner::ArgoCd {
             instance: path.replace('/', "-"),
@@ -71,7 +71,7 @@ fn change(repo: &mut TestRepo, name: &str, path: &str) -> Outcome {
     ))
 }
 
-fn create(repo: &mut TestRepo, yaml: &str) -> Outcome {
+pub(crate) fn create(repo: &mut TestRepo, yaml: &str) -> Outcome {
     Arc::make_mut(&mut repo.policy.capture).edits_only = false;
     let object = repo.desired(yaml);
     repo.apply(&event(Edit::clone(&object)))

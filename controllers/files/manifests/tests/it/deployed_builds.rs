@@ -215,6 +215,22 @@ fn a_new_document_must_suit_the_patches_of_the_applier() {
 }
 
 #[test]
+fn edits_wait_until_a_recorded_applier_is_read() {
+    let mut repo = applied_with(json!({"path": "apps"}));
+    let mut edit_with = |setting: &str| {
+        repo.policy.sharing.as_mut().unwrap().builds[0].unmodelled = Some(setting.to_owned());
+        change(&mut repo, &web(2), &web(3))
+    };
+
+    let waiting = edit_with(model::ApplierBuild::UNREAD);
+    assert_eq!(
+        waiting.folder.issues()[0].code,
+        RefusalCode::AppliersUnknown
+    );
+    assert!(!edit_with(model::ApplierBuild::UNREADABLE).is_empty());
+}
+
+#[test]
 fn a_recreated_object_does_not_bring_the_values_of_a_patch_into_git() {
     let patches = patch(
         "a",

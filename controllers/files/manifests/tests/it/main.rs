@@ -17,6 +17,7 @@ mod guards;
 mod ignore_git;
 mod kustomize;
 mod kustomize_folders;
+mod new_objects;
 mod ordinary_files;
 mod overrides;
 mod owned_folders;

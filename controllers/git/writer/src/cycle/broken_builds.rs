@@ -27,8 +27,8 @@ impl Cycle<'_> {
         let git = &mut *self.git;
         let contents = &git.projection.as_ref().ok_or_else(no_projection)?.attempt;
         let folder = git.folders.known(policy.index_key());
-        RenderedFolder::read(folder, FileTree { files, contents }, policy)
-            .map_err(|error| from_read(&error))?;
+        let tree = FileTree { files, contents };
+        RenderedFolder::read(folder, tree, policy).map_err(|error| from_read(&error))?;
         let Ok(folder) = folder.accept() else {
             return Ok(Vec::new());
         };
@@ -43,7 +43,13 @@ impl Cycle<'_> {
             .iter()
             .flat_map(Intent::objects)
             .filter(|edit| edit.changed_fields() != Some(&[]) && edit.other_applier().is_none())
-            .map(|edit| (edit.id(), edit.applier(), release_key(edit)));
+            .map(|edit| {
+                (
+                    edit.id(),
+                    folder.wait_for_edit(tree, edit),
+                    release_key(edit),
+                )
+            });
         let deletions = draft
             .entries()
             .iter()
@@ -51,10 +57,17 @@ impl Cycle<'_> {
                 matches!(entry.change, Change::Remove { .. }) && policy.prune != PruneMode::Never
             })
             .map(|entry| (entry.object_id(), entry.applier()))
-            .map(|(id, applier)| (id, applier, applier_key(id, applier)));
+            .map(|(id, applier)| {
+                (
+                    id,
+                    Ok(folder.wait_for_build(id, applier)),
+                    applier_key(id, applier),
+                )
+            });
 
         let mut refusals = Vec::new();
-        for (id, applier, key) in edits.chain(deletions) {
+        for (id, own_wait, key) in edits.chain(deletions) {
+            let own_wait = own_wait.map_err(|error| from_read(&error))?;
             // A later change must not overtake one that waits.
             let behind = || {
                 let earlier = waiting
@@ -65,7 +78,7 @@ impl Cycle<'_> {
                     ..earlier.clone()
                 })
             };
-            if let Some(refusal) = folder.wait_for_build(id, applier).or_else(behind) {
+            if let Some(refusal) = own_wait.or_else(behind) {
                 waiting.insert(key, refusal.clone());
                 refusals.push((id.clone(), refusal));
             }

@@ -81,7 +81,7 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("chart-memory-limit", Cache, &[Edit("kubectl set resources deploy/web --limits=memory=1Gi")], Kept, Has(WEB, "limits.memory=1Gi")),
         row("chart-fix-before-an-apply", Cache, &[EditBeforeApply(DEBUG)], Kept, DEBUGS).beside(Flux),
     ],
-    // The remote file arrives last. As long as it stops every new object, it would hide what else happens to those.
+    // The remote file arrives last. If it stopped every new object, it would hide what else happens to those.
     &[
         row("remote-file", Monitoring, &[Push("sed -i 's/^#//' apps/$NAME/production/kustomization.yaml"), Edit(HOT_FIX)], Kept, FIXED),
         row("new-beside-a-remote-file", Mail, &[Wait, Edit(NEW_CONFIG)], Kept, HAS_CONFIG),

@@ -136,10 +136,15 @@ impl Applies {
         let is_ignored = config
             .applications()
             .is_some_and(|applications| applications.ignores(delivery.object_id(), None));
+        // It may be a copy of any object in its namespace, whatever applier it names.
+        let substitutes = |sharing: &model::Sharing| {
+            let id = delivery.object_id();
+            sharing.substitutes_in(id, delivery.applier()) || sharing.substitutes_in(id, None)
+        };
         if !is_ignored
             && delivery.change.served().kind != "Service"
             && sharing
-                .is_some_and(|sharing| sharing.substitutes || sharing.builds.iter().any(fills_in))
+                .is_some_and(|sharing| substitutes(sharing) || sharing.builds.iter().any(fills_in))
         {
             return;
         }

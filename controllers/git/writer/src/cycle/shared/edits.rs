@@ -9,7 +9,7 @@ use std::sync::Arc;
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Outcome, Policy, has_token_at};
 use model::edit::OldValue;
-use model::{Edit, ReadError, RefusalCode, ResourceId, TargetKey};
+use model::{Edit, ReadError, RefusalCode, ResourceId, Sharing, TargetKey};
 use status_store::Leftover;
 use writer_state::applier::SharedFolder;
 
@@ -166,13 +166,16 @@ impl<'a> SharedEdits<'a> {
         outcome: &Outcome,
     ) -> Result<(), CycleError> {
         let Self { folder, policy } = self;
-        let substitutes = policy.sharing.as_ref().is_some_and(|it| it.substitutes);
+        let is_substituted = |edit: &Edit| {
+            let mut sharing = policy.sharing.iter();
+            sharing.any(|sharing| sharing.substitutes_in(edit.id(), edit.applier()))
+        };
         let has_no_document = |id: &ResourceId| outcome.supplied.iter().all(|(of, _)| of != id);
         let (mut missing, mut edited): (Vec<_>, Vec<_>) = refused
             .values_mut()
             .partition(|it| has_no_document(it.id()));
         // The live object has the substituted values, which may be secret.
-        missing.retain(|_| !substitutes);
+        missing.retain(|edit| !is_substituted(edit));
         for object in &mut missing {
             let name = object.id().to_string();
             let mut is_removed = folder
@@ -246,6 +249,9 @@ impl<'a> SharedEdits<'a> {
                 .iter()
                 .any(|edit| edit.unproven().any(OldValue::is_applied))
         };
+        // A value that only an older commit has may have moved into an override. The planner sees that in a known build.
+        let knows_builds = policy.sharing.as_ref().is_some_and(Sharing::knows_builds);
+
         for commit in folder.applied.iter().chain(&folder.earlier) {
             if is_open(edited) {
                 history.read_at(commit, policy, |applied| keep_supplied(edited, applied))?;
@@ -253,12 +259,7 @@ impl<'a> SharedEdits<'a> {
         }
         if is_open(edited) {
             let mut commits = self.recent_commits(history)?;
-            // The planner still refuses what the build overrides.
-            if policy
-                .sharing
-                .iter()
-                .any(|sharing| !sharing.builds.is_empty())
-            {
+            if knows_builds {
                 commits.extend(last_commits(history, LAST_COMMITS)?);
             }
             for commit in commits {
@@ -278,7 +279,8 @@ impl<'a> SharedEdits<'a> {
         }
         for (base, mut edits) in by_base {
             let later = history.commits_since(&base)?.len();
-            for commit in last_commits(history, later + LAST_COMMITS)?
+            let from_base = if knows_builds { LAST_COMMITS } else { 1 };
+            for commit in last_commits(history, later + from_base)?
                 .iter()
                 .skip_while(|commit| **commit != base)
             {

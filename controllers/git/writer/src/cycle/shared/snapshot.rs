@@ -73,11 +73,12 @@ impl<'a> SnapshotReducer<'a> {
         if let Some(commit) = base.commit.as_ref().filter(|_| findings.was_stale) {
             findings.is_base_on_branch = self.history.is_on_branch(commit)?;
         }
-        if policy.sharing.as_ref().is_some_and(|it| it.substitutes) {
+        if let Some(sharing) = policy.sharing.as_ref().filter(|it| it.substitutes) {
             let is_patched = |object: &&mut Arc<Edit>| {
                 object
                     .applier()
                     .is_some_and(|it| !base.verified.contains(it))
+                    && sharing.substitutes_in(object.id(), object.applier())
             };
             intent
                 .objects_mut()

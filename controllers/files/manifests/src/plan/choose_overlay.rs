@@ -1,0 +1,108 @@
+//! Chooses the kustomization of a build that lists a new object: the innermost one that only this deployment reads and
+//! that puts the object into its namespace. The object then leaves the cluster together with its application.
+
+use std::collections::BTreeSet;
+
+use kustomize::Affixes;
+use model::{FolderPath, ReadError, ResourceId};
+use serde_json::Value;
+
+use super::Affinity;
+use super::planner::Planner;
+use super::subtree::Subtree;
+
+impl<'a> Planner<'a, '_> {
+    /// Returns the directory of that kustomization. A mirror keeps its new documents at the root of the build.
+    pub(super) fn choose_overlay(
+        &mut self,
+        root: &'a FolderPath,
+        id: &ResourceId,
+        live: &Value,
+    ) -> Result<&'a FolderPath, ReadError> {
+        let (folder, graph) = (self.folder, self.folder.graph());
+        let is_new = self.policy.is_owned() && !folder.contains(id);
+        let may_descend = is_new && !self.new_objects.at_root.contains(id);
+        let namespace = id.namespace.as_ref().filter(|_| may_descend);
+        let Some(tree) = namespace.and_then(|namespace| Subtree::of(folder, root, namespace))
+        else {
+            return Ok(root);
+        };
+        let way = Vec::from_iter(
+            std::iter::successors(application_in(&tree, live), |at| application_in(at, live))
+                .map(|subtree| subtree.folder),
+        );
+        if way.is_empty() {
+            return Ok(root);
+        }
+
+        let shared = self.read_by_other_builds(root)?;
+        let takes_object = |overlay: &&FolderPath| {
+            let affixes = Affixes::between(graph, root, overlay, live);
+            !shared.contains(*overlay)
+                && self.is_own_kustomization(overlay)
+                && affixes.strip(id.name.as_str()).is_some()
+                && inclusions(&tree, overlay) == 1
+        };
+        let overlay = way.into_iter().rfind(takes_object);
+        if overlay.is_some() {
+            self.new_objects.in_overlays.insert(id.clone());
+        }
+        Ok(overlay.unwrap_or(root))
+    }
+
+    /// Returns the kustomizations that other builds include, whether those are deployed or not.
+    fn read_by_other_builds(
+        &mut self,
+        root: &FolderPath,
+    ) -> Result<BTreeSet<FolderPath>, ReadError> {
+        self.has_readers()?;
+        let (folder, graph) = (self.folder, self.folder.graph());
+        let inside = folder.builds().keys().chain(folder.closed_builds());
+        let inside = inside.map(|other| graph.reached_from(other));
+        let outside = self.readers.iter().flat_map(|readers| readers.reaches());
+
+        // One that includes the root changes wherever the document goes.
+        let others = inside.chain(outside).filter(|it| !it.contains(&root));
+        Ok(others.flatten().cloned().collect())
+    }
+
+    /// Whether the target may write a kustomization, and no other applier reads it.
+    fn is_own_kustomization(&self, overlay: &FolderPath) -> bool {
+        let (folder, file) = (self.folder, self.kustomization_of(overlay));
+        self.policy.folder.contains(&file)
+            && !folder.ignores(&file)
+            && folder.holder_of(&file).is_none()
+            && folder.other_reader_of(&file).is_none()
+            && !self.policy.read_elsewhere.contains_key(&file)
+    }
+}
+
+/// Returns the entry of a kustomization that has the object's application, unless the kustomization itself is that.
+fn application_in<'t, 'a>(parent: &'t Subtree<'a>, live: &Value) -> Option<&'t Subtree<'a>> {
+    // An entry with several namespaces and no workload in this one is the platform's.
+    let candidates = parent.children.iter().filter(|child| {
+        child.has_workload
+            || (child.is_local && (child.sets_namespace || !child.objects.is_empty()))
+    });
+    let rank = |child: &Subtree<'_>| {
+        let objects = child.objects.iter().map(|object| object.node.to_value());
+        (Affinity::of(live, objects), child.has_workload)
+    };
+    let mut ranked = Vec::from_iter(candidates.map(|child| (rank(child), child)));
+    let best = ranked.iter().map(|(rank, _)| *rank).max()?;
+    ranked.retain(|(rank, _)| *rank == best);
+    let [(_, chosen)] = ranked[..] else {
+        return None;
+    };
+
+    // An overlay that gives its base the namespace is the application, and a list is none.
+    let applications = parent.children.iter().filter(|child| child.has_workload);
+    let is_list = !parent.is_local || applications.count() > 1;
+    (is_list || chosen.sets_namespace).then_some(chosen)
+}
+
+/// Returns how often a build includes a kustomization.
+fn inclusions(tree: &Subtree<'_>, overlay: &FolderPath) -> usize {
+    let below = tree.children.iter().map(|it| inclusions(it, overlay));
+    usize::from(tree.folder == overlay) + below.sum::<usize>()
+}
