@@ -1,8 +1,6 @@
 //! Chooses the kustomization of a build that lists a new object: the innermost one that only this deployment reads and
 //! that puts the object into its namespace. The object then leaves the cluster together with its application.
 
-use std::collections::BTreeSet;
-
 use kustomize::Affixes;
 use model::{FolderPath, ReadError, ResourceId};
 use serde_json::Value;
@@ -35,10 +33,11 @@ impl<'a> Planner<'a, '_> {
             return Ok(root);
         }
 
-        let shared = self.read_by_other_builds(root)?;
+        // `sharedFiles: Edit` is no wish to deploy a new object elsewhere too.
+        let shared = self.inputs_of_other_builds(root, true)?;
         let takes_object = |overlay: &&FolderPath| {
             let affixes = Affixes::between(graph, root, overlay, live);
-            !shared.contains(*overlay)
+            !shared.contains(&self.kustomization_of(overlay))
                 && self.is_own_kustomization(overlay)
                 && affixes.strip(id.name.as_str()).is_some()
                 && inclusions(&tree, overlay) == 1
@@ -48,22 +47,6 @@ impl<'a> Planner<'a, '_> {
             self.new_objects.in_overlays.insert(id.clone());
         }
         Ok(overlay.unwrap_or(root))
-    }
-
-    /// Returns the kustomizations that other builds include, whether those are deployed or not.
-    fn read_by_other_builds(
-        &mut self,
-        root: &FolderPath,
-    ) -> Result<BTreeSet<FolderPath>, ReadError> {
-        self.has_readers()?;
-        let (folder, graph) = (self.folder, self.folder.graph());
-        let inside = folder.builds().keys().chain(folder.closed_builds());
-        let inside = inside.map(|other| graph.reached_from(other));
-        let outside = self.readers.iter().flat_map(|readers| readers.reaches());
-
-        // One that includes the root changes wherever the document goes.
-        let others = inside.chain(outside).filter(|it| !it.contains(&root));
-        Ok(others.flatten().cloned().collect())
     }
 
     /// Whether the target may write a kustomization, and no other applier reads it.

@@ -20,13 +20,6 @@ pub(super) struct Readers {
     roots: Vec<FolderPath>,
 }
 
-impl Readers {
-    /// Returns the kustomizations that each of them includes.
-    pub(super) fn reaches(&self) -> impl Iterator<Item = Vec<&FolderPath>> {
-        self.roots.iter().map(|root| self.graph.reached_from(root))
-    }
-}
-
 impl Planner<'_, '_> {
     /// Whether something outside of the folder reads it.
     pub(super) fn has_readers(&mut self) -> Result<bool, ReadError> {
@@ -155,11 +148,25 @@ impl Planner<'_, '_> {
             .map(|(_, root)| refuse::shared_file(&kustomize::file_in(root)))
     }
 
-    /// Returns the inputs of a build that another deployment reads too. A build that includes this one is none.
+    /// Returns the inputs of a build that another deployment reads too.
     pub(super) fn read_by_others(
         &mut self,
         root: &FolderPath,
         render: &Render,
+    ) -> Result<BTreeSet<RepoPath>, ReadError> {
+        let theirs = self.inputs_of_other_builds(root, !self.policy.kustomize.edit_shared_files)?;
+        let is_shared = |file: &&RepoPath| {
+            theirs.contains(file) || self.refuse_shared_by_appliers(file).is_some()
+        };
+        Ok(render.reads.files().filter(is_shared).cloned().collect())
+    }
+
+    /// Returns the files that the folder's other builds read, and on request those of builds elsewhere. A build that
+    /// includes this one is no other.
+    pub(super) fn inputs_of_other_builds(
+        &mut self,
+        root: &FolderPath,
+        counts_elsewhere: bool,
     ) -> Result<BTreeSet<RepoPath>, ReadError> {
         self.has_readers()?;
         let folder = self.folder;
@@ -167,18 +174,16 @@ impl Planner<'_, '_> {
         let outside = self
             .readers
             .iter()
-            .filter(|_| !self.policy.kustomize.edit_shared_files)
+            .filter(|_| counts_elsewhere)
             .flat_map(|Readers { graph, roots }| roots.iter().map(move |other| (graph, other)));
         let others = inside
             .map(|other| (folder.graph(), other))
             .chain(outside)
             .filter(|(graph, other)| !graph.reached_from(other).contains(&root));
-        let theirs = BTreeSet::from_iter(others.flat_map(|(graph, other)| graph.inputs(other)));
-
-        let is_shared = |file: &&RepoPath| {
-            theirs.contains(file) || self.refuse_shared_by_appliers(file).is_some()
-        };
-        Ok(render.reads.files().filter(is_shared).cloned().collect())
+        Ok(others
+            .flat_map(|(graph, other)| graph.inputs(other))
+            .cloned()
+            .collect())
     }
 
     /// No kustomization shows that appliers share a file. The operator sees only those of its own objects, so it takes a
