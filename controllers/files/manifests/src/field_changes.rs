@@ -8,7 +8,7 @@ use model::fields::diff_by_name;
 use model::{Edit, FieldPath, FileTree, Operation, ReadError};
 use serde_json::Value;
 
-use crate::text_check::{TextCheck, passwords::names_secret};
+use crate::text_check::{TextCheck, passwords};
 use crate::{FileEdit, TypeCatalog, preview, redacted_diff};
 
 const MAX_VALUE_BYTES: usize = 64;
@@ -97,10 +97,12 @@ impl FieldChanges {
         for (index, field) in self.0.iter_mut().enumerate() {
             // Kustomizations and charts have an image's name and tag on separate lines.
             let is_image = field.name == "image";
-            // A title goes out by mail and chat, unlike the diff.
-            let is_secret = names_secret(&field.name);
+            let name = field.name.rsplit(' ').next().unwrap_or_default();
             for (value, side) in [(&mut field.old, &diff.old), (&mut field.new, &diff.new)] {
                 value.take_if(|value| {
+                    // A title goes out by mail and chat, unlike the diff, so a doubt is enough.
+                    let is_secret =
+                        passwords::names_secret(&field.name) || passwords::is_in(name, value);
                     let mut parts = value.split(|c| is_image && c == ':');
                     is_secret || index >= MAX_SEARCHED || !parts.all(|part| has_word(side, part))
                 });
@@ -214,7 +216,7 @@ fn short(value: &Value) -> Option<String> {
         .is_some_and(|(user, host)| user.contains(':') && !host.starts_with("sha256:"));
     let is_secret = has_login
         || kustomize::has_credentials(&text)
-        || (text.contains('=') && names_secret(&text));
+        || (text.contains('=') && passwords::names_secret(&text));
     (is_readable && !is_secret).then_some(text)
 }
 
