@@ -1,5 +1,6 @@
 //! Plans on the last known commit, with the policy and the keys that a write uses.
 
+use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use manifests::object_diff::DiffBase;
@@ -106,6 +107,19 @@ impl planning::Cluster for Lookups<'_> {
         self.mirror
             .catalogs
             .substituted_secrets(&self.mirror.config.key, owner, now())
+    }
+
+    fn secret(
+        &mut self,
+        namespace: &Namespace,
+        name: &str,
+    ) -> Result<BTreeMap<String, model::Secret<String>>, String> {
+        if self.input.is_submitted {
+            return Err("the answer would confirm a guessed secret".to_owned());
+        }
+        self.mirror
+            .catalogs
+            .secret(&self.mirror.config.key, namespace, name)
     }
 
     fn convert(

@@ -233,6 +233,7 @@ pub(super) fn report(
     };
     let mut diagnostics = diagnostics(&facts);
     diagnostics.extend(outcome.differences.autoscaler_conflicts.values().cloned());
+    diagnostics.extend(outcome.differences.missing_references.iter().cloned());
     diagnostics.extend(outcome.differences.passwords.iter().map(|(id, field)| {
         format!(
             "warning: {field} of {id} gets {}",

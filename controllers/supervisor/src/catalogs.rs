@@ -182,6 +182,22 @@ impl Catalogs for CatalogsByTarget {
         tokio::runtime::Handle::current().block_on(read(owner.clone(), since))
     }
 
+    fn secret(
+        &self,
+        target: &TargetKey,
+        namespace: &model::Namespace,
+        name: &str,
+    ) -> Result<BTreeMap<String, model::Secret<String>>, String> {
+        let clusters = self.clusters.load_full();
+        let cluster = clusters
+            .get(target)
+            .ok_or("the target's source cluster is no longer connected")?;
+        let read = cluster
+            .connection
+            .secret(namespace, name, &cluster.settings);
+        tokio::runtime::Handle::current().block_on(read)
+    }
+
     fn is_terminating(&self, target: &TargetKey, namespace: &model::Namespace) -> bool {
         let clusters = self.clusters.load_full();
         clusters.get(target).is_none_or(|cluster| {

@@ -275,6 +275,19 @@ impl planning::Cluster for Lookups<'_> {
         Ok(objects)
     }
 
+    fn secret(
+        &mut self,
+        namespace: &Namespace,
+        name: &str,
+    ) -> Result<BTreeMap<String, model::Secret<String>>, String> {
+        let cluster = self.run.cluster;
+        cluster.block_on(
+            cluster
+                .connection
+                .secret(namespace, name, &cluster.settings),
+        )
+    }
+
     fn convert(
         &mut self,
         object: &DesiredObject,

@@ -1,11 +1,15 @@
-//! Reads a state of an object in another API version. The API server does the conversion.
+//! The single reads that a plan asks for: some objects, a Secret, or a state in another API version.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use kube::api::{ListParams, VersionMatch};
 use model::sanitize::sanitize;
-use model::{Collection, DesiredObject, LiveObject, ResourceId, Scope, Selector, ServedType};
+use model::{
+    Collection, DesiredObject, LiveObject, ResourceId, Scope, Secret, Selector, ServedType, TypeId,
+};
 
 use crate::api_error::{ApiError, ApiErrorKind};
 use crate::connection::Connection;
@@ -55,19 +59,7 @@ impl Connection {
         settings: &Settings,
     ) -> Result<Vec<DesiredObject>, String> {
         let served = Arc::new(served.clone());
-        let collection = Collection {
-            type_id: served.type_id.clone(),
-            scope: namespace.cloned().map_or(Scope::Cluster, Scope::Namespace),
-            selector: Selector::everything(),
-        };
-        let mut asked = ListParams::default();
-        if let Some(name) = name {
-            asked = asked.fields(&format!("metadata.name={name}"));
-        }
-        let api = KubeCollection::new(self.0.clone(), &collection, &served, settings);
-        let listed = tokio::time::timeout(TIMEOUT, api.list_with(&asked)).await;
-        let listed = listed.map_err(|_| "the API server did not answer in time")?;
-        let objects = listed.map_err(|api_error| api_error.message)?.objects;
+        let objects = self.list_once(&served, namespace, name, settings).await?;
         let desired = objects.into_iter().filter_map(|mut value| {
             // An autoscaler scales its target also if KEDA or another controller owns it.
             if &*served.type_id.group == "autoscaling"
@@ -79,6 +71,59 @@ impl Connection {
             sanitize(&LiveObject { served, value }).ok()
         });
         Ok(desired.collect())
+    }
+
+    /// Returns the entries of a Secret that are text, whoever owns it; none if it does not exist.
+    ///
+    /// # Errors
+    /// Returns a message that is safe to show if the request fails.
+    pub async fn secret(
+        &self,
+        namespace: &model::Namespace,
+        name: &str,
+        settings: &Settings,
+    ) -> Result<BTreeMap<String, Secret<String>>, String> {
+        let served = Arc::new(ServedType {
+            type_id: TypeId::new("", "secrets"),
+            version: "v1".to_owned(),
+            kind: "Secret".to_owned(),
+            namespaced: true,
+            sensitive: true,
+        });
+        let found = self
+            .list_once(&served, Some(namespace), Some(name), settings)
+            .await?;
+
+        let entries = found
+            .iter()
+            .filter_map(|secret| secret.get("data")?.as_object());
+        let texts = entries.flatten().filter_map(|(key, encoded)| {
+            let bytes = BASE64_STANDARD.decode(encoded.as_str()?).ok()?;
+            Some((key.clone(), Secret::new(String::from_utf8(bytes).ok()?)))
+        });
+        Ok(texts.collect())
+    }
+
+    async fn list_once(
+        &self,
+        served: &Arc<ServedType>,
+        namespace: Option<&model::Namespace>,
+        name: Option<&str>,
+        settings: &Settings,
+    ) -> Result<Vec<serde_json::Map<String, serde_json::Value>>, String> {
+        let collection = Collection {
+            type_id: served.type_id.clone(),
+            scope: namespace.cloned().map_or(Scope::Cluster, Scope::Namespace),
+            selector: Selector::everything(),
+        };
+        let mut asked = ListParams::default();
+        if let Some(name) = name {
+            asked = asked.fields(&format!("metadata.name={name}"));
+        }
+        let api = KubeCollection::new(self.0.clone(), &collection, served, settings);
+        let listed = tokio::time::timeout(TIMEOUT, api.list_with(&asked)).await;
+        let listed = listed.map_err(|_| "the API server did not answer in time")?;
+        Ok(listed.map_err(|api_error| api_error.message)?.objects)
     }
 
     async fn convert(

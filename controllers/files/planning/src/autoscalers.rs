@@ -186,7 +186,7 @@ fn conflicts(
     Ok(found)
 }
 
-fn written(outcome: &Outcome) -> impl Iterator<Item = &Arc<Edit>> {
+pub(crate) fn written(outcome: &Outcome) -> impl Iterator<Item = &Arc<Edit>> {
     let decisions = outcome.decisions.iter();
     let written = decisions.filter(|one| {
         matches!(

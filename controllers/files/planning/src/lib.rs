@@ -12,11 +12,13 @@ mod autoscalers;
 mod charts;
 pub mod compare;
 pub mod conflicts;
+mod credentials;
 mod doubts;
 mod guard;
 mod pause;
 mod planner;
 mod questions;
+mod references;
 mod removals;
 mod secrets;
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::doubts::{self, Doubt};
 use crate::guard::{SecretGuard, Withheld, leave_out};
 use crate::questions::{Cluster, Inputs, Question};
 use crate::secrets::Secrets;
-use crate::{pause, removals};
+use crate::{pause, references, removals};
 
 /// The files and the options of one plan.
 pub struct Planner<'a> {
@@ -142,14 +142,9 @@ impl<'a> Planner<'a> {
                 &mut |served, namespace, name| cluster.list(served, namespace, name),
             )?;
         }
-        let helm = charts::plan(
-            &mut self,
-            chart_output,
-            policy,
-            &mut outcome,
-            &mut secrets.check,
-        )?;
-        secrets.mask(&mut self, policy, &mut outcome)?;
+        let helm = charts::plan(&mut self, chart_output, policy, &mut outcome, &mut secrets)?;
+        references::warn_of_missing(&mut self, policy, &mut outcome)?;
+        secrets.mask(&mut self, (intents, policy), &mut outcome)?;
         if let Some(guard) = self.guard {
             guard.redact(&mut outcome);
         }

@@ -12,7 +12,7 @@ use manifests::plan::{
 };
 use manifests::{Intent, Outcome, Policy};
 use model::applier::SubstitutedSecrets;
-use model::{ApplierOwner, DesiredObject, Namespace, Refusal, ResourceId, ServedType};
+use model::{ApplierOwner, DesiredObject, Namespace, Refusal, ResourceId, Secret, ServedType};
 
 use crate::autoscalers;
 use crate::planner::{Error, Planner};
@@ -48,6 +48,18 @@ pub trait Cluster {
     /// Fails if the cluster cannot be read. No object of the applier is then written whole.
     fn substituted_secrets(&mut self, _owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
         Ok(SubstitutedSecrets::default())
+    }
+
+    /// Returns the entries of a Secret that are text; none if it does not exist.
+    ///
+    /// # Errors
+    /// Fails if it may not be read. Copies of its values are then found only by their name or form.
+    fn secret(
+        &mut self,
+        _namespace: &Namespace,
+        _name: &str,
+    ) -> Result<BTreeMap<String, Secret<String>>, String> {
+        Ok(BTreeMap::new())
     }
 
     /// Reads the same state of an object in another API version. With `None`, the object stays refused.

@@ -14,6 +14,8 @@ use model::{FieldPath, Namespace, ReadError, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
 use crate::Planner;
+use crate::charts::{Helm, Neighbours};
+use crate::credentials::{ReferencedSecrets, adds_text};
 use crate::doubts::refusal;
 use crate::guard::leave_out;
 use crate::questions::Inputs;
@@ -26,6 +28,10 @@ pub(crate) struct Secrets {
     /// The applier of each object, unless none can have substituted anything. Decided objects may have lost their marks.
     marks: BTreeMap<ResourceId, ApplierOwner>,
     read: BTreeMap<ApplierOwner, Result<SubstitutedSecrets, String>>,
+    referenced: ReferencedSecrets,
+    neighbours: Neighbours,
+    /// The credentials that were withheld. They are masked in the reports of all objects.
+    withheld: TextCheck,
 }
 
 /// A write that must not be made.
@@ -52,6 +58,9 @@ impl Secrets {
             own_appliers: Vec::new(),
             marks: BTreeMap::new(),
             read: BTreeMap::new(),
+            referenced: ReferencedSecrets::default(),
+            neighbours: Neighbours::default(),
+            withheld: TextCheck::default(),
         };
         secrets.check.withholds_passwords = policy.capture.withholds_passwords;
         let may_substitute =
@@ -103,6 +112,45 @@ impl Secrets {
                 check.add_substituted(read.values.iter().map(Secret::expose));
             }
         }
+        check
+    }
+
+    /// Returns the check for what an editor may have copied into an object: the values of the Secrets that it refers
+    /// to, and the hidden values of the releases beside its own.
+    pub(crate) fn copied_credentials(
+        &mut self,
+        planner: &mut Planner<'_>,
+        (helm, own_release): (Option<&mut Helm<'_>>, Option<&helm::ReleaseName>),
+        policy: &manifests::Policy,
+        edit: &Edit,
+        [before, after]: [&Value; 2],
+    ) -> Result<TextCheck, ReadError> {
+        let mut check = TextCheck::default();
+        if !self.check.withholds_passwords || !adds_text(edit, before, after) {
+            return Ok(check);
+        }
+        if let Some(helm) = helm {
+            check = self
+                .neighbours
+                .repeated_in(planner, helm, policy, edit, own_release)?;
+        }
+        if let Some(cluster) = &mut planner.cluster {
+            self.referenced.add_to(&mut check, *cluster, edit, before);
+        }
+        Ok(check)
+    }
+
+    /// Like [`copied_credentials`](Self::copied_credentials), for an object that is not chart output.
+    fn copied_into_document(
+        &mut self,
+        planner: &mut Planner<'_>,
+        policy: &manifests::Policy,
+        edit: &Edit,
+        states: [&Value; 2],
+    ) -> Result<TextCheck, ReadError> {
+        let mut helm = planner.helm.take();
+        let check = self.copied_credentials(planner, (helm.as_mut(), None), policy, edit, states);
+        planner.helm = helm;
         check
     }
 
@@ -225,6 +273,7 @@ impl Secrets {
             return Ok(found);
         };
 
+        let mut to_check_for_passwords = Vec::new();
         for (object, mut check) in readable.iter().zip(checks) {
             let id = object.id();
             let (before, after) = documents(&mut folder, object, supplied)?;
@@ -254,16 +303,23 @@ impl Secrets {
                     .changed_fields()
                     .filter(|_| !is_whole)
                     .unwrap_or_default();
-                found.extend(
-                    Withholding::of_password(&check, id, edited, &before, &after)
-                        .map(|withholding| (id.clone(), withholding)),
-                );
+                to_check_for_passwords.push((object, check, edited, [before, after]));
             } else if policy.is_working_copy {
                 let added = passwords::added(&before, &after).into_iter();
                 outcome
                     .differences
                     .passwords
                     .extend(added.map(|(field, _)| (id.clone(), field)));
+            }
+        }
+
+        for (object, mut check, edited, [before, after]) in to_check_for_passwords {
+            let id = object.id();
+            check.extend(&self.copied_into_document(planner, policy, object, [&before, &after])?);
+            if let Some(withholding) = Withholding::of_password(&check, id, edited, &before, &after)
+            {
+                found.insert(id.clone(), withholding);
+                self.withheld.extend(&check);
             }
         }
         Ok(found)
@@ -287,10 +343,22 @@ impl Secrets {
     pub(crate) fn mask(
         mut self,
         planner: &mut Planner<'_>,
-        policy: &manifests::Policy,
+        (intents, policy): (&[Intent], &manifests::Policy),
         outcome: &mut Outcome,
     ) -> Result<(), ReadError> {
         let mut all = self.check.clone();
+        all.extend(&self.withheld);
+
+        // An explanation shows the live values of a refused object, which no check of a write has seen.
+        if self.check.withholds_passwords && !outcome.explanations.objects.is_empty() {
+            for edit in DecidedActions::capturing(intents).upserts {
+                if outcome.explanations.objects.contains_key(edit.id()) && !edit.is_sensitive() {
+                    let states = [&Value::Null, &edit.value().into()];
+                    all.extend(&self.copied_into_document(planner, policy, &edit, states)?);
+                }
+            }
+        }
+
         let refused = outcome
             .refusals()
             .filter_map(|refusal| refusal.object.as_ref());
@@ -326,12 +394,12 @@ impl Withholding {
         after: &Value,
     ) -> Option<Self> {
         check.finding(before, after)?;
-        let message = match passwords::added(before, after).first() {
+        let mut message = match passwords::added(before, after).first() {
             Some((field, _)) => format!(
                 "{} looks like a credential, and spec.passwords is Withhold",
                 field.trim_start_matches('.')
             ),
-            None => "the edit repeats or refers to a credential that is withheld".to_owned(),
+            None => "the edit repeats or refers to a credential, such as the value of a Secret, and spec.passwords is Withhold".to_owned(),
         };
 
         let (mut rest, withheld): (Vec<_>, Vec<_>) = edited.iter().cloned().partition(|field| {
@@ -351,13 +419,25 @@ impl Withholding {
         };
         rest.retain(|field| field.get(after).is_some() || !is_old_form(field));
 
+        let settings = Vec::from_iter(withheld.iter().filter_map(passwords::settings_around));
+        let is_beside = |field: &mut FieldPath| settings.iter().any(|it| field.starts_with(it));
+        let beside = Vec::from_iter(rest.extract_if(.., is_beside));
+        let mut remedy = passwords::REMEDY.to_owned();
+        if let Some(first) = beside.first() {
+            let more = match beside.len() - 1 {
+                0 => String::new(),
+                count => format!(" and {count} more"),
+            };
+            let first = first.to_string();
+            message = format!(
+                "{message}; the changes beside it are not written either, because they may need it: {}{more}",
+                first.trim_start_matches('.')
+            );
+            remedy = format!("{remedy}; {}", passwords::REMEDY_BESIDE);
+        }
+
         Some(Self {
-            refusal: refusal(
-                RefusalCode::PasswordWithheld,
-                id,
-                &message,
-                passwords::REMEDY,
-            ),
+            refusal: refusal(RefusalCode::PasswordWithheld, id, &message, &remedy),
             rest,
         })
     }

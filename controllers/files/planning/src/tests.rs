@@ -1,3 +1,4 @@
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use manifests::{FileContent, Folder, Intent, Policy, PruneMode, TypeCatalog};
@@ -10,6 +11,7 @@ use model::{
 
 use super::*;
 
+mod credentials;
 mod workloads;
 
 const PASSWORD: &str = "correct-horse";
@@ -30,7 +32,7 @@ fn served(version: &str) -> ServedType {
     }
 }
 
-fn object(text: &str) -> DesiredObject {
+pub(crate) fn object(text: &str) -> DesiredObject {
     let value = manifests::yaml::values(text).unwrap().remove(0);
     let version = value["apiVersion"].as_str().unwrap().replace("apps/", "");
     let live = LiveObject {
@@ -91,6 +93,8 @@ pub(crate) struct Answers {
     autoscalers: Vec<DesiredObject>,
     is_forbidden: bool,
     secrets: SubstitutedSecrets,
+    /// Those of every Secret.
+    entries: Vec<(&'static str, &'static str)>,
 }
 
 impl Cluster for Answers {
@@ -108,6 +112,20 @@ impl Cluster for Answers {
 
     fn substituted_secrets(&mut self, _: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
         Ok(self.secrets.clone())
+    }
+
+    fn secret(
+        &mut self,
+        _: &Namespace,
+        name: &str,
+    ) -> Result<BTreeMap<String, model::Secret<String>>, String> {
+        self.asked.push(name.to_owned());
+        let entry = |(key, text): &(&str, &str)| {
+            ((*key).to_owned(), model::Secret::new((*text).to_owned()))
+        };
+        (!self.is_forbidden)
+            .then(|| self.entries.iter().map(entry).collect())
+            .ok_or("forbidden".to_owned())
     }
 
     fn convert(

@@ -303,6 +303,9 @@ pub struct Details {
     /// The warnings about new autoscalers whose workloads have a replica count in Git.
     #[serde(default)]
     pub autoscaler_conflicts: Vec<String>,
+    /// The warnings about workloads that now need an object which Git does not have.
+    #[serde(default)]
+    pub missing_references: Vec<String>,
 }
 
 /// The writes that reached the remote.

@@ -160,6 +160,8 @@ pub enum Occurrence {
     },
     /// A new autoscaler targets a workload whose replica count is in Git.
     AutoscalerConflict { target: TargetKey, message: String },
+    /// A committed workload now needs an object that Git does not have.
+    MissingReference { target: TargetKey, message: String },
     /// A change was not written.
     Refused {
         /// The target whose folder it was for.

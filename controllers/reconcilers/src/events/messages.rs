@@ -173,6 +173,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 "{object} was deleted or replaced, which is not committed and has ended its pause; pause it again, or its next edits are committed"
             ),
         },
+        Occurrence::MissingReference { message, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "MissingReference".to_owned(),
+            message: message.clone(),
+        },
         Occurrence::AutoscalerConflict { message, .. } => PendingEvent {
             about,
             warning: true,

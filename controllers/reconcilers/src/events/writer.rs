@@ -94,6 +94,7 @@ impl EventWriter {
             | Occurrence::Overwritten { target, .. }
             | Occurrence::Unobserved { target, .. }
             | Occurrence::AutoscalerConflict { target, .. }
+            | Occurrence::MissingReference { target, .. }
             | Occurrence::MassRemoval { target, .. }
             | Occurrence::ControllerOwned { target, .. }
             | Occurrence::RemovalWithheld { target, .. }

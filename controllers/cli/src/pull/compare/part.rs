@@ -82,6 +82,9 @@ impl Part {
         all.differences
             .autoscaler_conflicts
             .extend(one.differences.autoscaler_conflicts);
+        all.differences
+            .missing_references
+            .extend(one.differences.missing_references);
         all.shared_builds.extend(one.shared_builds);
         all.renames.extend(one.renames);
         all.differences

@@ -1,7 +1,7 @@
 //! Turns an edit into the differences that the values must make.
 
 use manifests::plan::{Defaults, wanted_whole};
-use manifests::text_check::{Finding, TextCheck};
+use manifests::text_check::{Finding, TextCheck, passwords};
 use model::fields::{copy_fields, diff_by_name, may_replace, put};
 use model::{Edit, FieldPath};
 use serde_json::Value;
@@ -126,7 +126,7 @@ pub(super) fn goals<'a>(
     check.withholds_passwords = request.check.withholds_passwords;
     check.add_withheld(rendered, &live);
 
-    let mut goals = Vec::new();
+    let (mut goals, mut withheld_settings) = (Vec::new(), Vec::new());
     for field in units {
         let known = actions(at(rendered, &field));
         let reason = if random.overlaps(key, &field) {
@@ -152,6 +152,9 @@ pub(super) fn goals<'a>(
             reason,
             Some(Reason::Supplied | Reason::Text(Finding::HiddenValue))
         );
+        if matches!(reason, Some(Reason::Text(Finding::Password))) {
+            withheld_settings.extend(passwords::settings_around(&field));
+        }
         match reason {
             Some(reason) => outcomes.push(reason.refuse(object, &field)),
             None => goals.push(Goal {
@@ -166,6 +169,14 @@ pub(super) fn goals<'a>(
             }),
         }
     }
+
+    let is_beside = |goal: &mut Goal<'_>| {
+        withheld_settings
+            .iter()
+            .any(|it| goal.field.starts_with(it))
+    };
+    let beside = goals.extract_if(.., is_beside);
+    outcomes.extend(beside.map(|goal| Reason::BesidePassword.refuse(object, &goal.field)));
     goals
 }
 

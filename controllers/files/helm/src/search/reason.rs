@@ -18,6 +18,8 @@ pub(super) enum Reason {
         template: String,
         tried: Vec<String>,
     },
+    /// It is in the same `env` or `data` as a withheld credential.
+    BesidePassword,
     Rejected {
         template: String,
         value: String,
@@ -50,7 +52,9 @@ impl Reason {
         let refusal = Refusal {
             code: match (self, issue) {
                 (Self::Text(Finding::Substituted), _) => RefusalCode::SubstitutedSecret,
-                (Self::Text(Finding::Password), _) => RefusalCode::PasswordWithheld,
+                (Self::Text(Finding::Password) | Self::BesidePassword, _) => {
+                    RefusalCode::PasswordWithheld
+                }
                 (_, None) => RefusalCode::SuppliedByApplier,
                 (_, Some(_)) => RefusalCode::HelmValues,
             },
@@ -99,8 +103,13 @@ impl Reason {
             ),
             Self::Text(Finding::Password) => (
                 None,
-                "it looks like a credential".to_owned(),
+                "it looks like a credential, or repeats one".to_owned(),
                 passwords::REMEDY,
+            ),
+            Self::BesidePassword => (
+                None,
+                "it may need the credential that is withheld beside it".to_owned(),
+                passwords::REMEDY_BESIDE,
             ),
             Self::NoValue { template, tried } => {
                 let tried = if tried.is_empty() {

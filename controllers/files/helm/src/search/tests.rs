@@ -18,6 +18,7 @@ struct Release {
     is_applied_from_git: bool,
     may_lack_values: bool,
     allows_side_effects: bool,
+    withholds_passwords: bool,
     renders: usize,
 }
 
@@ -29,6 +30,7 @@ fn release(defaults: Value, template: fn(&Value, usize) -> Value) -> Release {
         is_applied_from_git: false,
         may_lack_values: false,
         allows_side_effects: false,
+        withholds_passwords: false,
         renders: 0,
     }
 }
@@ -99,6 +101,8 @@ impl Release {
             value: live.as_object().unwrap().clone(),
         })
         .unwrap();
+        let mut check = TextCheck::default();
+        check.withholds_passwords = self.withholds_passwords;
         let request = Request {
             earlier: Vec::from_iter(self.is_applied_from_git.then(|| before.clone())),
             release: ReleaseName {
@@ -122,7 +126,7 @@ impl Release {
             applied: vec![before],
             may_lack_values: self.may_lack_values,
             checks_unchanged: false,
-            check: TextCheck::default(),
+            check,
             defaults: Defaults::builtin(),
             allows_side_effects: self.allows_side_effects,
         };
@@ -280,6 +284,19 @@ fn a_list_loses_no_item_of_the_applier() {
         ..verbatim(json!({"env": []}))
     }
     .refuses(json!({"env": [password, mode]}), "SuppliedByApplier");
+}
+
+#[test]
+fn a_host_stays_out_with_its_password() {
+    let [host, password] =
+        ["DB_HOST", "DB_PASSWORD"].map(|name| json!({"name": name, "value": "standby"}));
+    let release = Release {
+        withholds_passwords: true,
+        ..verbatim(json!({"env": [], "image": "web:1"}))
+    };
+    let (layer, refusals) = release.edit(json!({"env": [host, password], "image": "web:2"}));
+    assert_eq!(layer, json!({"image": "web:2"}));
+    assert!(refusals.contains("DB_HOST"), "{refusals}");
 }
 
 #[test]

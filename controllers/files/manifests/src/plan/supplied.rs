@@ -226,6 +226,13 @@ fn other_generations(
         .collect()
 }
 
+/// Returns the Pod template that a field is in.
+fn pod_template(field: &FieldPath) -> Option<FieldPath> {
+    std::iter::successors(field.parent(), FieldPath::parent)
+        .filter(|outer| outer.key() == Some("template"))
+        .last()
+}
+
 fn generated_names(value: Option<&Value>) -> Vec<String> {
     let mut names = Vec::from_iter(value.into_iter().flat_map(crate::text_check::scalars));
     names.retain(|name| stem_of(name).is_some());
@@ -349,6 +356,9 @@ pub(super) fn take_out(
             (true, true) if dropped.is_empty() => continue,
             (true, true) => Cause::Build,
         };
+        // The old image with today's settings is a revision that nobody has run.
+        let templates = Vec::from_iter(outdated.iter().filter_map(pod_template));
+        let is_in_template = |field: &FieldPath| templates.iter().any(|it| field.starts_with(it));
         supplied.extend(outdated);
         written.retain(|written| {
             !supplied
@@ -356,6 +366,7 @@ pub(super) fn take_out(
                 .chain(&dropped)
                 .any(|field| field.overlaps(written))
         });
+        let held = Vec::from_iter(written.extract_if(.., |field| is_in_template(field)));
         let live = Value::Object(object.value());
         // What an edit adds may be the new form of what it removes. Half of that leaks the value, or is invalid.
         if supplied.iter().any(|field| field.get(&live).is_none()) {
@@ -379,7 +390,8 @@ pub(super) fn take_out(
         supplied.extend(dropped);
         supplied.sort();
         supplied.dedup();
-        let mut names = Vec::from_iter(supplied.iter().map(|it| name(it.clone(), &rendered)));
+        let named = supplied.iter().chain(&held);
+        let mut names = Vec::from_iter(named.map(|it| name(it.clone(), &rendered)));
         names.dedup();
         let removed = folder.removed(object.id(), object.applier(), names, supplied);
         found
@@ -435,7 +447,7 @@ impl SuppliedFields {
                 }
                 Cause::Generation => {
                     refusal.message = format!(
-                        "{unwritten}, because it refers to another generation of a generated object than Git"
+                        "{unwritten}, because the edit refers to another generation of a generated object than Git"
                     );
                     "revert the generator's input in Git, or the next apply undoes the change"
                         .clone_into(&mut refusal.remedy);

@@ -100,6 +100,7 @@ impl TextCheck {
             .fields
             .values_mut()
             .flatten()
+            .chain(&mut differences.missing_references)
             .for_each(|name| self.mask(name));
         differences
             .changes

@@ -31,7 +31,7 @@ pub enum Finding {
     Substituted,
     /// A revision of a release has it among its values, and Git does not.
     HiddenValue,
-    /// It looks like a credential.
+    /// It looks like a credential, or is a copy of one.
     Password,
 }
 
@@ -58,6 +58,14 @@ impl TextCheck {
             .chain([text.trim()])
         {
             self.add(part, Finding::HiddenValue);
+        }
+    }
+
+    /// Adds a value that is known to be secret, and the credentials inside it.
+    pub fn add_credential(&mut self, text: &str) {
+        self.add(text.trim(), Finding::Password);
+        for (_, credential) in passwords::in_text(text) {
+            self.add(credential, Finding::Password);
         }
     }
 

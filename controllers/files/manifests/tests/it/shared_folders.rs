@@ -216,6 +216,31 @@ fn an_applied_generation_is_edited_in_its_generator() {
 }
 
 #[test]
+fn going_back_to_an_earlier_generation_writes_nothing_of_the_pod_template() {
+    let reading =
+        |name: &str| format!("{WEB}        envFrom: [{{configMapRef: {{name: {name}}}}}]\n");
+    let root =
+        "namespace: demo\nresources: [a.yaml]\nconfigMapGenerator:\n- name: a\n  literals: [k=a]\n";
+    let mut repo = shared(&reading("a")).with("apps/kustomization.yaml", root);
+    let undone = reading("a-g2t8bk5cdf")
+        .replace("web:1", "web:0")
+        .replace("replicas: 1", "replicas: 2");
+    let object = edit(&repo, &reading("a-t8g2cdf5bk"), &undone);
+
+    let outcome = repo.plan(&[Intent::Upsert(object.into())], Mode::Apply);
+    let diff = outcome.diff(repo.files.tree()).unwrap();
+    assert!(
+        diff.contains("+  replicas: 2") && !diff.contains("web:0"),
+        "{diff}"
+    );
+    let message = &outcome.refusals().next().unwrap().message;
+    assert!(
+        message.contains(".image") && message.contains("another generation"),
+        "{message}"
+    );
+}
+
+#[test]
 fn a_replay_restores_a_document_that_git_removed_meanwhile() {
     let mut repo = shared(&map("k: a"));
     let object = edit(&repo, &map("k: a"), &map("k: b"));

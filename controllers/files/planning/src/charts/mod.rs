@@ -2,13 +2,15 @@
 //!
 //! `select` takes that output out of the intents, and `reduce` finds what editors changed in it. The values are written
 //! last, release by release, on top of the plan's other edits. `hidden` keeps out the values that Git does not give.
-//! `versions` and `earlier` read and render the last commits, for `conflicts`. `live` and `removal` are for the operator.
+//! `versions` and `earlier` read and render the last commits, for `conflicts`. `neighbours` keeps hidden values out of other
+//! objects. `live` and `removal` are for the operator.
 
 mod conflicts;
 mod earlier;
 mod edit;
 mod hidden;
 mod live;
+mod neighbours;
 mod reduce;
 mod removal;
 mod select;
@@ -31,8 +33,10 @@ use serde_json::Value;
 use self::versions::Versions;
 use crate::Planner;
 use crate::doubts::refusal;
+use crate::secrets::Secrets;
 use earlier::Earlier;
 pub use live::{Live, applier_key, is_waiting, release_key};
+pub(crate) use neighbours::Neighbours;
 use reduce::Reducer;
 pub use removal::Remover;
 pub use select::is_helms;
@@ -89,7 +93,7 @@ pub(crate) fn plan(
     output: ChartOutput,
     policy: &Policy,
     outcome: &mut Outcome,
-    secrets: &mut TextCheck,
+    secrets: &mut Secrets,
 ) -> Result<Vec<HelmReport>, ReadError> {
     let mut reports = Vec::new();
     let Some(mut helm) = planner.helm.take() else {
@@ -97,7 +101,7 @@ pub(crate) fn plan(
     };
     outcome.decisions.extend(output.decisions);
     let settings = output.settings.as_ref().unwrap_or(helm.settings);
-    let substituted = secrets.clone();
+    let substituted = secrets.check.clone();
 
     for mut group in output.groups {
         let mut work = start(
@@ -118,12 +122,22 @@ pub(crate) fn plan(
             let marks = planner.live.map(|live| &live.paused[..]);
             work.withhold_paused(marks.unwrap_or_default(), &mut outcome.differences);
         }
+        for edit in &work.edits {
+            let applied = work.applied.iter().find(|manifest| {
+                manifest["kind"] == *edit.served().kind
+                    && manifest["metadata"]["name"] == edit.id().name.as_str()
+            });
+            let states = [applied.unwrap_or(&Value::Null), &edit.value().into()];
+            let release = (Some(&mut helm), Some(&work.group.name));
+            let copied = secrets.copied_credentials(planner, release, policy, edit, states)?;
+            work.check.extend(&copied);
+        }
         if !work.edits.is_empty() {
             write_values(planner, &mut helm, &mut work, (policy, settings), outcome)?;
         }
 
         work.mask();
-        secrets.extend(&work.check);
+        secrets.check.extend(&work.check);
         work.decide(outcome);
         if planner.live.is_some() {
             let landed = work

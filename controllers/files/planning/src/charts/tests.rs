@@ -149,6 +149,7 @@ fn planned_for(
         TypeCatalog::from_iter(&built_in_types(&Sensitivity::default())),
     );
     policy.edits_helm_values = true;
+    Arc::make_mut(&mut policy.capture).withholds_passwords = true;
     let (mut folder, mut program, mut settings) = (
         Folder::new(FolderPath::root()),
         Echo::default(),
@@ -429,6 +430,33 @@ fn the_text_of_an_earlier_revision_is_written_only_if_a_commit_has_it() {
             (outcome.edits.len(), outcome.refusals().count()),
             (files, 1 - files)
         );
+    }
+}
+
+#[test]
+fn a_hidden_value_is_not_copied_into_another_object_of_its_namespace() {
+    let release = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: values}}]\n");
+    let values =
+        json!({"replicas": 2, "auth": {"token": "kettle-orchard"}, "domain": "shop.example"});
+
+    for (namespace, text, files) in [
+        ("shop", "kettle-orchard", 0),
+        ("shop", "shop.example", 1),
+        ("blog", "kettle-orchard", 1),
+    ] {
+        let mut copy = deployment(&json!({"note": text}));
+        copy["metadata"] = json!({"name": "copy", "namespace": namespace});
+        let installed = helm::Installed {
+            values: helm::DeployedValues::Known {
+                current: values.clone(),
+                others: Vec::new(),
+            },
+            ..Default::default()
+        };
+        let intent = Intent::whole(crate::tests::object(&copy.to_string()));
+        let (outcome, _) = planned_for(&release, intent, installed, Some(&Live::new(&Before("2"))));
+        let counts = (outcome.edits.len(), outcome.differences.omitted.len());
+        assert_eq!(counts, (files, 1 - files), "{namespace} {text}");
     }
 }
 

@@ -298,6 +298,12 @@ impl BranchState {
                 .map(|it| report_refused(&key, it))
                 .chain(reported(&key, others)),
         );
+        for message in verdict.details.missing_references.iter().cloned() {
+            effects.push(Effect::Announce(Box::new(Occurrence::MissingReference {
+                target: key.clone(),
+                message,
+            })));
+        }
         for message in verdict.details.autoscaler_conflicts.iter().cloned() {
             effects.push(Effect::Announce(Box::new(Occurrence::AutoscalerConflict {
                 target: key.clone(),

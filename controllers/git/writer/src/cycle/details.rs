@@ -31,6 +31,7 @@ pub(super) fn details(
         omitted: differences.omitted,
         opaque: differences.opaque,
         autoscaler_conflicts: differences.autoscaler_conflicts.into_values().collect(),
+        missing_references: differences.missing_references,
         scaled: outcome.scaled.iter().map(|it| it.id.clone()).collect(),
         ..Details::default()
     };

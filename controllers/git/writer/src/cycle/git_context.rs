@@ -81,6 +81,19 @@ pub trait Catalogs: Send + Sync {
         Ok(model::applier::SubstitutedSecrets::default())
     }
 
+    /// Returns the entries of a Secret that are text. May block.
+    ///
+    /// # Errors
+    /// Fails if it may not be read.
+    fn secret(
+        &self,
+        _target: &TargetKey,
+        _namespace: &model::Namespace,
+        _name: &str,
+    ) -> Result<BTreeMap<String, model::Secret<String>>, String> {
+        Ok(BTreeMap::new())
+    }
+
     /// Returns Helm for one plan, if the administrator allows it.
     fn helm(&self, _target: &TargetKey) -> Option<Box<dyn helm::Program>> {
         None

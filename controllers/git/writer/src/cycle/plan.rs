@@ -1,6 +1,6 @@
 //! Calls the planner with a target's keys and source cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::object_diff::DiffBase;
 use manifests::{EncryptionContext, Intent, Mode, Outcome, Policy};
@@ -144,6 +144,14 @@ impl planning::Cluster for Lookups<'_> {
     fn substituted_secrets(&mut self, owner: &ApplierOwner) -> Result<SubstitutedSecrets, String> {
         self.catalogs
             .substituted_secrets(self.target, owner, self.at.wall)
+    }
+
+    fn secret(
+        &mut self,
+        namespace: &Namespace,
+        name: &str,
+    ) -> Result<BTreeMap<String, model::Secret<String>>, String> {
+        self.catalogs.secret(self.target, namespace, name)
     }
 
     fn convert(

@@ -598,7 +598,8 @@ impl BranchActor {
             } => {
                 tracing::warn!(%branch, %target, removed, "removed most documents of the folder");
             }
-            Occurrence::AutoscalerConflict { target, message } => {
+            Occurrence::AutoscalerConflict { target, message }
+            | Occurrence::MissingReference { target, message } => {
                 tracing::warn!(%branch, %target, "{message}");
             }
             Occurrence::ControllerOwned { target, objects } => {

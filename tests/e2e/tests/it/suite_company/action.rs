@@ -16,6 +16,8 @@ pub(super) struct Action {
     pub(super) second_effect: Option<Effect>,
     /// A text that no commit, view, Event or log may have.
     pub(super) hidden: Option<&'static str>,
+    /// An object that a Warning about the commit must name.
+    pub(super) warned_of: Option<&'static str>,
     pub(super) release: Release,
     pub(super) only: Option<Applier>,
 }
@@ -98,6 +100,7 @@ pub(super) const fn row(
         effect,
         second_effect: None,
         hidden: None,
+        warned_of: None,
         release: Release(release, NEXT_IMAGE),
         only,
     }
@@ -116,6 +119,11 @@ impl Action {
 
     pub(super) const fn hiding(mut self, text: &'static str) -> Self {
         self.hidden = Some(text);
+        self
+    }
+
+    pub(super) const fn warning_of(mut self, object: &'static str) -> Self {
+        self.warned_of = Some(object);
         self
     }
 

@@ -29,6 +29,8 @@ pub struct Differences {
     pub opaque: BTreeMap<ResourceId, OpaqueValues>,
     /// The new autoscalers whose workloads have a replica count in Git, each with its warning.
     pub autoscaler_conflicts: BTreeMap<ResourceId, String>,
+    /// The warnings about written workloads that now need an object which Git does not have.
+    pub missing_references: Vec<String>,
     /// The objects whose doubted fields equal their documents after all.
     pub agreeing: BTreeSet<ResourceId>,
     /// The fields in which a working copy gets something that looks like a credential.

@@ -283,8 +283,8 @@ fn a_commit_that_the_applier_skips_outlasts_a_password_that_was_withheld_beside_
     run.sim.list();
     #[rustfmt::skip]
     let steps = [
-        Flush, edit("ann", WEB, "env.A=hotfix; env.SMTP_PASSWORD=q7Lm2-example-Vx9"), Flush,
-        Push(WEB, changes("env.A=release")), Notice, Flush,
+        Flush, edit("ann", WEB, "image=hotfix; env.SMTP_PASSWORD=q7Lm2-example-Vx9"), Flush,
+        Push(WEB, changes("image=release")), Notice, Flush,
     ];
     for step in &steps {
         run.take(step);
@@ -304,7 +304,7 @@ fn a_commit_that_the_applier_skips_outlasts_a_password_that_was_withheld_beside_
     }
 
     assert_eq!(
-        run.sim.git.objects(run.sim.git.tip())[WEB]["env.A"],
+        run.sim.git.objects(run.sim.git.tip())[WEB]["image"],
         "release"
     );
     let unwritten = run.sim.target_view().unwritten;
@@ -315,6 +315,28 @@ fn a_commit_that_the_applier_skips_outlasts_a_password_that_was_withheld_beside_
             .map(|entry| entry.refusal.code.as_str()),
     );
     assert_eq!(reasons, ["PasswordWithheld"]);
+}
+
+#[test]
+fn no_snapshot_or_later_edit_writes_the_host_of_a_withheld_password() {
+    let mut run = Run::new(Setup::default());
+    run.sim.capture.withholds_passwords = true;
+    run.sim.configure();
+    run.sim.list();
+    #[rustfmt::skip]
+    let steps = [
+        Flush, edit("ann", WEB, "env.A=standby; env.DB_PASSWORD=q7Lm2-example-Vx9"), Flush,
+        Push(APP, changes("x=unrelated")), Notice, Flush, Step::Pass(80_000), Flush,
+        Kill { after_push: false }, Start(Recovery::History), Flush,
+        edit("ben", WEB, "env.B=later"), Flush,
+    ];
+    for step in &steps {
+        run.take(step);
+    }
+
+    let web = &run.sim.git.objects(run.sim.git.tip())[WEB];
+    assert_eq!(web["env.B"], "later");
+    assert_ne!(web["env.A"], "standby");
 }
 
 #[test]
