@@ -344,7 +344,8 @@ pub struct Placement {
 #[serde(rename_all = "camelCase")]
 pub struct Prune {
     /// Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes
-    /// documents whose objects are missing from a complete snapshot.
+    /// documents whose objects are missing from a complete snapshot. Created is like OnEvent for seven days after the
+    /// operator has added a document, keeps all others, and adds no Job or Pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "OnEvent"))]
     pub mode: Option<PruneMode>,
@@ -384,6 +385,8 @@ words! {
         OnEvent = "OnEvent",
         /// Observed deletions, and objects missing from a snapshot.
         Always = "Always",
+        /// Observed deletions of objects whose documents were added in the last seven days.
+        Created = "Created",
     }
 }
 

@@ -184,11 +184,17 @@ pub(crate) fn left_out(why: &LeftOut) -> (&'static str, String) {
 }
 
 fn retained(reason: RetainedReason) -> (&'static str, String) {
-    let (reason, mode) = match reason {
-        RetainedReason::PruneNever => ("PruneNever", "Never"),
-        RetainedReason::PruneOnEvent => ("PruneOnEvent", "OnEvent"),
+    let (reason, rule) = match reason {
+        RetainedReason::PruneNever => ("PruneNever", "prune mode Never keeps its document"),
+        RetainedReason::PruneCreated => (
+            "PruneCreated",
+            "prune mode Created removes only what it has added in the last seven days",
+        ),
+        RetainedReason::PruneOnEvent => (
+            "PruneOnEvent",
+            "the prune mode keeps its document unless a deletion is observed",
+        ),
     };
-    let message =
-        format!("the object is gone or not selected, and prune mode {mode} keeps its document");
+    let message = format!("the object is gone or not selected, and {rule}");
     (reason, message)
 }

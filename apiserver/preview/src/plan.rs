@@ -35,6 +35,7 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
     let mut policy = policy_of(mirror.catalogs.as_ref(), config, config.prune, &types);
     // The README of a new folder belongs to no object.
     policy.bootstrap = false;
+    policy.now = Some(now());
     policy.must_exist = mirror.branch.must_exist(config);
     let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
     let keys = mirror.encryption.as_deref();

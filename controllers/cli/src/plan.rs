@@ -190,7 +190,7 @@ fn report_recipients(
 }
 
 /// Returns the time in milliseconds since 1970 UTC, for the files that state it.
-fn now() -> u64 {
+pub(crate) fn now() -> u64 {
     let now = jiff::Timestamp::now().as_millisecond();
     u64::try_from(now).unwrap_or_default()
 }

@@ -397,6 +397,7 @@ pub(super) fn apply_target(
         .into();
     policy.edits_helm_values |= policy.capture.helm.is_some();
     policy.prune = target_config::prune(target);
+    policy.now = Some(crate::plan::now());
     policy.kustomize = target_config::kustomize(target);
     policy.serialize_namespace = target.spec.serialize_namespace;
     Ok(())

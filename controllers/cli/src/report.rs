@@ -364,6 +364,7 @@ pub(super) fn retained(outcome: &Outcome) -> Vec<RetainedReport> {
         file: kept.path.to_string(),
         reason: match kept.reason {
             RetainedReason::PruneNever => "prune_never",
+            RetainedReason::PruneCreated => "prune_created",
             RetainedReason::PruneOnEvent => "prune_on_event",
         },
         field: None,

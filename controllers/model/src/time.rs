@@ -67,6 +67,34 @@ pub fn parse_timestamp(text: &str) -> Option<Millis> {
     Some((((days * 24 + hour) * 60 + minute) * 60 + second) * 1000)
 }
 
+/// The length of a day.
+pub const DAY: Millis = 86_400_000;
+
+/// Writes the UTC date of a wall time, such as `2026-01-31`.
+pub fn format_date(wall: Millis) -> String {
+    let (year, month, day) = date_of(wall / DAY);
+    format!("{year:04}-{month:02}-{day:02}")
+}
+
+/// Turns days since 1970 into year, month and day. Eras of 400 years start on the first of March, so that the
+/// leap day is the last of its year.
+fn date_of(days: u64) -> (u64, u64, u64) {
+    let days = days + 719_468;
+    let era = days / 146_097;
+    let of_era = days % 146_097;
+    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
+    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let shifted = (5 * of_year + 2) / 153;
+    let day = of_year - (153 * shifted + 2) / 5 + 1;
+    let month = if shifted < 10 {
+        shifted + 3
+    } else {
+        shifted - 9
+    };
+    let year = year_of_era + era * 400 + u64::from(month <= 2);
+    (year, month, day)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,6 +16,7 @@ pub fn prune(target: &GitTarget) -> manifests::PruneMode {
     let mode = target.spec.prune.as_ref().and_then(|prune| prune.mode);
     match mode.unwrap_or(PruneMode::OnEvent) {
         PruneMode::Never => manifests::PruneMode::Never,
+        PruneMode::Created => manifests::PruneMode::Created,
         PruneMode::OnEvent => manifests::PruneMode::OnEvent,
         PruneMode::Always => manifests::PruneMode::Always,
     }
@@ -45,6 +46,7 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
     }
     let created = target.metadata.creation_timestamp.as_ref();
     Ok(model::Capture {
+        is_for_pull: false,
         withholds_passwords: target.spec.passwords == Some(crds::git_target::Passwords::Withhold),
         edits_only: target.spec.capture == Some(crds::git_target::Capture::Edits),
         since: created.and_then(|it| u64::try_from(it.0.as_millisecond()).ok()),

@@ -257,7 +257,7 @@ GitTarget:
   - {path: "spec.placement.useKustomize", type: "boolean", list: field table}
   - {path: "spec.prune", type: "Object", list: field table}
   - {path: "spec.prune.limit", type: "integer", list: field table}
-  - {path: "spec.prune.mode", type: "string", enum: ["Never", "OnEvent", "Always"], default: "OnEvent", list: field table}
+  - {path: "spec.prune.mode", type: "string", enum: ["Never", "OnEvent", "Always", "Created"], default: "OnEvent", list: field table}
   - {path: "spec.serializeNamespace", type: "boolean", list: field table}
   - {path: "spec.suspend", type: "boolean", default: false, list: field table}
   - {path: "status.branch", type: "string", list: status}
@@ -285,7 +285,7 @@ GitTarget:
   - {path: "status.placement.resolvedAtCommit", type: "string", list: status}
   - {path: "status.retention", type: "Object", list: status}
   - {path: "status.retention.lastChangedAt", type: "string", list: status}
-  - {path: "status.retention.mode", type: "string", required: true, enum: ["Never", "OnEvent", "Always"], list: status}
+  - {path: "status.retention.mode", type: "string", required: true, enum: ["Never", "OnEvent", "Always", "Created"], list: status}
   - {path: "status.retention.retainedDocuments", type: "integer", required: true, list: status}
   - {path: "status.appliedBy", type: "string", enum: ["Flux", "ArgoCD", "None"], list: status}
   - {path: "status.sharing", type: "Object", list: status}

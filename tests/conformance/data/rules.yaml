@@ -1402,7 +1402,7 @@ cases:
     accepted: Always
     refused: Sometimes
     says:
-      - "PLACE: Unsupported value: \"Sometimes\": supported values: \"Never\", \"OnEvent\", \"Always\""
+      - "PLACE: Unsupported value: \"Sometimes\": supported values: \"Never\", \"OnEvent\", \"Always\", \"Created\""
   - at:
       - GitTarget spec.kustomize.patches
     accepted: Author

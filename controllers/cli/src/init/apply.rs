@@ -6,6 +6,7 @@ use anyhow::anyhow;
 use crds::GitTarget;
 use crds::conditions::Reason;
 use crds::decode::Lenient;
+use crds::git_target::PruneMode;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::{GetParams, Patch, PatchParams, PostParams, Request};
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use super::grants::{Grant, List};
 use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use super::setup::Setup;
-use super::{existing, preview, prompt};
+use super::{existing, preview, prompt, prune};
 use crate::cluster::{Cluster, Rejection};
 use crate::commands::own_name;
 use crate::{Problem, Verdict, complain};
@@ -120,6 +121,7 @@ impl Run<'_> {
             }
         }
         self.update_keep_live()?;
+        self.update_prune_mode()?;
         for object in self.mirror.objects(self.setup.owner.as_ref()) {
             let plural = match object["kind"].as_str().unwrap_or_default() {
                 "GitBranch" => "gitbranches".to_owned(),
@@ -203,6 +205,27 @@ impl Run<'_> {
                 "added to"
             };
             self.note(format!("spec.keepLive {verb} GitTarget {}", self.target()));
+        }
+        Ok(())
+    }
+
+    /// Returns the prune mode to go back to, if this run sets `Created`. For an existing target, only a flag does that.
+    fn replaced_prune_mode(&self) -> Option<Value> {
+        let before = self.existing.as_ref().map_or_else(
+            || prune::FALLBACK.into(),
+            |target| target["spec"]["prune"]["mode"].clone(),
+        );
+        let is_wanted = self.mirror.target.spec["prune"]["mode"] == prune::CREATED;
+        (is_wanted && before != prune::CREATED).then_some(before)
+    }
+
+    fn update_prune_mode(&mut self) -> anyhow::Result<()> {
+        if self.existing.is_some() && self.replaced_prune_mode().is_some() {
+            self.patch_target(json!({"prune": {"mode": prune::CREATED}}))?;
+            self.note(format!(
+                "spec.prune.mode of GitTarget {} set to Created",
+                self.target()
+            ));
         }
         Ok(())
     }
@@ -359,6 +382,17 @@ impl Run<'_> {
             {
                 self.patch_target(json!({"helm": null}))?;
                 self.note("spec.helm removed, because the operator lacks helmValues.enabled; edits of a chart's output are not committed".to_owned());
+                continue;
+            }
+
+            // The CRDs are newer than the operator, which pauses a target with a value that it does not know.
+            let mode = target.spec.prune.as_ref().and_then(|prune| prune.mode);
+            if ready.is_some_and(|ready| ready.reason == Reason::Unreadable.as_str())
+                && mode == Some(PruneMode::Created)
+                && let Some(before) = self.replaced_prune_mode()
+            {
+                self.patch_target(json!({"prune": {"mode": before}}))?;
+                self.note("spec.prune.mode: Created taken back, because the operator cannot read it; upgrade the operator, then pass --prune-created".to_owned());
                 continue;
             }
 

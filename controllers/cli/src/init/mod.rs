@@ -15,6 +15,7 @@ mod keep_live;
 mod mirror;
 mod preview;
 mod prompt;
+mod prune;
 mod releases;
 mod remote;
 mod rules;
@@ -75,6 +76,10 @@ pub struct Arguments {
     /// With several applications, remove the documents of deleted objects. That is the default for one folder.
     #[arg(long)]
     prune: bool,
+    /// Remove a document that the operator has added, if its object is deleted within seven days. That is the default
+    /// for a new target of several applications. With --apply, this sets it for an existing target.
+    #[arg(long, conflicts_with = "prune")]
+    prune_created: bool,
     /// Keep Flux or Argo CD from reverting an edit before it has the commit. That is the default for a new target of
     /// several applications. With --apply, this adds it to an existing target.
     #[arg(long)]
@@ -224,6 +229,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         true => apply::existing_target(&cluster, &mirror)?,
         false => None,
     };
+    let spec = &mut mirror.target.spec;
+    let is_known = prune::knows_created(&cluster);
+    prune::choose(arguments, existing.as_ref(), is_known, spec, &mut script)?;
     keep_live::choose(arguments, existing.as_ref(), &mut mirror, &mut script)?;
     let setup = cluster.block_on(Setup::read(&cluster.client, &mirror, &mut script))?;
 

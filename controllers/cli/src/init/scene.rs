@@ -103,7 +103,7 @@ impl Scene<'_> {
                 }),
             };
         }
-        let mut target = applications::target(
+        let target = applications::target(
             &survey,
             &self.choices()?,
             disk.tree(),
@@ -111,13 +111,6 @@ impl Scene<'_> {
             releases.as_ref(),
             script,
         )?;
-        if !arguments.prune && !arguments.pull_request {
-            target.spec["prune"]["mode"] = "Never".into();
-            script.note("A deletion removes no document, because people delete objects to have them recreated; --prune changes that.");
-        } else if arguments.prune {
-            // It is the default, but a second run has to find the difference.
-            target.spec["prune"]["mode"] = "OnEvent".into();
-        }
         let hub = self.hub(&survey);
         // A HelmRelease can be in any namespace, also in a later one.
         let applier_namespaces = hub.as_ref().map_or_else(

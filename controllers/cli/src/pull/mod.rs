@@ -317,7 +317,9 @@ impl<'a> Settings<'a> {
         policy.is_working_copy = true;
         policy.edits_helm_values |= self.flags.helm.is_on();
         // `--new` imports objects of any age.
-        Arc::make_mut(&mut policy.capture).since = None;
+        let capture = Arc::make_mut(&mut policy.capture);
+        capture.since = None;
+        capture.is_for_pull = true;
         Ok(policy)
     }
 }

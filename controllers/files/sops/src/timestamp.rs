@@ -9,33 +9,14 @@ const DAYS_IN_MONTH: [u32; 12] = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31
 /// Writes a moment as RFC 3339 in whole seconds, UTC.
 pub(crate) fn format(wall: Millis) -> String {
     let seconds = wall / 1000;
-    let (year, month, day) = date_of(seconds / 86_400);
     let of_day = seconds % 86_400;
     format!(
-        "{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}Z",
+        "{}T{:02}:{:02}:{:02}Z",
+        model::time::format_date(wall),
         of_day / 3600,
         of_day / 60 % 60,
         of_day % 60
     )
-}
-
-/// Turns days since 1970 into year, month and day. Eras of 400 years start on the first of March, so that the
-/// leap day is the last of its year.
-fn date_of(days: u64) -> (u64, u64, u64) {
-    let days = days + 719_468;
-    let era = days / 146_097;
-    let of_era = days % 146_097;
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * shifted + 2) / 5 + 1;
-    let month = if shifted < 10 {
-        shifted + 3
-    } else {
-        shifted - 9
-    };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    (year, month, day)
 }
 
 /// Reads a plain scalar as a timestamp the way sops's YAML reader does, and returns its one spelling:

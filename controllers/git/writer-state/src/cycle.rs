@@ -207,6 +207,9 @@ pub struct FolderScan {
     /// Those of the request's `unobserved` objects that have no document any more.
     #[serde(default)]
     pub removed: Vec<ResourceId>,
+    /// Those whose documents `prune.mode: Created` keeps anyway.
+    #[serde(default)]
+    pub unmarked: Vec<ResourceId>,
 }
 
 /// A push that was sent and not answered.
@@ -297,6 +300,9 @@ pub struct Details {
     /// How many documents the folder had before. Counted only if the plan removes one.
     #[serde(default)]
     pub documents: usize,
+    /// The absent objects whose documents an observed deletion would have removed.
+    #[serde(default)]
+    pub unobserved: BTreeSet<ResourceId>,
     /// The builds that the plan takes workloads from.
     #[serde(default)]
     pub shrunk_builds: Vec<model::FolderPath>,

@@ -36,6 +36,8 @@ pub enum NoDocumentReason {
     Older,
     /// This entry of `spec.editors` would admit its creator.
     Unlisted(String),
+    /// It is a Job or a Pod, under `prune.mode: Created`.
+    RunsOnce,
 }
 
 impl Creation {
@@ -134,6 +136,7 @@ impl fmt::Display for NoDocumentReason {
             Self::Controller => f.write_str("a controller created it"),
             Self::Helm => f.write_str("it belongs to a Helm release"),
             Self::Older => f.write_str("it is older than the target"),
+            Self::RunsOnce => f.write_str("the applier would run it again"),
             Self::Unlisted(entry) => write!(f, "its creator {entry:?} is not a known editor"),
         }
     }

@@ -10,6 +10,12 @@ use crate::fields::{FieldPath, Ownership, copy_fields};
 use crate::{DesiredObject, Filler, LeftOut, LiveObject, ResourceId};
 
 const RESTARTED_AT: &str = "/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt";
+/// What the dashboards of Rancher, OpenShift and KubeSphere set to restart a workload.
+const DASHBOARD_RESTARTS: &[&str] = &[
+    "/template/metadata/annotations/cattle.io~1timestamp",
+    "/template/metadata/annotations/openshift.openshift.io~1restartedAt",
+    "/template/metadata/annotations/kubesphere.io~1restartedAt",
+];
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -77,7 +83,11 @@ impl Capture {
             });
         }
         let is_shared = folder == FolderKind::Shared;
+        let omits_triggers = is_shared && (self.edits_only || self.is_for_pull);
         let mut object = crate::sanitize::sanitize(live)?;
+        if omits_triggers {
+            object = crate::sanitize::withhold_triggers(live, object);
+        }
         if is_shared {
             object = crate::sanitize::withhold_flux_switch(live, object);
             object.creation = Some(Box::new(Creation::of(live)));
@@ -88,13 +98,13 @@ impl Capture {
         kept.controllers = self.controller_fields(live);
         kept.excluded
             .extend(Some(self.exclude.fields(&id)).filter(|it| !it.is_empty()));
-        if is_shared
-            && live
-                .value
-                .get("spec")
-                .is_some_and(|it| it.pointer(RESTARTED_AT).is_some())
-        {
-            kept.exclude(&id, RESTARTED_AT);
+        let by_kubectl = is_shared.then_some(&RESTARTED_AT);
+        let by_dashboards = DASHBOARD_RESTARTS.iter().filter(|_| omits_triggers);
+        for restart in by_kubectl.into_iter().chain(by_dashboards) {
+            let spec = live.value.get("spec");
+            if spec.is_some_and(|spec| spec.pointer(restart).is_some()) {
+                kept.exclude(&id, restart);
+            }
         }
         let filled = object.filled.len();
         object

@@ -38,6 +38,9 @@ pub struct Capture {
     pub helm: Option<HelmValues>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub withholds_passwords: bool,
+    /// Set by `diff` and `pull`, which omit triggers as `capture: Edits` does.
+    #[serde(skip)]
+    pub is_for_pull: bool,
 }
 
 impl Capture {

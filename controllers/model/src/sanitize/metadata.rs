@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::capture::controllers::is_listed;
-use crate::object::{DesiredObject, LAST_APPLIED_ANNOTATIONS, LiveObject, WithheldField};
+use crate::object::{LAST_APPLIED_ANNOTATIONS, WithheldField};
 
 /// Metadata that only the server writes. A document that holds one of these keeps it untouched.
 pub const SERVER_OWNED_METADATA: &[&str] = &[
@@ -53,38 +53,6 @@ pub(super) fn clean(value: &mut Map<String, Value>, withheld: &mut Vec<WithheldF
             clean_templates(below);
         }
     }
-}
-
-/// Withholds the label or annotation with which people protect a hotfix from Flux. In Git, it would stop Flux for good.
-pub(crate) fn withhold_flux_switch(live: &LiveObject, object: DesiredObject) -> DesiredObject {
-    const KEY: &str = "kustomize.toolkit.fluxcd.io/reconcile";
-    let is_disabled = |value: &&Value| {
-        value
-            .as_str()
-            .is_some_and(|text| text.eq_ignore_ascii_case("disabled"))
-    };
-
-    ["labels", "annotations"]
-        .into_iter()
-        .fold(object, |mut object, map| {
-            let found = live
-                .value
-                .get("metadata")
-                .map(|metadata| &metadata[map][KEY]);
-            let Some(switch) = found.filter(is_disabled) else {
-                return object;
-            };
-            object.withheld.push(WithheldField {
-                path: ["metadata", map, KEY].map(str::to_owned).into(),
-                value: switch.clone(),
-            });
-
-            let mut value = Value::Object(object.value());
-            if let Some(metadata) = value["metadata"].as_object_mut() {
-                strip(metadata, map, |key, _| key == KEY);
-            }
-            object.with_value(&value)
-        })
 }
 
 /// Removes the null `creationTimestamp` that older clients and servers write into templates.

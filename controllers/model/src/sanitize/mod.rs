@@ -14,6 +14,7 @@ mod held;
 mod intent;
 mod managers;
 mod metadata;
+mod switches;
 #[cfg(test)]
 mod tests;
 
@@ -28,8 +29,8 @@ use crate::resource::ResourceId;
 pub use allocated::is_aggregated_role;
 pub use copies::{CHANGE_CAUSE_ANNOTATION, OMITTED_ANNOTATION};
 pub use generated::{has_generated_objects, left_out_by_wildcard};
-pub(crate) use metadata::withhold_flux_switch;
 pub use metadata::{SERVER_OWNED_METADATA, is_bookkeeping_annotation, is_bookkeeping_label};
+pub(crate) use switches::{withhold_flux_switch, withhold_triggers};
 
 /// The maximum nesting depth of an object. JSON parsers stop slightly deeper, which would lose data.
 const MAX_DEPTH: usize = 100;

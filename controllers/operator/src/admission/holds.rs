@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use applier::keep_live::{KeepLive, Review, Run};
 use attribution::admission::Write;
-use manifests::PruneMode;
 use model::capture::{FolderKind, Origin};
 use model::{Author, DesiredObject, LiveObject, Namespace, ObjectName, ResourceId};
 use serde_json::{Map, Value};
 use supervisor::{Mirror, Mirrors};
 
-use super::watched_as;
+use super::{keeps_document, watched_as};
 
 /// Returns the run that a write starts.
 pub(super) fn started_run(write: &Write) -> Option<Run> {
@@ -57,8 +56,7 @@ fn edit_for(mirror: &Mirror, write: &Write) -> Option<Review> {
         .capture
         .writer(&Author::Actor(write.user.clone()), manager)
         == Origin::Editor;
-    let keeps_document = write.object.is_none() && config.prune == PruneMode::Never;
-    if !is_by_editor || config.suspended || keeps_document || write.sub_resource == "status" {
+    if !is_by_editor || config.suspended || write.sub_resource == "status" {
         return None;
     }
 
@@ -83,6 +81,9 @@ fn edit_for(mirror: &Mirror, write: &Write) -> Option<Review> {
             .and_then(|it| it.parse().ok())
             .unwrap_or(0),
     };
+    if write.object.is_none() && keeps_document(mirror, &review.kind, &review.object) {
+        return None;
+    }
     if write.sub_resource == "scale" {
         // If the object is paused, its outcome ends the hold at once.
         return (!config.capture.exclude.excludes_object(&review.object)).then_some(review);

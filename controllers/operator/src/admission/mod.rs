@@ -6,7 +6,7 @@ mod warning;
 use aggregation::server::Answer;
 use applier::keep_live::KeepLive;
 use attribution::admission::Write;
-use model::{Namespace, ServedType};
+use model::{Namespace, ResourceId, ServedType};
 use supervisor::{Mirror, Mirrors};
 
 /// Denies a run that is held. Any other write is allowed, and may start a hold.
@@ -45,4 +45,10 @@ fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
                     || it.selector.matches(|key| metadata["labels"][key].as_str()))
         })?;
     Some(served.clone())
+}
+
+/// Returns whether a target's prune mode keeps the document of an object that is deleted now.
+fn keeps_document(mirror: &Mirror, kind: &str, id: &ResourceId) -> bool {
+    let now = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default();
+    mirror.branch.keeps_document(&mirror.config, kind, id, now)
 }

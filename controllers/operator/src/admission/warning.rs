@@ -7,9 +7,12 @@ use model::capture::{FolderKind, HelmValues, NoDocumentReason, Origin};
 use model::{ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject};
 use supervisor::{Mirror, Mirrors};
 
-use super::watched_as;
+use super::{keeps_document, watched_as};
 
-/// Returns a warning if the object is paused, or if a target with `capture: Edits` watches it and no target takes it.
+const WILL_BE_RESTORED: &str = "GitOps Reverser will not commit this deletion, so Flux or Argo CD will restore the object; to delete it for good, remove it in Git";
+
+/// Returns a warning if the object is paused, or if a target with `capture: Edits` watches it and no target takes it
+/// or writes its deletion.
 pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     let written = write.object.as_ref().or(write.old_object.as_ref());
     let has_label = model::pause::has_label(written.filter(|_| write.sub_resource.is_empty())?);
@@ -29,6 +32,7 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
         .values()
         .filter_map(|it| Some((&**it, watched_as(it, &write)?)))
         .unzip();
+    let is_deletion = write.object.is_none();
     let live = LiveObject {
         served: Arc::new(served.pop()?),
         value: write.object.or(write.old_object)?,
@@ -37,11 +41,18 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
         .sanitize(&live, FolderKind::Shared)
         .ok()?;
     watchers.retain(|it| !it.config.capture.exclude.excludes_object(object.id()));
-    if !watchers.iter().any(|it| warns(it))
-        || (!is_paused && watchers.iter().any(|it| may_take(it, &object)))
-    {
+    if !watchers.iter().any(|it| warns(it)) {
         return None;
     }
+
+    watchers.retain(|it| may_take(it, &object));
+    if !is_paused && !watchers.is_empty() {
+        let stays_in_git = |it: &&Mirror| keeps_document(it, &live.served.kind, object.id());
+        let is_restored =
+            is_deletion && object.applier().is_some() && watchers.iter().all(stays_in_git);
+        return is_restored.then(|| WILL_BE_RESTORED.to_owned());
+    }
+
     // Targets and appliers are not named, because they may be in namespaces that the user cannot read.
     let cause = match object.applier() {
         _ if is_paused => "the object is paused; see kubectl reverser resume",

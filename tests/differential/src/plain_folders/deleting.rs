@@ -116,7 +116,10 @@ fn prune_modes(rng: &mut Rng) -> Option<Case> {
     }
     builder.expect_document(&other, Expected::Edited(other.index, wanted));
     match (mode, is_swept) {
-        (PruneMode::Never, _) | (PruneMode::OnEvent, true) => builder.expect_retained(&gone),
+        // No document here has a removal mark.
+        (PruneMode::Never | PruneMode::Created, _) | (PruneMode::OnEvent, true) => {
+            builder.expect_retained(&gone)
+        }
         (PruneMode::OnEvent, false) | (PruneMode::Always, _) => {
             expect_removed(&mut builder, &at, &gone);
         }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::digest::Digest;
 use super::open_text::OpenText;
+use super::removal_mark::RemovalMark;
 use super::texts::Texts;
 use crate::folder::TypeCatalog;
 use crate::yaml::Reading;
@@ -35,6 +36,8 @@ pub struct Document {
     pub encrypted: bool,
     /// The line and reason that make it unsafe to edit. It still claims its identity.
     pub problem: Option<(u32, String)>,
+    /// Set if it was added under `prune.mode: Created`, or copied from such a document.
+    pub removal_mark: Option<Box<RemovalMark>>,
     pub(crate) open_text: Option<OpenText>,
     written: Written,
 }
@@ -203,6 +206,7 @@ pub(crate) fn classify(path: &RepoPath, index: usize, reading: Reading) -> Conte
         digest: Digest::of(&reading.value),
         encrypted: is_encrypted(&reading.value),
         problem: reading.problem,
+        removal_mark: None,
         open_text: None,
     }))
 }

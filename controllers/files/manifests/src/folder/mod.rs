@@ -30,6 +30,7 @@ mod overrides;
 mod packages;
 mod prepared;
 mod recipients;
+mod removal_mark;
 mod role;
 mod scan;
 #[cfg(test)]
@@ -47,6 +48,7 @@ pub(crate) use index::Shadow;
 pub use index::{AcceptedFolder, Folder};
 pub use prepared::Prepared;
 pub use recipients::RecipientSource;
+pub use removal_mark::RemovalMark;
 pub(crate) use role::{is_kustomization, is_yaml};
 pub use scan::is_locked;
 pub(crate) use scan::most;

@@ -10,6 +10,7 @@ use super::helm::values_files;
 use super::issue::{folder_issue, with_field};
 use super::open_text::OpenText;
 use super::recipients::recipients_of;
+use super::removal_mark::read_marks;
 use super::role::{Part, Role, role};
 use crate::yaml::{self, FieldLines, FieldPath, Reading};
 use model::ignore::pattern_of;
@@ -282,6 +283,7 @@ impl Scan<'_> {
                 {
                     last.open_text = OpenText::find(&text, last.item);
                 }
+                read_marks(&text, &mut self.found.documents);
                 self.finish(seen);
             }
         }

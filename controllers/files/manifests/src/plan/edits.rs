@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use super::refuse;
 use super::texts::OpenFile;
 use super::wanted::leave_namespace_out;
-use crate::folder::{Document, ITEMS, Position, list_items};
+use crate::folder::{Document, ITEMS, Position, RemovalMark, list_items};
 use crate::placement::Unplaced;
 use crate::yaml;
 
@@ -105,6 +105,7 @@ pub(crate) struct Addition {
     pub(crate) unrenamed: Option<Map<String, Value>>,
     /// Whether the object lacks labels or annotations that its build adds.
     pub(crate) lacks_added_metadata: bool,
+    pub(crate) removal_mark: Option<RemovalMark>,
 }
 
 impl Addition {
@@ -314,6 +315,9 @@ fn add(
         let mut document = yaml::canonical(&addition.value());
         if addition.lacks_added_metadata {
             document = super::added_metadata::marked(&document);
+        }
+        if let Some(mark) = &addition.removal_mark {
+            document = mark.add_to(document);
         }
         let refusal = match yaml::append(&text, &document) {
             Ok(longer) if fits(&longer) => {

@@ -17,10 +17,12 @@ use sops::{
 };
 
 use super::defaults::Defaults;
+use super::edits::Addition;
 use super::outcome::EncryptReason;
 use super::sensitive::{self, Token};
 use super::unwritten::Comparison;
 use super::wanted::without_namespace;
+use crate::folder::RemovalMark;
 use crate::yaml;
 use kustomize::fidelity::keep_tokens;
 
@@ -90,11 +92,15 @@ pub(super) struct Held<'a> {
 }
 
 /// Writes encrypted documents the way every document of ours is written.
-struct YamlLayout;
+struct YamlLayout<'a>(Option<&'a RemovalMark>);
 
-impl Layout for YamlLayout {
+impl Layout for YamlLayout<'_> {
     fn write(&self, mapping: &Map<String, Value>) -> String {
-        yaml::canonical(mapping)
+        let text = yaml::canonical(mapping);
+        match self.0 {
+            Some(mark) => mark.add_to(text),
+            None => text,
+        }
     }
 
     fn edit(&self, text: &str, value: &Value) -> Option<String> {
@@ -114,7 +120,7 @@ impl EncryptionContext<'_> {
 
     fn encryptor(&mut self) -> Encryptor<'_> {
         Encryptor {
-            layout: &YamlLayout,
+            layout: &YamlLayout(None),
             random: self.random,
             now: self.now,
             fingerprint_key: self.encryption.fingerprint_key.as_ref(),
@@ -124,7 +130,7 @@ impl EncryptionContext<'_> {
     /// Encrypts an object that has no document yet. `config` is the nearest SOPS configuration.
     pub(super) fn create(
         &mut self,
-        object: &Edit,
+        addition: &Addition,
         value: &Map<String, Value>,
         path: &RepoPath,
         config: Option<(&RepoPath, &str)>,
@@ -136,8 +142,12 @@ impl EncryptionContext<'_> {
             None => Creation::for_recipients(self.encryption.recipients.clone()),
         };
         let key = self.new_key(&creation, path, config.map(|(at, _)| at))?;
-        Ok(self.encryptor().new_document_for(
-            object.id(),
+        let mut encryptor = Encryptor {
+            layout: &YamlLayout(addition.removal_mark.as_ref()),
+            ..self.encryptor()
+        };
+        Ok(encryptor.new_document_for(
+            addition.object.id(),
             value,
             key,
             creation.mac_only_encrypted,

@@ -306,7 +306,7 @@ impl Planner<'_, '_> {
         let read = config
             .as_ref()
             .map(|(open, at)| (at, open.text.as_deref().unwrap_or_default()));
-        match encryption_context.create(object, &value, path, read) {
+        match encryption_context.create(addition, &value, path, read) {
             Ok(bytes) => {
                 if let Some(refusal) = self.refuse_undecryptable(id, path, &bytes) {
                     return Ok(Some(refusal));

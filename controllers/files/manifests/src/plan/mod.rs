@@ -17,7 +17,7 @@
 //! takes from elsewhere, `deployed`, `overridden` and `overridden_new` show what it makes of the files,
 //! and `placeholder` keeps its directories in place. `unwritten` records what differs.
 //! `environments` handles objects of several builds, `undocumented` new objects in a folder that people own, and `lines`
-//! merges multi-line texts. `restore` decides whether a removed document may return.
+//! merges multi-line texts. `restore` decides whether a removed document may return, and `prune` what the prune mode keeps.
 
 mod absent;
 mod added_metadata;
@@ -59,6 +59,7 @@ mod place;
 mod placeholder;
 mod planner;
 mod policy;
+mod prune;
 mod readers;
 mod refuse;
 mod restore;

@@ -86,6 +86,9 @@ impl Omission {
             }
             Self::KeyUnavailable(_) => "give sops access to a key of the file".to_owned(),
             Self::NoApplication => "add an application for its namespace in Git".to_owned(),
+            Self::NoDocument(NoDocumentReason::RunsOnce) => {
+                "add its document in Git, if the applier should run it".to_owned()
+            }
             Self::NoDocument(NoDocumentReason::Older) => {
                 "import it with `kubectl reverser pull --new`".to_owned()
             }

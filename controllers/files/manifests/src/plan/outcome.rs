@@ -219,6 +219,8 @@ pub struct Retained {
 pub enum RetainedReason {
     /// The prune mode removes nothing.
     PruneNever,
+    /// The prune mode removes only documents that the operator has added in the last seven days.
+    PruneCreated,
     /// The prune mode removes only observed deletions, and the object is merely missing from a snapshot.
     PruneOnEvent,
 }

@@ -329,7 +329,10 @@ impl<'a> Planner<'a, '_> {
                 };
                 let is_bare = self.leaves_namespace_out(&path, &id);
                 let unrenamed = self.unrenamed.remove(&id);
+                // A document that replaces a plain one with its encrypted form is not ours to remove.
+                let is_first = !self.folder.contains(&id);
                 let addition = Addition {
+                    removal_mark: self.policy.removal_mark(&object).filter(|_| is_first),
                     object,
                     is_bare,
                     unrenamed,

@@ -19,7 +19,7 @@ use super::new_objects::NewObjects;
 use super::omission::Omission;
 use super::outcome::{
     Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
-    Retained, RetainedReason, Scaled,
+    Retained, Scaled,
 };
 use super::policy::{Policy, PruneMode};
 use super::readers::Readers;
@@ -374,12 +374,8 @@ impl<'a, 's> Planner<'a, 's> {
             let why = Omission::NotApplied(path);
             return Decision::LeftOut { why };
         }
-        let reason = match (self.policy.prune, cause) {
-            (PruneMode::Never, _) => Some(RetainedReason::PruneNever),
-            (PruneMode::OnEvent, RemovalCause::Sweep) => Some(RetainedReason::PruneOnEvent),
-            (PruneMode::OnEvent, RemovalCause::Event) | (PruneMode::Always, _) => None,
-        };
-        if let Some(reason) = reason {
+        let written = document.or_else(|| folder.in_closed_build(id));
+        if let Some(reason) = self.policy.retained_reason(id, written, cause) {
             return Decision::Retained { path, reason };
         }
         if let Some((document, other)) = folder.duplicate(id) {

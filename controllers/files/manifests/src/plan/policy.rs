@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::ApplierBuild;
 use model::applications::{Applications, IndexKey, index_key};
-use model::{FolderPath, Namespace, Sharing};
+use model::{FolderPath, Millis, Namespace, Sharing};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -21,6 +21,8 @@ pub struct Policy {
     pub folder: FolderPath,
     /// When documents of deleted objects are removed.
     pub prune: PruneMode,
+    /// The wall time of the write. Without it, [`PruneMode::Created`] marks and removes nothing.
+    pub now: Option<Millis>,
     /// Whether documents carry their namespace; unset decides for each document.
     pub serialize_namespace: Option<bool>,
     /// The namespace of documents without one, in a folder whose other documents keep theirs.
@@ -65,6 +67,7 @@ impl Policy {
         Self {
             folder,
             prune: PruneMode::default(),
+            now: None,
             serialize_namespace: None,
             default_namespace: None,
             source_namespaces: BTreeSet::new(),
@@ -147,13 +150,15 @@ impl Policy {
     }
 }
 
-/// When the document of a deleted object is removed.
+/// When the document of a deleted object is removed. Each mode removes more than the one before it.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub enum PruneMode {
     /// Nothing is removed.
     Never,
+    /// An observed removal removes a document that was added in this mode, for seven days.
+    Created,
     /// An observed removal removes the document.
     #[default]
     OnEvent,
@@ -166,6 +171,7 @@ impl PruneMode {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Never => "Never",
+            Self::Created => "Created",
             Self::OnEvent => "OnEvent",
             Self::Always => "Always",
         }

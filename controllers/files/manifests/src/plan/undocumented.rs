@@ -27,7 +27,9 @@ impl Planner<'_, '_> {
         if self.folder.contains(id) {
             return None;
         }
-        let cause = self.policy.capture.no_document_reason(object)?;
+        let runs_once = self.policy.would_run_again(id);
+        let cause = self.policy.capture.no_document_reason(object);
+        let cause = cause.or(runs_once.then_some(NoDocumentReason::RunsOnce))?;
         // A person has asked for this import, and reviews it.
         if self.policy.is_working_copy && matches!(cause, NoDocumentReason::Unlisted(_)) {
             return None;
@@ -45,6 +47,7 @@ impl Planner<'_, '_> {
         let why = Omission::NoDocument(cause.clone());
         let report = match cause {
             NoDocumentReason::Unlisted(entry) => Some(unknown_editor(id, &entry)),
+            NoDocumentReason::RunsOnce => None,
             NoDocumentReason::Controller | NoDocumentReason::Helm | NoDocumentReason::Older => {
                 is_edit(object).then(|| refuse::no_document(id, &why))
             }

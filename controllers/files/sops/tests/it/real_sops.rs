@@ -407,3 +407,24 @@ proptest! {
         }
     }
 }
+
+/// The planner's removal mark is such a comment.
+#[test]
+fn sops_keeps_a_comment_after_the_api_version_readable() {
+    const COMMENT: &str = "\n# Added by somebody.\n";
+    let mut holder = KeyHolder::new();
+    let sops = RealSops::new(&holder.key);
+    for (id, object) in objects() {
+        let marked = holder.encrypt_new(&id, &object).replacen('\n', COMMENT, 1);
+        assert!(marked.starts_with("apiVersion:"), "{marked}");
+        assert_same(&sops.decrypt(&marked), &object);
+
+        sops.write("marked.yaml", &marked);
+        sops.edit("marked.yaml", "s/team-a/edited/");
+        let edited = sops.read("marked.yaml");
+        assert!(
+            edited.contains(COMMENT) && edited.contains("edited"),
+            "{edited}"
+        );
+    }
+}

@@ -388,7 +388,7 @@ pub(super) fn replaced() -> Arc<Cause> {
 fn retained() -> Cause {
     Cause {
         reason: "PruneNever".to_owned(),
-        message: "the prune mode keeps the documents of deleted objects".to_owned(),
+        message: "the prune mode keeps the document of the deleted object".to_owned(),
         remedy: "remove the document in Git".to_owned(),
     }
 }

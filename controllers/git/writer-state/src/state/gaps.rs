@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::PruneMode;
 use model::{Collection, Gap, Now, RefusalCode, ResourceId, Snapshot, TargetKey};
 use status_store::{Unobserved, Unwritten, UnwrittenKind};
 
@@ -145,7 +144,7 @@ impl BranchState {
         &mut self,
         now: Now,
         snapshot: &Snapshot,
-        retained: &BTreeSet<ResourceId>,
+        verdict: &crate::cycle::Verdict,
         effects: &mut Vec<Effect>,
     ) {
         let (Some(target), Some(gap)) = (self.targets.get_mut(&snapshot.target), snapshot.gap)
@@ -173,13 +172,17 @@ impl BranchState {
         }
         let before = target.retained.get(&snapshot.collection);
         let is_new = |id: &&ResourceId| {
-            // In the other modes, an observed deletion would have made no difference.
-            target.config.prune == PruneMode::OnEvent
+            target.needs_deletion(verdict, id)
                 && !gap.only_edits
                 && before.is_none_or(|before| !before.contains(id))
                 && !target.record.has(id, |entry| entry.is_deletion)
         };
-        let found: Vec<_> = retained.iter().filter(is_new).map(|id| (id, gap)).collect();
+        let found: Vec<_> = verdict
+            .retained
+            .iter()
+            .filter(is_new)
+            .map(|id| (id, gap))
+            .collect();
         for (id, _) in &found {
             target
                 .record

@@ -84,6 +84,7 @@ impl BranchState {
                 target.note_layout(now, scan.layout.clone(), scan.commit.clone());
                 target.stale_recipients.clone_from(&scan.stale_recipients);
                 target.forget_retained(now, &scan.removed);
+                target.note_unmarked_documents(&scan.unmarked);
                 let obstacle = target.note_obstacle(now, scan.obstacle.as_ref());
                 effects.extend(obstacle.map(|it| report_refused(&scan.target, it)));
                 if !is_news {
@@ -311,7 +312,7 @@ impl BranchState {
             })));
         }
         if let super::DraftKind::Resync(snapshot) = &draft.kind {
-            self.evaluate_gap(now, snapshot, &verdict.retained, effects);
+            self.evaluate_gap(now, snapshot, &verdict, effects);
         }
         if let Some(target) = self.targets.get_mut(&key) {
             target.folder = FolderState::Accepted;

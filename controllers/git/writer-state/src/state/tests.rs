@@ -971,6 +971,7 @@ fn a_layout_is_dated_by_its_last_change_not_the_last_scan() {
         sim.advance(1_000);
         let commit = |digit: &str| CommitId::new(digit.repeat(40)).unwrap();
         let scan = FolderScan {
+            unmarked: Vec::new(),
             stale_recipients: None,
             exists: true,
             obstacle: None,

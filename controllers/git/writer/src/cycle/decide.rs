@@ -19,6 +19,7 @@ use super::keep::Planned;
 use super::message::Worded;
 use super::order::Cycle;
 use super::projection::CommitError;
+use super::removal_marks::is_kept_as_unmarked;
 use super::shared::{SharedEdits, SnapshotReducer};
 use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
@@ -129,7 +130,8 @@ impl Cycle<'_> {
             .paused
             .extend(paused.map(|(id, field)| model::Leftover::from_pause(id, field.to_string())));
         let unseen = conflicts.overwritten_by(&outcome);
-        let mut details = super::details::details(draft, &mut outcome, &conflicts.kept, &excluded);
+        let stopped = self.removable(&policy, &conflicts.kept);
+        let mut details = super::details::details(draft, &mut outcome, &stopped, &excluded);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts.reports);
         findings.leftovers.extend(conflicts.leftovers);
@@ -324,6 +326,7 @@ impl Cycle<'_> {
             broken: Vec::new(),
             stale_overrides: Vec::new(),
             removed: Vec::new(),
+            unmarked: Vec::new(),
         };
         let files = match snapshot {
             Ok(snapshot) => snapshot.map_or_else(Files::default, |snapshot| snapshot.files),
@@ -368,6 +371,7 @@ impl Cycle<'_> {
         if scan.exists {
             inspection.note_folder(target);
         }
+        inspection.removal_marks.note(target, folder);
 
         if let (Some(unobserved), Ok(folder)) =
             (self.request.unobserved.get(&target.key), folder.accept())
@@ -382,6 +386,9 @@ impl Cycle<'_> {
             };
             scan.removed
                 .extend(unobserved.iter().filter(is_removed).cloned());
+            let stays = |id: &&ResourceId| is_kept_as_unmarked(policy, folder, id);
+            scan.unmarked
+                .extend(unobserved.iter().filter(stays).cloned());
         }
         if policy.is_owned() {
             let stale = folders.known(policy.index_key()).stale_overrides(tree);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
 
+use manifests::plan::RetainedReason;
 use manifests::{Decision, Outcome};
 use model::{RefusalCode, ResourceId};
 use status_store::Cause;
@@ -42,9 +43,7 @@ pub(super) fn details(
     {
         (digests.git, digests.live) = (KEY.hash_one(digests.git), KEY.hash_one(digests.live));
     }
-    details
-        .omitted
-        .extend(kept_documents(kept, draft.target.prune));
+    details.omitted.extend(kept_documents(kept));
     for id in excluded
         .iter()
         .filter(|_| draft.source() == WriteSource::Live)
@@ -70,6 +69,11 @@ pub(super) fn details(
             details.left_out.insert(one.id.clone(), cause);
         }
     }
+    let unobserved = outcome.retained.iter();
+    details.unobserved = unobserved
+        .filter(|it| it.reason == RetainedReason::PruneOnEvent)
+        .map(|it| it.id.clone())
+        .collect();
     details
 }
 
@@ -110,13 +114,9 @@ pub(super) fn mask(
 /// Returns the reports about the deletions that a commit of somebody else has stopped.
 pub(super) fn kept_documents(
     kept: &BTreeSet<ResourceId>,
-    prune: manifests::PruneMode,
 ) -> impl Iterator<Item = (ResourceId, model::Refusal)> {
     let cause = "somebody else may have changed the document after the deletion";
-    let reported = kept
-        .iter()
-        .filter(move |_| prune != manifests::PruneMode::Never);
-    reported.map(move |id| {
+    kept.iter().map(move |id| {
         (
             id.clone(),
             kept_document(RefusalCode::DocumentChanged, id, cause),

@@ -35,6 +35,7 @@ pub struct Inspection {
     pub baselines: super::Baselines,
     /// The appliers and releases among the documents of the branch.
     pub documents: deployed::Index,
+    pub(super) removal_marks: super::removal_marks::RemovalMarks,
     /// An unpushed edit that needs no chart, for which a search for values steps aside.
     plain_edit: Mutex<Option<writer_state::state::WriteId>>,
     sources: Mutex<Arc<OwnSources>>,
@@ -204,6 +205,7 @@ impl Inspection {
     pub(super) fn retain_targets(&self, keep: impl Fn(&TargetKey) -> bool) {
         lock(&self.explanations).retain(|target, _| keep(target));
         lock(&self.found_folders).retain(|target, _| keep(target));
+        self.removal_marks.retain_targets(keep);
     }
 
     /// Keeps the explanations of a plan for the issues of its folder and for its objects.

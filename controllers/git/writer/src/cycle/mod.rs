@@ -28,6 +28,7 @@ mod publish;
 mod pull_request;
 
 mod refusal;
+mod removal_marks;
 mod saves;
 mod shared;
 pub(crate) mod tally;

@@ -24,7 +24,7 @@ pub(super) struct Task<'a> {
     pub(super) doubts: &'a [Doubt],
     pub(super) policy: &'a Policy,
     pub(super) target: &'a TargetKey,
-    /// Encrypted files record it as their last modification.
+    /// Encrypted files record it as their last modification, and removal marks count their days from it.
     pub(super) at: Now,
     /// A replay has none.
     pub(super) draft: Option<&'a Draft>,
@@ -100,7 +100,9 @@ impl Cycle<'_> {
             live,
             ..Planner::new(folder, tree)
         };
-        let plan = planner.plan(intents, policy).map_err(from_plan)?;
+        let mut policy = policy.clone();
+        policy.now = Some(at.wall);
+        let plan = planner.plan(intents, &policy).map_err(from_plan)?;
         let base = DiffBase {
             tree,
             folder,

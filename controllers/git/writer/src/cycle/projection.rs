@@ -150,7 +150,8 @@ impl Cycle<'_> {
             outcome.folder.issues().to_vec()
         };
         if outcome.folder.is_accepted() {
-            let kept = super::details::kept_documents(&conflicts.kept, policy.prune);
+            let stopped = self.removable(&policy, &conflicts.kept);
+            let kept = super::details::kept_documents(&stopped);
             for (_, mut report) in conflicts.reports.clone().into_iter().chain(kept) {
                 outcome.differences.secrets.mask_refusal(&mut report);
                 refusals.push(report);
@@ -280,14 +281,8 @@ impl Cycle<'_> {
             .targets
             .iter()
             .find(|target| target.key == write.target.key);
-        match (
-            now.map_or(PruneMode::Never, |target| target.prune),
-            write.target.prune,
-        ) {
-            (PruneMode::Never, _) | (_, PruneMode::Never) => PruneMode::Never,
-            (PruneMode::OnEvent, _) | (_, PruneMode::OnEvent) => PruneMode::OnEvent,
-            (PruneMode::Always, PruneMode::Always) => PruneMode::Always,
-        }
+        now.map_or(PruneMode::Never, |target| target.prune)
+            .min(write.target.prune)
     }
 
     pub(super) fn attempt(&mut self) -> Result<&mut Attempt, CycleError> {

@@ -231,6 +231,28 @@ fn only_a_flag_changes_keep_live_of_an_existing_target(company: &Company) -> Res
     Ok(())
 }
 
+fn only_a_flag_changes_the_prune_mode_of_an_existing_target(company: &Company) -> Result<()> {
+    let target = format!("gittarget {TARGET} -n {OPERATOR_NAMESPACE}");
+    let mode = || {
+        company.run(&format!(
+            "kubectl get {target} -o jsonpath={{.spec.prune.mode}}"
+        ))
+    };
+    ensure!(mode()? == "Created");
+
+    let never = json!({"spec": {"prune": {"mode": "Never"}}});
+    company.run(&format!("kubectl patch {target} --type=merge -p '{never}'"))?;
+    let said = company.init("")?;
+    ensure!(
+        mode()? == "Never" && said.contains("--prune-created"),
+        "{said}"
+    );
+
+    let said = company.init("--prune-created")?;
+    ensure!(mode()? == "Created", "{said}");
+    Ok(())
+}
+
 fn a_generated_artifact_is_traced_to_its_folder(company: &Company) -> Result<()> {
     let mut generators = crd(
         "source.extensions.fluxcd.io",
@@ -281,6 +303,7 @@ fn init_applies_step_by_step_and_edits_survive_downtime() -> Result<()> {
     let mut company = start(3)?;
     let result = each_step_of_apply_can_be_repeated(&company)
         .and_then(|()| only_a_flag_changes_keep_live_of_an_existing_target(&company))
+        .and_then(|()| only_a_flag_changes_the_prune_mode_of_an_existing_target(&company))
         .and_then(|()| edits_survive_downtime(&mut company));
     company.explain(result)
 }

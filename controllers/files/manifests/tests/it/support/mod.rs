@@ -41,6 +41,8 @@ impl TestRepo {
         let sensitivity = Sensitivity::parse(entries.iter().copied()).unwrap();
         let mut types = built_in_types(&sensitivity);
         types.push(custom("example.org", "widgets", "Widget", &sensitivity));
+        let flux = "helm.toolkit.fluxcd.io";
+        types.push(custom(flux, "helmreleases", "HelmRelease", &sensitivity));
         types.push(custom(
             "core.cozystack.io",
             "tenantsecrets",

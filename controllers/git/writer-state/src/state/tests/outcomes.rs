@@ -147,6 +147,7 @@ fn end_cycle(sim: &mut Simulation, end: End, is_broken: bool) {
         refusals: issues(),
     }));
     outcome.folders.push(FolderScan {
+        unmarked: Vec::new(),
         target: target("a"),
         commit: None,
         state: if is_broken {

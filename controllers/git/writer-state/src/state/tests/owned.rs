@@ -23,6 +23,7 @@ fn scan(sim: &mut Simulation, documents: &[&str]) -> Vec<String> {
     let mut removed = request.unobserved[&target("a")].clone();
     removed.retain(|id| !documents.contains(&id.name.as_str()));
     outcome.folders.push(FolderScan {
+        unmarked: Vec::new(),
         target: target("a"),
         commit: None,
         state: FolderState::Accepted,

@@ -51,6 +51,7 @@ impl Simulation {
                 parent: None,
             }),
             folders: vec![FolderScan {
+                unmarked: Vec::new(),
                 target: target("a"),
                 commit,
                 state,

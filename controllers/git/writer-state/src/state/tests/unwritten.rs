@@ -43,12 +43,17 @@ impl Simulation {
 
     /// Takes somebody's commit that changes and removes documents.
     fn fetch(&mut self, changed: &[&str], removed: &[&str]) {
+        self.scanned(changed, removed, &[]);
+    }
+
+    fn scanned(&mut self, changed: &[&str], removed: &[&str], unmarked: &[&str]) {
         self.send(BranchMessage::Refresh);
         self.running.take().unwrap();
         let objects = changed.iter().chain(removed).map(|name| id(name));
         self.feed(Event::CycleDone(Box::new(CycleOutcome {
             changed_by_others: [(target("a"), objects.collect())].into(),
             folders: vec![FolderScan {
+                unmarked: unmarked.iter().map(|name| id(name)).collect(),
                 target: target("a"),
                 commit: None,
                 state: FolderState::Accepted,
@@ -168,6 +173,19 @@ fn a_refused_deletion_outlasts_a_snapshot_and_ends_with_its_document() {
         (sim.entries(), sim.target_view().uncompared),
         (vec![], None)
     );
+}
+
+#[test]
+fn a_deletion_that_the_prune_mode_would_ignore_is_not_reported() {
+    let mut sim = listed();
+    sim.send(suspension(true));
+    sim.send(removal("marked", "alice"));
+    sim.send(removal("unmarked", "alice"));
+    assert_eq!(sim.entries().len(), 2);
+
+    sim.scanned(&[], &[], &["unmarked"]);
+    let objects = sim.entries().into_iter().map(|it| it.refusal.object);
+    assert_eq!(Vec::from_iter(objects), [Some(id("marked"))]);
 }
 
 #[test]

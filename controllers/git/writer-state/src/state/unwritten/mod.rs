@@ -236,6 +236,24 @@ impl TargetState {
         }
     }
 
+    /// Ends the reports of deletions that the prune mode would not have written anyway.
+    pub(super) fn note_unmarked_documents(&mut self, objects: &[ResourceId]) {
+        for id in objects {
+            self.record.resolve(id, |entry| {
+                entry.kind == UnwrittenKind::Deletion && ends_with_document(entry)
+            });
+        }
+    }
+
+    /// Whether a snapshot's plan keeps an object's document only because no deletion was observed.
+    pub(super) fn needs_deletion(&self, verdict: &crate::cycle::Verdict, id: &ResourceId) -> bool {
+        match self.config.prune {
+            PruneMode::OnEvent => verdict.retained.contains(id),
+            PruneMode::Created => verdict.details.unobserved.contains(id),
+            PruneMode::Never | PruneMode::Always => false,
+        }
+    }
+
     /// Takes the objects whose documents somebody else's commit has changed.
     pub(super) fn note_changed_by_others(
         &mut self,

@@ -294,11 +294,9 @@ impl TargetState {
             }
         }
         // An outdated journal brings back the document of an object that was deleted since. A gap reports that itself.
-        let is_reported =
-            self.config.prune == manifests::PruneMode::OnEvent && snapshot.gap.is_none();
-        for id in self.replayed.extract_if(.., is_listed) {
-            if is_reported
-                && verdict.retained.contains(&id)
+        for id in Vec::from_iter(self.replayed.extract_if(.., is_listed)) {
+            if snapshot.gap.is_none()
+                && self.needs_deletion(verdict, &id)
                 && !self.record.has(&id, |it| it.is_deletion)
             {
                 let cause = "the journal had an earlier change of it and lacked its deletion";

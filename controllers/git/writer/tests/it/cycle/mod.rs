@@ -11,6 +11,7 @@ mod keep;
 mod messages;
 mod others;
 mod recovered;
+mod removal_marks;
 mod saves;
 mod server;
 mod shared;

@@ -103,6 +103,31 @@ fn a_tenant_holds_only_her_own_applier(site: &Site) -> Result<()> {
     site.wait_for_no_holds()
 }
 
+fn a_deletion_is_either_committed_or_warned_of(site: &Site) -> Result<()> {
+    const WARNING: &str = "will restore the object";
+    let plain = named("plain");
+    let edit = |script| site.run(plain, Some(&plain.editor()), script);
+    let marks = "git pull --quiet; git grep -l 'ConfigMap plain/scratch is deleted by' | wc -l";
+    site.configure("10m", "1s")?;
+
+    edit("kubectl create configmap scratch --from-literal=for=debugging")?;
+    site.company.wait_for(marks, "1")?;
+    site.deploy(&[plain])?;
+    let printed = edit("kubectl delete configmap scratch")?;
+    ensure!(!printed.contains(WARNING), "{printed}");
+    site.company.wait_for(marks, "0")?;
+    site.deploy(&[plain])?;
+
+    let printed = edit("kubectl delete networkpolicy deny-egress --wait=false")?;
+    ensure!(printed.contains(WARNING), "{printed}");
+    site.deploy(&[plain])?;
+    site.company.wait_for(
+        "kubectl get -n plain configmap/scratch networkpolicy/deny-egress --ignore-not-found -o name",
+        "networkpolicy.networking.k8s.io/deny-egress",
+    )?;
+    site.wait_for_no_holds()
+}
+
 fn an_edit_every_second_delays_a_release_only_until_the_timeout(site: &Site) -> Result<()> {
     let [busy, dependant] = ["busy", "dependant"].map(named);
     if site.applier == Applier::Flux {
@@ -188,6 +213,7 @@ fn play(applier: Applier) -> Result<()> {
     let mut site = Site::start(applier, APPLICATIONS.iter().collect())?;
     let played = fixes_stay_live_while_a_colleague_pushes(&site)
         .and_then(|()| a_tenant_holds_only_her_own_applier(&site))
+        .and_then(|()| a_deletion_is_either_committed_or_warned_of(&site))
         .and_then(|()| a_release_deploys_while_pushes_fail_and_the_fix_returns_afterwards(&site))
         .and_then(|()| an_edit_every_second_delays_a_release_only_until_the_timeout(&site))
         .and_then(|()| an_operator_that_hangs_or_is_killed_holds_nothing(&mut site));
