@@ -1876,11 +1876,12 @@ spec:
                     type: integer
                   mode:
                     default: OnEvent
-                    description: 'Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes documents whose objects are missing from a complete snapshot. Default: "OnEvent".'
+                    description: 'Never keeps every document. OnEvent removes a document when its deletion is observed. Always also removes documents whose objects are missing from a complete snapshot. Created is like OnEvent for seven days after the operator has added a document, keeps all others, and adds no Job or Pod. Default: "OnEvent".'
                     enum:
                     - Never
                     - OnEvent
                     - Always
+                    - Created
                     type: string
                 type: object
               serializeNamespace:
@@ -2072,6 +2073,7 @@ spec:
                     - Never
                     - OnEvent
                     - Always
+                    - Created
                     type: string
                   retainedDocuments:
                     description: Number of documents whose objects no longer exist.
