@@ -11,6 +11,7 @@
 
 pub mod field_changes;
 pub mod folder;
+pub mod helm_overrides;
 mod merge;
 pub mod object_diff;
 pub mod placement;

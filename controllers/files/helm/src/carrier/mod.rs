@@ -11,6 +11,7 @@ mod flux;
 mod hidden;
 mod inflated;
 mod layer;
+mod overrides;
 mod parts;
 mod readers;
 mod release;

@@ -190,6 +190,7 @@ impl Workspace<'_> {
                 .extend(parameters.map(|name| (name, file.clone())));
         }
 
+        self.record_overrides(release, &mut written)?;
         self.check(release, target, values, &mut written)?;
         Ok(written)
     }

@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
+use manifests::kustomize::change::record::is_image_key;
 use serde_json::Value;
 
-use super::image::is_image_key;
 use super::path::{Path, get, join};
 
 /// How a search may change one layer of values.

@@ -94,3 +94,19 @@ pub fn extent(text: &str, first: usize) -> RangeInclusive<usize> {
     let last = content.take_while(|(_, line)| is_inside(line)).last();
     first..=last.map_or(first, |(index, _)| index)
 }
+
+/// Whether the keys of a Helm value call it an image, or a part of one.
+pub fn is_image_key(keys: &[String]) -> bool {
+    const PARTS: [&str; 6] = [
+        "image",
+        "registry",
+        "repository",
+        "tag",
+        "version",
+        "digest",
+    ];
+    let mut innermost_first = keys.iter().rev().map(|key| key.to_lowercase());
+    let [key, parent] = [(); 2].map(|()| innermost_first.next().unwrap_or_default());
+    PARTS.iter().any(|part| key.ends_with(part))
+        || (parent.ends_with("image") && ["name", "repo", "sha"].contains(&key.as_str()))
+}

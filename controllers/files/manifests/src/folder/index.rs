@@ -19,6 +19,7 @@ use super::role::{Part, cannot_be_hidden, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
 use super::usage::Usage;
+use crate::helm_overrides::HelmOverrides;
 use crate::plan::FolderFacts;
 use kustomize::{Cache, Layout, Render, layout};
 use model::ignore::IgnoreRules;
@@ -55,6 +56,7 @@ pub struct Folder {
     kustomizations: BTreeSet<RepoPath>,
     pub(super) builds: Builds,
     pub(super) packages: Packages,
+    pub(super) helm_overrides: HelmOverrides,
     /// The referenced values files, with their reference counts.
     pub(super) values_files: BTreeMap<RepoPath, usize>,
     pub(super) facts: FolderFacts,
@@ -123,6 +125,7 @@ impl Folder {
             kustomizations: BTreeSet::new(),
             builds: Builds::default(),
             packages: Packages::default(),
+            helm_overrides: HelmOverrides::default(),
             values_files: BTreeMap::new(),
             facts: FolderFacts::default(),
             bytes: 0,

@@ -12,6 +12,14 @@ impl Folder {
     pub fn stale_overrides(&mut self, tree: FileTree<'_>) -> Result<Vec<StaleOverride>, ReadError> {
         let mut stale = self.builds.stale_overrides(tree)?;
         stale.retain(|stale| self.path.contains(&stale.file) && self.is_covered(&stale.file));
+        if self.usage.accepts_charts {
+            // No build reads the values file of an Application, so that need not be covered.
+            let mut of_helm = self.helm_overrides.stale(tree, &self.path)?;
+            let applications = self.applications();
+            of_helm
+                .retain(|stale| applications.is_none_or(|it| it.holder_of(&stale.file).is_none()));
+            stale.extend(of_helm);
+        }
         stale.sort();
         stale.dedup();
         Ok(stale)

@@ -9,6 +9,7 @@ const REFERENCES: &str = "nameReference:\n- kind: ConfigMap\n  fieldSpecs:\n  - 
 fn at_root() -> Setup {
     Setup {
         is_at_root: true,
+        is_owned: true,
         ..Setup::default()
     }
 }

@@ -8,6 +8,7 @@ use super::*;
 use crate::search::choose;
 
 mod layers;
+mod overrides;
 
 const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: web\nspec:\n  interval: 1m\n";
 const APPLICATION: &str = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata:\n  name: web\nspec:\n  source:\n    path: chart\n";
@@ -32,9 +33,26 @@ fn write_tag(files: &mut FilesInMemory, tag: Option<&str>) -> Result<String, Str
 #[derive(Default)]
 struct Setup {
     is_at_root: bool,
+    is_owned: bool,
     knows_deployed_values: bool,
     edits_shared_files: bool,
     settings: Settings,
+}
+
+fn folder_of(files: &FilesInMemory, setup: &Setup) -> (Folder, Policy) {
+    let catalog = TypeCatalog::from_iter(&built_in_types(&Sensitivity::default()));
+    let path = match setup.is_at_root {
+        true => FolderPath::root(),
+        false => FolderPath::new("prod").unwrap(),
+    };
+    let mut policy = Policy::new(path, catalog);
+    policy.edits_helm_values = true;
+    policy.is_working_copy = setup.is_owned;
+    policy.kustomize.patches = PatchMode::Author;
+    policy.kustomize.edit_shared_files = setup.edits_shared_files;
+    let mut folder = Folder::new(policy.folder.clone());
+    manifests::plan(&mut folder, files.tree(), &[], &policy, Mode::Inspect, None).unwrap();
+    (folder, policy)
 }
 
 /// Writes top-level values of the first release, each to the layer that a search would choose. Returns their files.
@@ -43,17 +61,8 @@ fn write(
     setup: &Setup,
     changes: &[(&str, Option<Value>)],
 ) -> Result<Vec<String>, String> {
-    let catalog = TypeCatalog::from_iter(&built_in_types(&Sensitivity::default()));
-    let path = match setup.is_at_root {
-        true => FolderPath::root(),
-        false => FolderPath::new("prod").unwrap(),
-    };
-    let mut policy = Policy::new(path, catalog);
-    policy.edits_helm_values = true;
-    policy.kustomize.patches = PatchMode::Author;
-    policy.kustomize.edit_shared_files = setup.edits_shared_files;
-    let (mut folder, tree) = (Folder::new(policy.folder.clone()), files.tree());
-    manifests::plan(&mut folder, tree, &[], &policy, Mode::Inspect, None).unwrap();
+    let (folder, policy) = folder_of(files, setup);
+    let tree = files.tree();
     let releases = &releases(&folder, tree, &setup.settings).unwrap();
     let workspace = Workspace {
         folder: &folder,

@@ -9,6 +9,7 @@ use yaml::Step;
 use super::file::OverrideFile;
 use crate::change::delta::Steps;
 use crate::change::merge_patch::keys_of;
+use crate::change::record::is_image_key;
 use crate::change::route::Router;
 use crate::change::{Scope, alias, marker, way_in};
 use crate::node::{Content, ImagePart, Node, Site, Supplier};
@@ -127,15 +128,15 @@ impl Search<'_> {
         node: &Node,
         way: &mut Steps,
     ) -> Result<(), ReadError> {
-        let is_image =
-            node.as_str().is_some() && matches!(&way[..], [.., Step::Key(key)] if key == "image");
         let is_whole_list = || node.items().is_some() && keys_of(&object.node, way).is_none();
         let place = match &node.supplier {
             Supplier::Image(parts) => match parts.tag.as_ref().or(parts.digest.as_ref()) {
                 Some(ImagePart::Entry(site)) => self.in_entry(*site, &parts.original)?,
                 Some(ImagePart::Before(_)) | None => self.in_patch(&parts.original)?,
             },
-            Supplier::Patch(_) if is_image || is_whole_list() => self.in_patch(&node.supplier)?,
+            Supplier::Patch(_) if is_image(node, way) || is_whole_list() => {
+                self.in_patch(&node.supplier)?
+            }
             _ => None,
         };
         if let Some((file, path, removable)) = place {
@@ -205,6 +206,21 @@ impl Search<'_> {
             .is_own(&path)
             .then(|| (file, path.clone(), content.removable(path))))
     }
+}
+
+/// Whether a value is a container's image, or part of one in the values of a HelmRelease or an Application.
+fn is_image(node: &Node, way: &[Step]) -> bool {
+    let keys = Vec::from_iter(way.iter().map(|step| match step {
+        Step::Key(key) => key.clone(),
+        Step::Item(_) => String::new(),
+    }));
+    let is_helm_value = keys
+        .iter()
+        .any(|key| key == "values" || key == "valuesObject");
+    let is_container_image =
+        node.as_str().is_some() && keys.last().is_some_and(|key| key == "image");
+    is_container_image
+        || (is_helm_value && matches!(node.content, Content::Scalar(_)) && is_image_key(&keys))
 }
 
 fn build(
