@@ -144,13 +144,6 @@ pub struct Sharing {
 }
 
 impl Sharing {
-    /// Returns whether the settings of the appliers could be read.
-    pub fn knows_builds(&self) -> bool {
-        let is_read =
-            |build: &ApplierBuild| build.unmodelled.as_deref() != Some(ApplierBuild::UNREADABLE);
-        !self.builds.is_empty() && self.builds.iter().all(is_read)
-    }
-
     /// Returns whether an applier that could deploy an object substitutes tokens. `mark` is the one that it names.
     pub fn substitutes_in(&self, id: &crate::ResourceId, mark: Option<&ApplierOwner>) -> bool {
         match self.applications.as_deref() {

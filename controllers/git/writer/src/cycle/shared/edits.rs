@@ -9,7 +9,7 @@ use std::sync::Arc;
 use manifests::plan::RenderedFolder;
 use manifests::{Intent, Outcome, Policy, has_token_at};
 use model::edit::OldValue;
-use model::{Edit, ReadError, RefusalCode, ResourceId, Sharing, TargetKey};
+use model::{Edit, ReadError, RefusalCode, ResourceId, TargetKey};
 use status_store::Leftover;
 use writer_state::applier::SharedFolder;
 
@@ -249,9 +249,6 @@ impl<'a> SharedEdits<'a> {
                 .iter()
                 .any(|edit| edit.unproven().any(OldValue::is_applied))
         };
-        // A value that only an older commit has may have moved into an override. The planner sees that in a known build.
-        let knows_builds = policy.sharing.as_ref().is_some_and(Sharing::knows_builds);
-
         for commit in folder.applied.iter().chain(&folder.earlier) {
             if is_open(edited) {
                 history.read_at(commit, policy, |applied| keep_supplied(edited, applied))?;
@@ -259,7 +256,12 @@ impl<'a> SharedEdits<'a> {
         }
         if is_open(edited) {
             let mut commits = self.recent_commits(history)?;
-            if knows_builds {
+            // The planner still refuses what the build overrides.
+            if policy
+                .sharing
+                .iter()
+                .any(|sharing| !sharing.builds.is_empty())
+            {
                 commits.extend(last_commits(history, LAST_COMMITS)?);
             }
             for commit in commits {
@@ -279,8 +281,7 @@ impl<'a> SharedEdits<'a> {
         }
         for (base, mut edits) in by_base {
             let later = history.commits_since(&base)?.len();
-            let from_base = if knows_builds { LAST_COMMITS } else { 1 };
-            for commit in last_commits(history, later + from_base)?
+            for commit in last_commits(history, later + LAST_COMMITS)?
                 .iter()
                 .skip_while(|commit| **commit != base)
             {

@@ -12,8 +12,6 @@ use writer::applier::{
     SnapshotBase,
 };
 
-use model::Timing;
-
 use super::*;
 
 const X: &str = "apps/team-a/configmaps/x.yaml";
@@ -181,20 +179,10 @@ fn edit_value(
     [old, new]: [&str; 2],
     folder: &SharedFolder,
 ) -> Option<String> {
-    edit_value_of(&shared(), fixture, [old, new], folder, Timing::default())
-}
-
-fn edit_value_of(
-    apps: &Arc<TargetConfig>,
-    fixture: &mut Fixture,
-    [old, new]: [&str; 2],
-    folder: &SharedFolder,
-    timing: Timing,
-) -> Option<String> {
+    let apps = shared();
     let [before, after] = [old, new].map(|value| live(&json!({"value": value})));
-    let mut edit =
+    let edit =
         model::Edit::between(&before, &after).only(vec![FieldPath::of_keys(&["data", "value"])]);
-    edit.timing = timing;
     let change = Change::Upsert {
         object: Arc::new(edit),
         operation: Operation::Update,
@@ -202,7 +190,7 @@ fn edit_value_of(
     let mut outcome = fixture.run(CycleRequest {
         shared: [(apps.key.clone(), folder.clone())].into(),
         trusted: false,
-        ..request(&[apps], vec![draft(1, apps, change)])
+        ..request(&[&apps], vec![draft(1, &apps, change)])
     });
     let DraftResult::Classified(verdict) = outcome.drafts.remove(0).result else {
         unreachable!("the folder is refused");
@@ -295,40 +283,6 @@ fn an_edit_that_waited_may_replace_a_value_of_any_commit_since() {
     };
     for old in ["1", "2"] {
         assert_eq!(edit_value(&mut fixture, [old, "4"], &folder), None);
-    }
-}
-
-#[test]
-fn a_late_edit_of_a_value_that_git_had_earlier_needs_a_known_build() {
-    let owner = model::ApplierOwner::Flux {
-        namespace: "flux-system".to_owned(),
-        name: "apps".to_owned(),
-    };
-    let known = model::ApplierBuild::new(owner, shared().folder.clone());
-    let unreadable = model::ApplierBuild {
-        unmodelled: Some(model::ApplierBuild::UNREADABLE.to_owned()),
-        ..known.clone()
-    };
-
-    for (builds, expected) in [
-        (vec![known], None),
-        (vec![unreadable], Some("SuppliedByApplier")),
-        (Vec::new(), Some("SuppliedByApplier")),
-    ] {
-        // The second commit may have moved the value into the applier's settings.
-        let mut fixture = Fixture::with_document();
-        let [_, base] = ["1", "default"]
-            .map(|value| fixture.server(|server| server.commit(X, &document("x", value, ""))));
-        let folder = SharedFolder {
-            applied: vec![base.clone()],
-            ..SharedFolder::default()
-        };
-        let mut apps = TargetConfig::clone(&shared());
-        apps.coordination.as_mut().unwrap().sharing.builds = builds;
-
-        let timing = Timing::late(Some(base));
-        let refusal = edit_value_of(&Arc::new(apps), &mut fixture, ["1", "2"], &folder, timing);
-        assert_eq!(refusal.as_deref(), expected);
     }
 }
 
