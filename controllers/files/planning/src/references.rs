@@ -107,19 +107,18 @@ pub(crate) fn warn_of_missing(
 
         for reference in added {
             let id = reference.id(namespace);
-            let is_in_git = folder.contains(&id) || created.contains(&id);
-            let live = || {
-                let cluster = planner.cluster.as_mut()?;
-                let name = Some(id.name.as_str());
-                cluster
-                    .list(&reference.kind.served(), Some(namespace), name)
-                    .ok()
-            };
+            if folder.contains(&id) || created.contains(&id) {
+                continue;
+            }
+            let (served, name) = (reference.kind.served(), Some(id.name.as_str()));
+            let cluster = planner.cluster.as_mut();
+            let live =
+                cluster.and_then(|cluster| cluster.list(&served, Some(namespace), name).ok());
+
             // The list leaves out what a controller owns, such as the Secret of an ExternalSecret.
-            let is_made_by_others = |live: Vec<model::DesiredObject>| {
-                live.iter().all(|object| object.applier().is_some())
-            };
-            if !is_in_git && !{ live }().is_some_and(is_made_by_others) {
+            let is_made_by_others =
+                live.is_some_and(|live| live.iter().all(|object| object.applier().is_some()));
+            if !is_made_by_others {
                 warnings.push(format!(
                     "{} now needs {id}, which Git does not have, so it would not start in a new cluster; add that to Git, unless something else creates it",
                     edit.id()

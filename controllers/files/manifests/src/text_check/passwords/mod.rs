@@ -16,8 +16,9 @@ use serde_json::Value;
 use names::is_credential;
 pub use names::names_secret;
 
-/// Fields with ciphertext, schemas, or the names of a Secret's keys.
-const SKIPPED: [&str; 5] = [
+/// Fields with a key's public ID, ciphertext, schemas, or the names of a Secret's keys.
+const SKIPPED: [&str; 6] = [
+    "accessKeyID",
     "encryptedData",
     "openAPIV3Schema",
     "secretKeys",

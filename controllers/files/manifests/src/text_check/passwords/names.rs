@@ -14,6 +14,9 @@ const REFERENCES: &str =
     "ca cert certificate credential existing external from pull ref reload ssl tls";
 /// The last word of the usual names of Secrets.
 const SECRET_NAMES: &str = "auth ca cert certificate config cred credential env tls";
+/// The word before `secret`, if that is the credential itself.
+const SHARED_SECRETS: &str =
+    "api app client consumer cookie hmac jwt session shared signing token webhook";
 /// Last words that often name something else than a credential.
 const AMBIGUOUS: &str = "auth authorization bearer cookie cred credential hmac jwt key licence license login pat pepper psk salt sas \
     seed sig signature totp";
@@ -140,12 +143,17 @@ fn is_name_of_secret(prefix: &str, name: &str, value: &str) -> bool {
     let has_usual_ending = value
         .rsplit_once('-')
         .is_some_and(|(_, last)| is_among(SECRET_NAMES, last));
+    let words = words(name);
+    let has_reference_word = words.iter().any(|word| is_among(REFERENCES, word));
+    // Custom resources and charts have such fields. A variable, which is in capitals, has the credential itself.
+    let is_field_for_a_name = name.contains(char::is_lowercase)
+        && matches!(&words[..], [.., before, last] if last == "secret" && !is_among(SHARED_SECRETS, before))
+        && value.contains('-')
+        && !values::is_random(value);
 
-    may_refer
-        && is_object_name
-        && (has_usual_ending
-            || !prefix.is_empty()
-            || words(name).iter().any(|word| is_among(REFERENCES, word)))
+    is_object_name
+        && (is_field_for_a_name
+            || (may_refer && (has_usual_ending || has_reference_word || !prefix.is_empty())))
 }
 
 fn is_count(name: &str, value: &str) -> bool {

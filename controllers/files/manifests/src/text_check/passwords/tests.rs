@@ -36,6 +36,8 @@ fn references_paths_flags_and_durations_are_not_credentials() {
         "TOKENIZER: bert",
         "password: '{MQTT_PASSWORD}'",
         "existingSecret: db",
+        "admin_password_secret: shop-admin",
+        "API_TOKEN: INSERT_TOKEN_HERE",
         "example.com/auth-secret: basic-auth",
         "PASSWORD: $(OTHER)",
         "PASSWORD: ''",

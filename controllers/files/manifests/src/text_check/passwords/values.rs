@@ -21,9 +21,10 @@ const REFERENCE_PREFIXES: [&str; 17] = [
     "ref+",
     "vault:",
 ];
-const FLAGS: [&str; 13] = [
-    "auto", "disabled", "enabled", "false", "no", "none", "null", "off", "on", "optional",
-    "required", "true", "yes",
+/// Switches, and the sources of `passwd` in `nsswitch.conf`.
+const FLAGS: [&str; 15] = [
+    "auto", "compat", "files", "disabled", "enabled", "false", "no", "none", "null", "off", "on",
+    "optional", "required", "true", "yes",
 ];
 const FILE_ENDINGS: [&str; 10] = [
     ".conf", ".crt", ".jks", ".json", ".key", ".p12", ".pem", ".txt", ".yaml", ".yml",
@@ -71,6 +72,11 @@ pub(super) fn is_placeholder(value: &str) -> bool {
         .iter()
         .filter_map(|mark| value.strip_prefix(mark)?.strip_suffix(mark))
         .any(is_variable);
+    // As in `INSERT_TOKEN_HERE`.
+    let is_instruction = value
+        .chars()
+        .all(|letter| letter.is_ascii_uppercase() || letter == '_')
+        && (value.contains('_') || ["CHANGEME", "REPLACEME", "SECRET"].contains(&value));
 
     ["${", "$(", "{{"].iter().any(|start| value.contains(start))
         || value
@@ -78,6 +84,7 @@ pub(super) fn is_placeholder(value: &str) -> bool {
             .or(in_braces)
             .is_some_and(is_variable)
         || is_marked
+        || is_instruction
         || value == "%s"
 }
 
@@ -122,10 +129,7 @@ pub(super) fn is_random(value: &str) -> bool {
 /// Returns whether a value is a name, an address or a URL that nobody generated.
 pub(super) fn is_plain(value: &str) -> bool {
     let is_usual = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/".contains(letter);
-    value.chars().all(is_usual)
-        && !value
-            .split(['.', ':', '/'])
-            .any(|part| looks_like_credential(part))
+    value.chars().all(is_usual) && !value.split(['.', ':', '/']).any(looks_like_credential)
 }
 
 pub(super) fn is_identifier(text: &str) -> bool {
