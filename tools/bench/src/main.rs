@@ -1,10 +1,12 @@
-//! `cargo xtask bench`: prints what [`planning`], pushing ([`publish`]) and the [`running`] operator cost.
+//! `cargo xtask bench`: prints what [`planning`], pushing ([`publish`]) and the [`running`] operator cost, and how well
+//! [`credentials`] are recognized.
 #![allow(
     clippy::disallowed_methods,
     clippy::print_stdout,
     reason = "a development command runs other programs and writes to the terminal"
 )]
 
+mod credentials;
 mod planning;
 mod publish;
 mod running;
@@ -48,6 +50,9 @@ struct Arguments {
     /// With `--operator`, measure the operator's edits of their values.
     #[arg(long, conflicts_with_all = ["git", "layout", "load", "scale", "admission", "diff", "part", "in_process"])]
     helm: bool,
+    /// Measure how many credentials of a list are recognized instead. With directories, list the alarms in their manifests.
+    #[arg(long, value_name = "DIRECTORY", num_args = 0.., exclusive = true)]
+    credentials: Option<Vec<PathBuf>>,
     /// The rate of edits in the large installation.
     #[arg(long, requires = "scale", default_value_t = 100, value_parser = value_parser!(u32).range(1..))]
     edits_per_second: u32,
@@ -76,6 +81,9 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: &Arguments) -> Result<()> {
+    if let Some(directories) = &arguments.credentials {
+        return credentials::run(directories);
+    }
     let (documents, program) = (&arguments.documents, arguments.program.as_deref());
     if arguments.operator
         || arguments.scale
