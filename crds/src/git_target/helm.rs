@@ -25,6 +25,7 @@ pub struct Helm {
     #[schemars(extend("default" = "Refuse"))]
     pub side_effects: Option<SideEffects>,
     /// A Secret in this namespace with the keys url, username and password. The login is used for charts below that URL.
+    /// The optional key tokenUrl names the token service of a registry that has it on another host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretReference>,
     /// Releases that are installed with the helm command. Those of Flux, Argo CD and kustomize need no entry.

@@ -62,9 +62,6 @@ struct Target {
     /// Absent while that is not known.
     #[serde(skip_serializing_if = "Option::is_none")]
     in_sync: Option<bool>,
-    /// Whether one of its applications fails to build or apply.
-    #[serde(skip)]
-    has_failing_applier: bool,
     /// Why it is not Ready, or else not in sync.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
@@ -279,9 +276,9 @@ impl StatusReport {
     }
 
     pub(super) fn is_fine(&self) -> bool {
-        self.targets.iter().all(|target| {
-            target.ready && target.in_sync != Some(false) && !target.has_failing_applier
-        })
+        self.targets
+            .iter()
+            .all(|target| target.ready && target.in_sync != Some(false))
     }
 
     pub(super) fn text(&self) -> String {
@@ -413,9 +410,7 @@ impl Target {
         let (in_sync, observed) = (condition("InSync"), condition("AppliersObserved"));
         let lacks_appliers = observed
             .filter(|observed| target.spec.appliers.is_some() && observed.status == "False");
-        let failure = condition("Applied")
-            .filter(|applied| target.spec.appliers.is_some() && applied.status == "False");
-        let unmet = [ready, lacks_appliers, in_sync, failure, observed]
+        let unmet = [ready, lacks_appliers, in_sync, observed]
             .into_iter()
             .flatten()
             .find(|condition| condition.status != "True");
@@ -430,7 +425,6 @@ impl Target {
             in_sync: in_sync
                 .filter(|in_sync| in_sync.status != "Unknown")
                 .map(|in_sync| in_sync.status == "True"),
-            has_failing_applier: failure.is_some(),
             message: match ready {
                 Some(_) => unmet.map(|condition| condition.message.clone()),
                 None => Some("the operator has not reconciled it".to_owned()),

@@ -74,10 +74,7 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
             "changes cannot be pushed; see the condition Ready".to_owned(),
         );
     }
-    // One application's failure shows in its own row and in `Applied`.
-    let has_other_applications =
-        observed.subject.object.spec.appliers.is_some() && observed.findings.has_working_applier();
-    if let Some(failure) = sharing::apply_failure(observed).filter(|_| !has_other_applications) {
+    if let Some(failure) = sharing::apply_failure(observed) {
         return (False, Reason::ApplyFailed, failure);
     }
     let Some(view) = view.filter(|it| ready == Summary::Ready && it.resync_needed.is_empty())

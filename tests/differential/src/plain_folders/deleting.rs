@@ -118,7 +118,7 @@ fn prune_modes(rng: &mut Rng) -> Option<Case> {
     match (mode, is_swept) {
         // No document here has a removal mark.
         (PruneMode::Never | PruneMode::Created, _) | (PruneMode::OnEvent, true) => {
-            builder.expect_retained(&gone)
+            builder.expect_retained(&gone);
         }
         (PruneMode::OnEvent, false) | (PruneMode::Always, _) => {
             expect_removed(&mut builder, &at, &gone);

@@ -67,12 +67,6 @@ impl Findings {
         })
     }
 
-    /// Returns whether an applier of the folder builds and applies.
-    pub fn has_working_applier(&self) -> bool {
-        let mut all = self.appliers.values();
-        all.any(|found| found.state == ApplierState::Applying && found.is_failing != Some(true))
-    }
-
     /// Returns whether the only known appliers apply something else.
     pub fn is_elsewhere(&self) -> bool {
         !self.appliers.is_empty()

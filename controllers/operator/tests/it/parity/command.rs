@@ -185,6 +185,7 @@ fn target(policy: &Policy) -> Value {
 fn prune(mode: PruneMode) -> &'static str {
     match mode {
         PruneMode::Never => "Never",
+        PruneMode::Created => "Created",
         PruneMode::OnEvent => "OnEvent",
         PruneMode::Always => "Always",
     }

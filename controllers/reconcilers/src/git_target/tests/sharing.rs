@@ -102,26 +102,6 @@ fn a_failing_applier_is_reported_once_and_until_it_recovers() {
 }
 
 #[test]
-fn one_failing_application_among_others_leaves_in_sync_alone() {
-    let spec = json!({"spec": {"appliers": {"roots": ["Application/team/*"]}}});
-    let object = target("team-a/apps", "apps", spec);
-    let mut observed = with_subject(finding(ApplierState::Applying), |it| it.object = object);
-    let healthy = shown(&observed, "InSync");
-    let working = observed.findings.appliers.values().next().unwrap().clone();
-
-    for found in observed.findings.appliers.values_mut() {
-        found.is_failing = Some(true);
-    }
-    assert_eq!(shown(&observed, "InSync"), "False ApplyFailed");
-
-    let instance = "team_mail".to_owned();
-    let appliers = &mut observed.findings.appliers;
-    appliers.insert(ApplierOwner::ArgoCd { instance }, working);
-    assert_eq!(shown(&observed, "InSync"), healthy);
-    assert_eq!(shown(&observed, "Applied"), "False ApplyFailed");
-}
-
-#[test]
 fn a_target_is_not_ready_while_reads_of_an_applier_fail() {
     let mut observed = running();
     observed.findings.failure = Some("timeout".to_owned());

@@ -148,9 +148,8 @@ impl Observation {
             (!other_appliers.is_empty()).then(|| format!("{other_appliers:?}")),
         );
 
-        // With each application's entries right, this makes the conditions right too. A failing applier has failed
-        // question 2, and does not concern `InSync` while others work.
-        let in_sync = self.status.unwritten.is_empty();
+        // With each application's entries right, this makes the conditions right too.
+        let in_sync = self.failing.is_empty() && self.status.unwritten.is_empty();
         let is_right = self.status.is_ready
             && self.status.in_sync == Some(in_sync)
             && other_reports.is_empty();
