@@ -523,7 +523,7 @@ spec:
                     maxItems: 256
                     type: array
                   secretRef:
-                    description: A Secret in this namespace with the keys url, username and password. The login is used for charts below that URL.
+                    description: A Secret in this namespace with the keys url, username and password. The login is used for charts below that URL. The optional key tokenUrl names the token service of a registry that has it on another host.
                     properties:
                       group:
                         default: ''

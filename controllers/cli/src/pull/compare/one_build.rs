@@ -126,7 +126,11 @@ fn policy_of(run: &Run<'_>, build: &Build) -> Policy {
     };
     policy.read_elsewhere = run
         .deployments
-        .read_elsewhere(&build.folder, &build.deployed_by);
+        .read_elsewhere(&model::FolderPath::root(), &build.deployed_by);
+    policy.own_inputs.clone_from(&build.own_inputs);
+    policy
+        .own_inputs
+        .retain(|file| !policy.read_elsewhere.contains_key(file));
     policy.deployed_by = Some(build.deployed_by.clone()).filter(|builds| !builds.is_empty());
     policy
 }

@@ -118,7 +118,7 @@ impl Workspace<'_> {
         readers: Option<&Readers<'_>>,
     ) -> Access {
         let is_own_part = |part: &Part| {
-            self.policy.folder.contains(&part.file)
+            self.policy.may_edit(&part.file)
                 && readers.is_none_or(|readers| readers.builds_sharing(&part.file).is_empty())
         };
         match &release.file {
@@ -166,7 +166,7 @@ impl Workspace<'_> {
 
     /// Returns why the target does not write a file.
     fn obstacle_to(&self, file: &RepoPath) -> Option<Access> {
-        if !self.policy.folder.contains(file) {
+        if !self.policy.may_edit(file) {
             return Some(outside(file));
         }
         let folder = self.folder.accept().ok()?;

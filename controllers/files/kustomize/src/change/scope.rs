@@ -10,9 +10,10 @@ use crate::{PatchMode, Render, Rendered};
 /// The limits of a change.
 #[derive(Debug, Clone, Copy)]
 pub struct Scope<'s> {
-    /// Nothing outside of it is written.
+    /// Nothing outside of it is written, apart from `further`.
     pub(super) folder: &'s FolderPath,
     pub(super) patches: PatchMode,
+    further: &'s BTreeSet<RepoPath>,
     /// Files in the folder whose values are overridden instead of edited.
     read_only: &'s BTreeSet<RepoPath>,
     /// Whether people go on editing the files. An override then goes to the innermost overlay, keeps the order of
@@ -29,16 +30,18 @@ impl<'s> Scope<'s> {
         Self {
             folder,
             patches,
+            further: &NONE,
             read_only: &NONE,
             is_owned: false,
             tried_overlays: 0,
         }
     }
 
-    /// Returns the scope for a folder that people own, with the files that must stay as they are.
+    /// Returns the scope for a folder that people own, with further files that may be written, and those that must stay.
     #[must_use]
-    pub fn owned(self, read_only: &'s BTreeSet<RepoPath>) -> Self {
+    pub fn owned(self, further: &'s BTreeSet<RepoPath>, read_only: &'s BTreeSet<RepoPath>) -> Self {
         Self {
+            further,
             read_only,
             is_owned: true,
             ..self
@@ -50,7 +53,8 @@ impl<'s> Scope<'s> {
     }
 
     pub(super) fn contains(&self, file: &RepoPath) -> bool {
-        self.folder.contains(file) && !self.read_only.contains(file)
+        (self.folder.contains(file) || self.further.contains(file))
+            && !self.read_only.contains(file)
     }
 
     /// Returns the kustomizations that can take an override of an object, innermost first.

@@ -18,6 +18,9 @@ impl Folder {
         if readers.any(|reader| reader.keeps_secret_in(path, &kinds)) {
             return true;
         }
+        if !self.path.contains(path) {
+            return self.builds_secret_from(path);
+        }
         let file = self.scanned.get(path);
         file.is_some_and(|file| {
             let mut documents = file.documents.iter();
@@ -26,6 +29,19 @@ impl Folder {
                 unnamed.filter_map(|(group, kind)| self.joining.catalog.find(group, kind));
             documents.any(|document| document.encrypted || self.joining.is_sensitive(document))
                 || unnamed.any(|known| known.sensitive)
+        })
+    }
+
+    /// Files outside of the folder are not scanned, so only the builds show what they have.
+    fn builds_secret_from(&self, path: &RepoPath) -> bool {
+        self.builds.all().values().any(|build| {
+            let mut objects = build.render.objects.iter();
+            objects.any(|object| {
+                let known = self.joining.catalog.find(&object.id.group, &object.id.kind);
+                let is_secret =
+                    object.node.get("sops").is_some() || known.is_some_and(|it| it.sensitive);
+                is_secret && build.render.source(object) == Some(path)
+            })
         })
     }
 

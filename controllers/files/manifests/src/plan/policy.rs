@@ -17,8 +17,10 @@ use crate::plan::{Defaults, LiveGenerations};
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Policy {
-    /// The folder that is written; nothing outside it ever is.
+    /// The folder that is written; nothing outside it ever is, apart from `own_inputs`.
     pub folder: FolderPath,
+    /// The files of a working copy that are outside of the folder, that only its build reads, and that may be edited.
+    pub own_inputs: BTreeSet<model::RepoPath>,
     /// When documents of deleted objects are removed.
     pub prune: PruneMode,
     /// The wall time of the write. Without it, [`PruneMode::Created`] marks and removes nothing.
@@ -66,6 +68,7 @@ impl Policy {
     pub fn new(folder: FolderPath, catalog: impl Into<Arc<TypeCatalog>>) -> Self {
         Self {
             folder,
+            own_inputs: BTreeSet::new(),
             prune: PruneMode::default(),
             now: None,
             serialize_namespace: None,
@@ -101,6 +104,11 @@ impl Policy {
                 .as_ref()
                 .and_then(|sharing| sharing.applications.clone()),
         }
+    }
+
+    /// Whether an existing file is within the limits of a write.
+    pub fn may_edit(&self, file: &model::RepoPath) -> bool {
+        self.folder.contains(file) || self.own_inputs.contains(file)
     }
 
     /// Returns what a target with `spec.appliers` covers.

@@ -29,7 +29,7 @@ pub(super) fn scope<'s>(
 ) -> Scope<'s> {
     let patches = policy.kustomize.patches;
     match (policy.is_owned(), shared) {
-        (true, _) => Scope::new(&policy.folder, patches).owned(read_only),
+        (true, _) => Scope::new(&policy.folder, patches).owned(&policy.own_inputs, read_only),
         (false, SharedFiles::Edit) => Scope::new(&policy.folder, patches),
         (false, SharedFiles::Override) => Scope::new(root, patches),
     }

@@ -138,6 +138,41 @@ fn the_root_stands_for_the_builds_that_kubectl_applied() {
 }
 
 #[test]
+fn below_a_list_of_applications_an_edit_goes_to_the_overlay() {
+    let shop = Shop::start();
+    let mut files = platform("shop");
+    files.retain(|(path, _)| path.starts_with("base/") || path.starts_with("overlays/"));
+    let list = json!({"resources": ["../../overlays/prod"]});
+    files.push(("clusters/prod/kustomization.yaml".to_owned(), list));
+    for (path, document) in files {
+        let text = serde_yaml::to_string(&document).unwrap();
+        shop.repository.write(&path, text).unwrap();
+    }
+    shop.commit();
+    let mut apply = shop.admin.command();
+    apply.args(["apply", "--validate=false", "-k"]);
+    run(apply.arg(shop.repository.path("clusters/prod")), 0);
+
+    for name in ["api", "flags"] {
+        shop.kubectl(&format!(
+            r#"patch configmap {name} -p {{"data":{{"stage":"fixed"}}}}"#
+        ));
+    }
+    shop.cli.run("pull", 0);
+    let status = shop.git("status --short");
+    let mut changed = Vec::from_iter(status.split_whitespace().filter(|it| it.contains('/')));
+    changed.sort_unstable();
+    assert_eq!(
+        changed,
+        [
+            "overlays/prod/configmap-api-patch.yaml",
+            "overlays/prod/flags.yaml",
+            "overlays/prod/kustomization.yaml"
+        ]
+    );
+}
+
+#[test]
 fn an_export_of_the_cluster_lacks_what_kubernetes_installs() {
     let shop = Shop::start();
     let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "exported"}});
