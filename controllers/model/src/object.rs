@@ -188,12 +188,19 @@ impl DesiredObject {
     }
 
     /// Returns the content of a new document: the value without its kept fields, with the finalizers that a user set.
+    /// A suspended object stays so, because applying the document would otherwise start it.
     pub fn new_document(&self) -> Map<String, Value> {
         let mut value = self.value();
         if let Some(Value::Object(metadata)) = value.get_mut("metadata")
             && !self.user_finalizers.is_empty()
         {
             metadata.insert("finalizers".to_owned(), self.user_finalizers.clone().into());
+        }
+        let is_suspension = |it: &WithheldField| it.path == ["spec", "suspend"] && it.value == true;
+        if let Some(Value::Object(spec)) = value.get_mut("spec")
+            && self.withheld.iter().any(is_suspension)
+        {
+            spec.insert("suspend".to_owned(), true.into());
         }
         self.without_kept(value)
     }

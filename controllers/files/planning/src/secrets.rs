@@ -394,19 +394,25 @@ impl Withholding {
         after: &Value,
     ) -> Option<Self> {
         check.finding(before, after)?;
-        let mut message = match passwords::added(before, after).first() {
-            Some((field, _)) => format!(
-                "{} looks like a credential, and spec.passwords is Withhold",
-                field.trim_start_matches('.')
-            ),
-            None => "the edit repeats or refers to a credential, such as the value of a Secret, and spec.passwords is Withhold".to_owned(),
-        };
-
         let (mut rest, withheld): (Vec<_>, Vec<_>) = edited.iter().cloned().partition(|field| {
             let mut alone = before.clone();
             model::fields::copy_fields(&mut alone, after, std::slice::from_ref(field));
             check.finding(before, &alone).is_none()
         });
+
+        let mut message = match passwords::added(before, after).first() {
+            Some((field, _)) => {
+                format!("{} looks like a credential", field.trim_start_matches('.'))
+            }
+            None => {
+                let field = withheld.first().map(ToString::to_string);
+                let subject = field.as_deref().unwrap_or("the object");
+                format!(
+                    "{} repeats or refers to a credential, such as a value of a Secret that the object uses",
+                    subject.trim_start_matches('.')
+                )
+            }
+        } + ", and spec.passwords is Withhold";
 
         // What the edit removes may be the old form of the credential, such as `valueFrom`.
         let is_old_form = |field: &FieldPath| {

@@ -1,4 +1,4 @@
-//! Withholds what people set for a moment. No document gains such a field, and one that has it is still compared.
+//! Withholds what people set for a moment. No existing document gains such a field, and one that has it is still compared.
 
 use serde_json::Value;
 

@@ -56,6 +56,9 @@ pub(super) fn without_defaults(desired: &DesiredObject, defaults: &Defaults) -> 
         copy(&live, &mut value, &["spec", "replicas"]);
     }
     copy(&live, &mut value, &["metadata", "finalizers"]);
+    if live["spec"]["suspend"] == true {
+        copy(&live, &mut value, &["spec", "suspend"]);
+    }
     value
 }
 

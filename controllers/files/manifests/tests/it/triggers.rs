@@ -42,6 +42,20 @@ fn flux_suspend_adds_nothing_but_resume_and_a_cron_job_are_written() {
 }
 
 #[test]
+fn an_object_that_is_created_suspended_is_committed_so() {
+    let mut repo = edits_only();
+    let live = repo.live(&object(RELEASE, "", "x: 1, suspend: true"));
+    let capture = &repo.policy.capture;
+    let created = capture.sanitize(&live, model::capture::FolderKind::Shared);
+
+    let outcome = repo.apply(&event(created.unwrap()));
+    assert!(
+        repo.text(outcome.edits[0].path.as_str())
+            .contains("suspend: true")
+    );
+}
+
+#[test]
 fn a_trigger_is_added_only_if_everything_is_captured() {
     let before = object(DEPLOYMENT, "", "template: {metadata: {name: x}}");
     let synced = before.replace("demo", "demo, annotations: {force-sync: now}");

@@ -31,8 +31,7 @@ pub const WARNING: &str =
 pub const REMEDY: &str =
     "put it into a Secret and refer to that; if it is no credential, commit it yourself";
 /// For the changes that stay out with a credential.
-pub const REMEDY_BESIDE: &str =
-    "once the credential is in a Secret, write the other changes with kubectl reverser pull";
+pub const REMEDY_BESIDE: &str = "commit the reference to a Secret together with the other changes yourself, because one that you only set in the cluster is committed without them";
 
 /// Returns whether a change adds a credential. One that replaces or repeats a readable one does not count.
 pub fn is_added(before: &Value, after: &Value) -> bool {
@@ -71,7 +70,7 @@ pub fn settings_around(field: &FieldPath) -> Option<FieldPath> {
 
 /// Returns whether an entry of a Secret only says where or who, such as `host: db.shop`. Other fields may repeat that.
 pub fn is_public_entry(key: &str, text: &str) -> bool {
-    names::is_description(key) && values::is_plain(text)
+    names::is_description(key) && !names_secret(key) && values::is_plain(text)
 }
 
 /// Returns the texts of Helm values that may be secret. Domains and the like are often hidden too, and are left out.

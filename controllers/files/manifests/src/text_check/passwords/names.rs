@@ -9,6 +9,12 @@ const DESCRIPTIONS: &str = "account addr address age algorithm annotation arn at
     location manager message method mode model mount name namespace param path pattern period placeholder policy port prefix project prompt \
     property provider ref regex region role schedule scheme scope second selector server service size source store strategy suffix template \
     timeout title ttl type uri url user username validator validity var version volume";
+/// Those of them that may instead say whose credential it is, as in `PASSWORD_DB`.
+const OWNERS: &str = "account database db";
+/// Those that do so less often, as in `TOKEN_SERVICE`.
+const POSSIBLE_OWNERS: &str = "domain header project server service";
+/// Last words that only tell several credentials apart.
+const VARIANTS: &str = "base dev new old prod production staging value";
 /// Words that make a name with `secret` name a Secret.
 const REFERENCES: &str =
     "ca cert certificate credential existing external from pull ref reload ssl tls";
@@ -100,11 +106,20 @@ fn hint(name: &str) -> Hint {
         return Hint::Faint;
     }
     let names_entry = name.ends_with("asswordKey") || name.ends_with("okenKey");
-    if is_among(DESCRIPTIONS, last) || names_entry {
+    let is_about_secret = has_stem(&joined);
+    if is_about_secret && is_among(POSSIBLE_OWNERS, last) {
+        return Hint::Ambiguous;
+    }
+    let names_owner = is_about_secret && is_among(OWNERS, last);
+    if (is_among(DESCRIPTIONS, last) && !names_owner) || names_entry {
         return Hint::None;
     }
 
-    if has_stem(last) || (has_stem(&joined) && (last == "key" || joined.contains("passw"))) {
+    let is_variant = is_among(VARIANTS, last) && (has_stem(before) || before == "key");
+    if is_about_secret && is_variant {
+        return Hint::Certain;
+    }
+    if has_stem(last) || (is_about_secret && (last == "key" || joined.contains("passw"))) {
         return Hint::Certain;
     }
     if let Some(start) = last.strip_suffix("pass") {
@@ -125,7 +140,7 @@ fn hint(name: &str) -> Hint {
 
     match last {
         "masterauth" | "passcode" | "pw" => Hint::Certain,
-        _ if has_stem(&joined) || is_among(AMBIGUOUS, last) => Hint::Ambiguous,
+        _ if is_about_secret || is_among(AMBIGUOUS, last) => Hint::Ambiguous,
         // As in `DB_PASS_STAGING` and `SIGNING_KEY_BASE64`.
         _ if before == "pass" => Hint::Ambiguous,
         _ if before == "key" && !joined.contains("pub") => Hint::Faint,

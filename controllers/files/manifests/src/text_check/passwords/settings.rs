@@ -53,7 +53,12 @@ fn assignments(line: &str) -> impl Iterator<Item = (&str, &str)> {
     ASSIGNMENT.captures_iter(line).filter_map(|groups| {
         let (name, separator) = (groups.get(1)?.as_str(), groups.get(2)?);
         let rest = &line[separator.end()..];
-        let value = quoted(rest).or_else(|| unquoted(separator.as_str(), rest))?;
+        // Compact JSON has no space after the colon.
+        let separator = match separator.as_str() {
+            ":" if line[..separator.start()].ends_with('"') => ": ",
+            other => other,
+        };
+        let value = quoted(rest).or_else(|| unquoted(separator, rest))?;
         Some((name, value))
     })
 }
@@ -79,10 +84,15 @@ fn unquoted<'a>(separator: &str, rest: &'a str) -> Option<&'a str> {
             .trim_end_matches(['}', ';', ' ']),
     };
 
-    let is_call = value.ends_with([')', ']', '(', '[']) || value.starts_with(['=', '`', '[']);
+    // Lists and aliases are YAML's, and only code puts spaces around the sign before another name.
+    let (is_yaml, is_code) = (separator.contains(':'), separator.contains(" = "));
+    let is_call = value.ends_with([')', ']', '(', '['])
+        || value.starts_with(['=', '`'])
+        || (is_yaml && value.starts_with('['));
+    let is_marked = value.starts_with('$') || (is_yaml && value.starts_with(['*', '&']));
+    let is_other_name = is_code && value.contains(['.', '_']) && names_secret(value);
     let is_variable = is_identifier(value.trim_start_matches(['$', '*', '&']))
-        && (value.starts_with(['$', '*', '&'])
-            || (value.contains(['.', '_']) && names_secret(value)))
+        && (is_marked || is_other_name)
         && !value.contains(char::is_numeric);
     (!value.contains(' ') && !is_call && !is_variable).then_some(value)
 }

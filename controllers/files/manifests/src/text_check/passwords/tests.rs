@@ -9,6 +9,16 @@ fn credentials_are_recognized_by_key_or_form() {
     for text in [
         "env: [{name: SMTP_PASSWORD, value: q7Lm2-Vx9}]",
         "JWT_SECRET: supersecret",
+        "PASSWORD_DB: walnut",
+        "TOKEN_SERVICE: Maple-Tide42",
+        "SECRET_KEY_BASE: walnut",
+        "API_TOKEN_PROD: walnut",
+        "DB_PASSWORD: WINTER_IS_COMING",
+        "file: db.password=my_secret_pw",
+        "file: 'password: super.secret'",
+        "file: db.password=[Maple42",
+        "file: export DB_PASSWORD=*Maple-Tide",
+        r#"file: '{"password":12345678}'"#,
         "PASSWORD: '!summer_2024'",
         "PASSWORD: $ecretPass",
         r#"file: 'password= "two words"'"#,
@@ -52,6 +62,12 @@ fn references_paths_flags_and_durations_are_not_credentials() {
     ] {
         assert!(!has_password(text), "{text}");
     }
+}
+
+#[test]
+fn an_entry_that_is_named_after_a_password_is_not_public() {
+    let public = ["DB_HOST", "PASSWORD_DB"].map(|key| super::is_public_entry(key, "mango-orchard"));
+    assert_eq!(public, [true, false]);
 }
 
 #[test]

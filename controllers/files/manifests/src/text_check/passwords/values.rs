@@ -29,6 +29,21 @@ const FLAGS: [&str; 15] = [
 const FILE_ENDINGS: [&str; 10] = [
     ".conf", ".crt", ".jks", ".json", ".key", ".p12", ".pem", ".txt", ".yaml", ".yml",
 ];
+/// Words of a value in capitals that asks to be replaced.
+const INSTRUCTIONS: [&str; 12] = [
+    "CHANGE",
+    "HERE",
+    "INSERT",
+    "KEY",
+    "PASS",
+    "PASSWORD",
+    "PLACEHOLDER",
+    "REPLACE",
+    "SECRET",
+    "TOKEN",
+    "VALUE",
+    "YOUR",
+];
 /// The length of a short generated key.
 const MIN_RANDOM_LENGTH: usize = 16;
 
@@ -76,7 +91,8 @@ pub(super) fn is_placeholder(value: &str) -> bool {
     let is_instruction = value
         .chars()
         .all(|letter| letter.is_ascii_uppercase() || letter == '_')
-        && (value.contains('_') || ["CHANGEME", "REPLACEME", "SECRET"].contains(&value));
+        && (["CHANGEME", "REPLACEME", "SECRET"].contains(&value)
+            || (value.contains('_') && value.split('_').any(|word| INSTRUCTIONS.contains(&word))));
 
     ["${", "$(", "{{"].iter().any(|start| value.contains(start))
         || value
