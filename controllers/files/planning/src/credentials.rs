@@ -48,6 +48,49 @@ impl ReferencedSecrets {
                 }
             }
         }
+        self.add_inlined(check, namespace, edit, in_git);
+    }
+
+    /// Adds each literal that replaces a reference to an entry which cannot be read. It is most likely that entry.
+    fn add_inlined(
+        &self,
+        check: &mut TextCheck,
+        namespace: &Namespace,
+        edit: &Edit,
+        in_git: &Value,
+    ) {
+        let [before, after]: [Value; 2] = [edit.before().value().into(), edit.value().into()];
+        let now = variables(&after);
+        for old in [in_git, &before].into_iter().flat_map(variables) {
+            let reference = &old["valueFrom"]["secretKeyRef"];
+            let name = reference["name"].as_str().map(ObjectName::new);
+            let (Some(Ok(name)), Some(key)) = (name, reference["key"].as_str()) else {
+                continue;
+            };
+            let entries = self.read.get(&(namespace.clone(), name));
+            if entries.is_some_and(|entries| entries.contains_key(key)) {
+                continue;
+            }
+
+            let same = now.iter().filter(|new| new["name"] == old["name"]);
+            for literal in same.filter_map(|new| new["value"].as_str()) {
+                if !passwords::is_public_entry(key, literal) {
+                    check.add_credential(literal);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the items of every `env`.
+fn variables(value: &Value) -> Vec<&Value> {
+    match value {
+        Value::Array(items) => items.iter().flat_map(variables).collect(),
+        Value::Object(fields) => {
+            let own = value["env"].as_array().into_iter().flatten();
+            own.chain(fields.values().flat_map(variables)).collect()
+        }
+        _ => Vec::new(),
     }
 }
 

@@ -23,6 +23,7 @@ mod removals;
 mod secrets;
 #[cfg(test)]
 mod tests;
+mod withholding;
 
 pub use charts::{
     Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, applier_key, is_helms, is_waiting,

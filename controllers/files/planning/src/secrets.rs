@@ -3,7 +3,6 @@
 //! It looks at the result, so kept tokens, refused fields and conversions to another API version are accounted for.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use manifests::plan::RenderedFolder;
 use manifests::text_check::{TextCheck, passwords};
@@ -17,8 +16,8 @@ use crate::Planner;
 use crate::charts::{Helm, Neighbours};
 use crate::credentials::{ReferencedSecrets, adds_text};
 use crate::doubts::refusal;
-use crate::guard::leave_out;
 use crate::questions::Inputs;
+use crate::withholding::Withholding;
 
 /// What one plan knows about secrets.
 pub(crate) struct Secrets {
@@ -32,13 +31,6 @@ pub(crate) struct Secrets {
     neighbours: Neighbours,
     /// The credentials that were withheld. They are masked in the reports of all objects.
     withheld: TextCheck,
-}
-
-/// A write that must not be made.
-pub(crate) struct Withholding {
-    pub(crate) refusal: Refusal,
-    /// The edited fields that are written all the same.
-    rest: Vec<FieldPath>,
 }
 
 impl Secrets {
@@ -298,12 +290,13 @@ impl Secrets {
                     },
                 );
             } else if check.withholds_passwords {
-                check.add_withheld(&before, &folder.matching(&before, object));
+                let live = folder.matching(&before, object);
+                check.add_withheld(&before, &live);
                 let edited = object
                     .changed_fields()
                     .filter(|_| !is_whole)
                     .unwrap_or_default();
-                to_check_for_passwords.push((object, check, edited, [before, after]));
+                to_check_for_passwords.push((object, check, edited, [before, after, live]));
             } else if policy.is_working_copy {
                 let added = passwords::added(&before, &after).into_iter();
                 outcome
@@ -313,11 +306,12 @@ impl Secrets {
             }
         }
 
-        for (object, mut check, edited, [before, after]) in to_check_for_passwords {
+        for (object, mut check, edited, [before, after, live]) in to_check_for_passwords {
             let id = object.id();
             check.extend(&self.copied_into_document(planner, policy, object, [&before, &after])?);
-            if let Some(withholding) = Withholding::of_password(&check, id, edited, &before, &after)
-            {
+            let withholding = Withholding::of_password(&check, id, edited, &before, &after)
+                .or_else(|| Withholding::of_lone_reference(id, edited, [&before, &after, &live]));
+            if let Some(withholding) = withholding {
                 found.insert(id.clone(), withholding);
                 self.withheld.extend(&check);
             }
@@ -382,84 +376,6 @@ impl Secrets {
 
         all.mask_outcome(outcome);
         Ok(())
-    }
-}
-
-impl Withholding {
-    fn of_password(
-        check: &TextCheck,
-        id: &ResourceId,
-        edited: &[FieldPath],
-        before: &Value,
-        after: &Value,
-    ) -> Option<Self> {
-        check.finding(before, after)?;
-        let (mut rest, withheld): (Vec<_>, Vec<_>) = edited.iter().cloned().partition(|field| {
-            let mut alone = before.clone();
-            model::fields::copy_fields(&mut alone, after, std::slice::from_ref(field));
-            check.finding(before, &alone).is_none()
-        });
-
-        let mut message = match passwords::added(before, after).first() {
-            Some((field, _)) => {
-                format!("{} looks like a credential", field.trim_start_matches('.'))
-            }
-            None => {
-                let field = withheld.first().map(ToString::to_string);
-                let subject = field.as_deref().unwrap_or("the object");
-                format!(
-                    "{} repeats or refers to a credential, such as a value of a Secret that the object uses",
-                    subject.trim_start_matches('.')
-                )
-            }
-        } + ", and spec.passwords is Withhold";
-
-        // What the edit removes may be the old form of the credential, such as `valueFrom`.
-        let is_old_form = |field: &FieldPath| {
-            field
-                .get(before)
-                .is_some_and(|old| passwords::names_secret(&format!("{field} {old}")))
-                || withheld
-                    .iter()
-                    .any(|new| model::fields::may_replace(before, after, new, field))
-        };
-        rest.retain(|field| field.get(after).is_some() || !is_old_form(field));
-
-        let settings = Vec::from_iter(withheld.iter().filter_map(passwords::settings_around));
-        let is_beside = |field: &mut FieldPath| settings.iter().any(|it| field.starts_with(it));
-        let beside = Vec::from_iter(rest.extract_if(.., is_beside));
-        let mut remedy = passwords::REMEDY.to_owned();
-        if let Some(first) = beside.first() {
-            let more = match beside.len() - 1 {
-                0 => String::new(),
-                count => format!(" and {count} more"),
-            };
-            let first = first.to_string();
-            message = format!(
-                "{message}; the changes beside it are not written either, because they may need it: {}{more}",
-                first.trim_start_matches('.')
-            );
-            remedy = format!("{remedy}; {}", passwords::REMEDY_BESIDE);
-        }
-
-        Some(Self {
-            refusal: refusal(RefusalCode::PasswordWithheld, id, &message, &remedy),
-            rest,
-        })
-    }
-
-    /// Takes it out of the intents: all of the object, if a part has been tried before.
-    pub(crate) fn take_out(&self, id: &ResourceId, intents: &mut Vec<Intent>, is_repeated: bool) {
-        if is_repeated || self.rest.is_empty() {
-            return leave_out(intents, &[id].into());
-        }
-        for object in intents
-            .iter_mut()
-            .flat_map(Intent::objects_mut)
-            .filter(|object| object.id() == id)
-        {
-            *object = Arc::new(object.only(self.rest.clone()));
-        }
     }
 }
 

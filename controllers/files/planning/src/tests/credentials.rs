@@ -30,9 +30,18 @@ fn with_secret() -> Answers {
 }
 
 /// Plans an edit in a folder that people own, which may have another document. Also returns the diff.
-fn plan([before, after]: [&Value; 2], other: &str, cluster: &mut Answers) -> (Outcome, String) {
+fn plan(states: [&Value; 2], other: &str, cluster: &mut Answers) -> (Outcome, String) {
+    plan_on(states[0], states, other, cluster)
+}
+
+fn plan_on(
+    in_git: &Value,
+    [before, after]: [&Value; 2],
+    other: &str,
+    cluster: &mut Answers,
+) -> (Outcome, String) {
     let mut files = FilesInMemory::default();
-    for (path, text) in [("web", &*before.to_string()), ("other", other)] {
+    for (path, text) in [("web", &*in_git.to_string()), ("other", other)] {
         files.put(
             &RepoPath::new(format!("apps/{path}.yaml")).unwrap(),
             text.as_bytes(),
@@ -110,6 +119,32 @@ fn a_new_image_reads_no_secret_and_a_forbidden_one_stops_no_edit() {
         diff.contains("long enough") && cluster.asked == ["mail"],
         "{diff}"
     );
+}
+
+#[test]
+fn a_literal_in_the_place_of_an_unreadable_secret_is_withheld() {
+    let before = web(&json!([from_secret("A")]), "web:1");
+    let after = web(&json!([variable("A", "mango-orchard")]), "web:1");
+    let (outcome, diff) = plan([&before, &after], "", &mut Answers::default());
+    assert!(
+        diff.is_empty() && outcome.differences.omitted.len() == 1,
+        "{diff}"
+    );
+}
+
+#[test]
+fn a_reference_is_not_written_without_the_host_that_was_withheld_with_its_password() {
+    let in_git = web(&json!([variable("HOST", "old.db")]), "web:1");
+    for (host, is_written) in [("old.db", true), ("new.db", false)] {
+        let before = web(&json!([variable("HOST", host)]), "web:1");
+        let after = web(
+            &json!([variable("HOST", host), from_secret("DB_PASSWORD")]),
+            "web:1",
+        );
+        let (outcome, diff) = plan_on(&in_git, [&before, &after], "", &mut with_secret());
+        assert_eq!(diff.contains("secretKeyRef"), is_written, "{diff}");
+        assert_eq!(outcome.differences.omitted.is_empty(), is_written);
+    }
 }
 
 #[test]

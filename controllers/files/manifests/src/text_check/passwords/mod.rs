@@ -14,7 +14,7 @@ use model::FieldPath;
 use serde_json::Value;
 
 use names::is_credential;
-pub use names::names_secret;
+pub use names::{may_be_credential, names_secret};
 
 /// Fields with a key's public ID, ciphertext, schemas, or the names of a Secret's keys.
 const SKIPPED: [&str; 6] = [
@@ -31,7 +31,7 @@ pub const WARNING: &str =
 pub const REMEDY: &str =
     "put it into a Secret and refer to that; if it is no credential, commit it yourself";
 /// For the changes that stay out with a credential.
-pub const REMEDY_BESIDE: &str = "commit the reference to a Secret together with the other changes yourself, because one that you only set in the cluster is committed without them";
+pub const REMEDY_BESIDE: &str = "commit the reference to the Secret together with the other changes, by hand or with kubectl reverser pull";
 
 /// Returns whether a change adds a credential. One that replaces or repeats a readable one does not count.
 pub fn is_added(before: &Value, after: &Value) -> bool {
@@ -60,11 +60,16 @@ pub fn is_in(name: &str, text: &str) -> bool {
     is_credential(name, text) || !in_text(text).is_empty()
 }
 
-/// Returns the `env` or `data` that a field is in. Its changes stay out with a credential, because a new host
+/// Returns the `env`, `data` or Helm values that a field is in. Its changes stay out with a credential, because a new host
 /// without its password is an outage.
 pub fn settings_around(field: &FieldPath) -> Option<FieldPath> {
     std::iter::successors(Some(field.clone()), FieldPath::parent)
-        .filter(|outer| matches!(outer.key(), Some("env" | "data")))
+        .filter(|outer| {
+            matches!(
+                outer.key(),
+                Some("env" | "data" | "values" | "valuesObject")
+            )
+        })
         .last()
 }
 
@@ -77,7 +82,7 @@ pub fn is_public_entry(key: &str, text: &str) -> bool {
 pub fn possible_secrets(values: &Value) -> Vec<&str> {
     let mut found = Vec::new();
     walk("", "", values, &mut |_, name, text| {
-        let may_be_secret = names::may_be_credential(name) || values::looks_like_credential(text);
+        let may_be_secret = may_be_credential(name) || values::looks_like_credential(text);
         found.extend(may_be_secret.then_some(text));
         found.extend(in_text(text).into_iter().map(|(_, credential)| credential));
     });
