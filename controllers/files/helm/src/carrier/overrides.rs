@@ -2,7 +2,7 @@
 
 use manifests::helm_overrides::{Outline, Record};
 use manifests::kustomize::change::record::{is_image_key, split_record};
-use manifests::yaml::encoding;
+use manifests::yaml::{self, encoding};
 use model::{ReadError, RepoPath};
 use serde_json::Value;
 
@@ -10,6 +10,7 @@ use super::check::merged;
 use super::repository::read;
 use super::write::encoded;
 use super::{Release, Workspace, Written};
+use crate::ChartSource;
 use crate::search::get;
 
 impl Workspace<'_> {
@@ -36,6 +37,7 @@ impl Workspace<'_> {
             let mut lines = Vec::from_iter(after.split_inclusive('\n').map(str::to_owned));
 
             let record = match old_line {
+                _ if is_first_tag(keys, &in_git) => self.record_of_app_version(release)?,
                 // The planner records what a patch hides of its base.
                 None if split_record(&lines[at]).1.is_some() => None,
                 None => match hidden_by(keys, &in_git, &written.values) {
@@ -55,6 +57,21 @@ impl Workspace<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Without a tag, a chart runs the image of its `appVersion`.
+    fn record_of_app_version(&self, release: &Release) -> Result<Option<Record>, ReadError> {
+        let ChartSource::Git(chart) = &release.chart else {
+            return Ok(None);
+        };
+        let Ok(file) = chart.join("Chart.yaml") else {
+            return Ok(None);
+        };
+        let documents = yaml::values(&read(self.tree, &file)?.unwrap_or_default());
+        let keys = ["appVersion".to_owned()];
+        let documents = documents.unwrap_or_default();
+        let version = documents.first().and_then(|chart| get(chart, &keys));
+        Ok(version.map(|version| Record::new(&keys, version, file)))
     }
 
     /// Finds the file that gives a release a value. Only plain text in Git is found.
@@ -97,6 +114,14 @@ fn changed_line<'t>(
     ))
 }
 
+fn is_first_tag(keys: &[String], in_git: &Value) -> bool {
+    keys.last().is_some_and(|key| key == "tag") && is_unset(get(in_git, keys))
+}
+
+fn is_unset(value: Option<&Value>) -> bool {
+    value.is_none_or(|value| value.is_null() || value == "")
+}
+
 /// Returns the keys of the image or list that a new key hides, and its value.
 fn hidden_by<'v>(
     keys: &[String],
@@ -107,9 +132,8 @@ fn hidden_by<'v>(
     let old = get(in_git, keys);
     let tag = [above, &["tag".to_owned()]].concat();
     // The first digest makes the tag meaningless.
-    let hides_tag = key == "digest"
-        && old.is_none_or(|old| old.is_null() || old == "")
-        && changed.iter().all(|(other, _)| *other != tag);
+    let hides_tag =
+        key == "digest" && is_unset(old) && changed.iter().all(|(other, _)| *other != tag);
     let keys = if hides_tag { &tag } else { keys };
 
     let value = get(in_git, keys).filter(|value| value.is_array() || is_image_key(keys))?;

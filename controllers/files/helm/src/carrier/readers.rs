@@ -6,8 +6,9 @@ use manifests::kustomize::{self, Graph};
 use model::{Files, FolderPath, ReadError, RepoPath};
 
 use super::layer::{Layer, Place};
-use super::repository::{Repository, is_yaml};
+use super::repository::{Repository, is_yaml, read};
 use super::{Release, Workspace, inflated};
+use crate::ChartSource;
 
 /// The releases and builds of the whole repository.
 pub(super) struct Readers<'a> {
@@ -73,8 +74,8 @@ impl<'a> Readers<'a> {
         shared.map(|root| format!("the build {root}")).collect()
     }
 
-    /// Whether a lower values file looks like one for several environments. No document shows the siblings of a
-    /// generated Application or of a plain release, so there the files around it have to tell.
+    /// Whether a lower values file looks like one for several environments. No document shows a generated
+    /// Application or a plain release, so the files around it have to tell.
     pub(super) fn looks_common(&self, release: &Release, file: &RepoPath) -> bool {
         let own = release.files();
         let Some(last) = own.last().filter(|last| **last != file) else {
@@ -82,9 +83,6 @@ impl<'a> Readers<'a> {
         };
         if release.chart_values_file().as_ref() == Some(file) {
             return true;
-        }
-        if release.file.is_some() {
-            return false;
         }
 
         let stem = file.file_name().split('.').next().unwrap_or_default();
@@ -94,11 +92,33 @@ impl<'a> Readers<'a> {
             .find(|folder| folder.contains(last))
             .unwrap_or_else(FolderPath::root);
         let files = self.workspace.tree.files;
-        let has_other_files = files
-            .changes_since_below(&Files::default(), &around_both)
+        let around = files.changes_since_below(&Files::default(), &around_both);
+        let mut others = around
             .iter()
-            .any(|other| is_yaml(&other.path) && !release.reads(&other.path));
-        has_variant || has_other_files
+            .map(|other| &other.path)
+            .filter(|other| is_yaml(other));
+        let is_in_chart = |other: &RepoPath| matches!(&release.chart, ChartSource::Git(chart) if chart.contains(other));
+        match release.file {
+            // Its siblings usually have documents too.
+            Some(_) => {
+                others.any(|other| !is_in_chart(other) && self.may_be_undeclared_values(other))
+            }
+            None => has_variant || others.any(|other| !release.reads(other)),
+        }
+    }
+
+    /// Whether a YAML file is no manifest, and no release or kustomization names it.
+    fn may_be_undeclared_values(&self, file: &RepoPath) -> bool {
+        let is_manifest = || {
+            let text = read(self.workspace.tree, file).ok().flatten();
+            text.is_some_and(|text| text.contains("apiVersion"))
+        };
+        let is_declared = || self.declared.iter().any(|it| it.files().contains(&file));
+        let is_built = || {
+            let mut readers = self.graph.folders().filter_map(|it| self.graph.get(it));
+            readers.any(|it| it.path == *file || it.possible_files().any(|input| input == file))
+        };
+        !is_manifest() && !is_declared() && !is_built()
     }
 }
 

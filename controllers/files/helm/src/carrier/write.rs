@@ -77,9 +77,13 @@ impl Written {
     }
 
     fn add_values(&mut self, old: &Value, new: &Value, file: &RepoPath) {
-        let changed = changes(old, new, &[]).into_iter();
+        let mut changed = Vec::from_iter(changes(old, new, &[]).into_iter().map(|(keys, _)| keys));
+        // A new null, which removes a default, compares like an absent key. It counts as a change of the whole layer.
+        if changed.is_empty() {
+            changed.push(Vec::new());
+        }
         self.values
-            .extend(changed.map(|(keys, _)| (keys, file.clone())));
+            .extend(changed.into_iter().map(|keys| (keys, file.clone())));
     }
 }
 

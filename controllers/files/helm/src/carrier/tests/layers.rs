@@ -108,6 +108,19 @@ fn without_a_document_the_files_around_a_lower_one_tell_whether_it_is_common() {
 }
 
 #[test]
+fn a_values_file_that_no_document_names_shows_that_a_lower_one_is_common() {
+    let web = application("web", "/prod/common.yaml, /prod/own.yaml");
+    let files = [
+        ("prod/web.yaml", &*web),
+        ("prod/common.yaml", TAG),
+        ("prod/own.yaml", SIZE),
+        ("prod/generated.yaml", SIZE),
+        CHART,
+    ];
+    assert_eq!(files_for(&files, &Setup::default()), ["prod/own.yaml"; 3]);
+}
+
+#[test]
 fn below_a_secret_only_a_key_that_is_known_to_have_its_effect_is_written() {
     let kustomization = "namespace: shop\nresources: [web.yaml]\nconfigurations: [names.yaml]\nconfigMapGenerator:\n- name: a\n  files: [values.yaml=image.yaml]\n- name: b\n  files: [values.yaml=size.yaml]\n";
     let from = "  valuesFrom:\n  - {kind: ConfigMap, name: a}\n  - {kind: ConfigMap, name: b}\n  - {kind: Secret, name: c}\n";

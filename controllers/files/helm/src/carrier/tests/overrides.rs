@@ -120,6 +120,29 @@ fn a_first_digest_hides_the_tag() {
 }
 
 #[test]
+fn a_first_tag_hides_the_version_of_the_chart() {
+    let mut site = Site::with_values_file();
+    let chart = RepoPath::new("chart/Chart.yaml").unwrap();
+    site.files
+        .put(&chart, b"name: web\nappVersion: v1\n".to_vec());
+    site.commit("common.yaml", "tag: v1", "tag: ''");
+    site.edit("image", json!({"tag": "fix"}));
+    assert_eq!(site.stale(), NONE);
+
+    site.commit("chart/Chart.yaml", "v1", "v3");
+    assert_eq!(site.stale(), ["image: tag: fix"]);
+}
+
+#[test]
+fn the_lines_of_several_reports_leave_no_null_behind() {
+    let mut site = Site::with_values_file();
+    site.edit("image", json!({"repository": "other", "tag": "v2"}));
+    site.commit("common.yaml", "v1", "v3");
+    site.commit("common.yaml", "repository: web", "repository: shop");
+    assert_eq!(site.stale(), ["image: repository: other tag: v2"; 2]);
+}
+
+#[test]
 fn a_persons_override_is_not_recorded() {
     let mut site = Site::with_values_file();
     site.commit("prod/values.yaml", "own: 1", "image:\n  tag: v2");
