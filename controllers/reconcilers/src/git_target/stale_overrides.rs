@@ -1,15 +1,18 @@
 //! Reports our overrides that keep a later change in Git from being deployed. Pure.
 
 use crds::git_target::{GitTargetStatus, StaleOverride};
+use status_store::FolderState;
 
 use super::gates;
 use super::observe::Observed;
 
 const MAX_LISTED: usize = 50;
 
-/// Until the folder is scanned after a restart, the list stays as it is.
+/// Until the folder is accepted, as after a restart, the list stays as it is.
 pub(super) fn status(observed: &Observed, before: Vec<StaleOverride>) -> Vec<StaleOverride> {
-    let Some(view) = gates::target_view(observed).filter(|view| view.layout.is_some()) else {
+    let Some(view) =
+        gates::target_view(observed).filter(|view| view.folder == FolderState::Accepted)
+    else {
         return before;
     };
     let listed = view.stale_overrides.iter().take(MAX_LISTED);

@@ -42,6 +42,8 @@ pub(super) struct Author<'a> {
     /// The position of the object in the build.
     at: usize,
     own: OwnPatches<'a>,
+    /// Whether another overlay is tried if this one fails.
+    has_next_overlay: bool,
     /// Why the first candidate that may reach an unrendered object was rejected.
     pub(super) obstacle: OnceCell<String>,
 }
@@ -95,7 +97,8 @@ impl<'a> Author<'a> {
         // Patches that we have written stay where they are.
         let graph = graph_of(tree, [root.clone()], cache)?;
         let mut chosen = None;
-        for (rank, overlay) in scope.overlays(&graph, render, object).iter().enumerate() {
+        let overlays = scope.overlays(&graph, render, object);
+        for (rank, overlay) in overlays.iter().enumerate() {
             let Some(id) = alone(object, render, overlay) else {
                 continue;
             };
@@ -113,6 +116,7 @@ impl<'a> Author<'a> {
             scope,
             render,
             at,
+            has_next_overlay: own.is_empty() && scope.tried_overlays + 1 < overlays.len(),
             own,
             obstacle: OnceCell::new(),
         }))
@@ -282,6 +286,11 @@ impl<'a> Author<'a> {
             return Ok(Some(files));
         }
 
+        // An index in the place of a copy would fail the build at the base's next change of that item.
+        if self.has_next_overlay && self.copy_is_changed_later(base, &merged, desired, cache)? {
+            return Ok(None);
+        }
+
         // A merge can spoil an unusual object. But earlier edits never become operations because of that.
         let without_merge = (!merged.is_empty() && !self.own.has(Form::Merge)).then(Vec::new);
         for merged in std::iter::once(merged).chain(without_merge) {
@@ -295,6 +304,34 @@ impl<'a> Author<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// Whether a kustomization further out changes a list that the merge copies, as by appending to it.
+    fn copy_is_changed_later(
+        &self,
+        base: &Stage<'_>,
+        merged: &[Delta<'_>],
+        desired: &DesiredChange,
+        cache: &mut Cache,
+    ) -> Result<bool, BuildError> {
+        let is_copy = |delta: &&Delta<'_>| matches!(delta.difference, Difference::Other(node, _) if node.items().is_some());
+        let copies = Vec::from_iter(merged.iter().filter(is_copy).cloned());
+        if copies.is_empty() {
+            return Ok(false);
+        }
+
+        let content = Content {
+            merge: merge_into(merge_identity(&self.own.id), base.object(), &copies),
+            ..Content::default()
+        };
+        let Some(files) = self.own.write(content, Style::File) else {
+            return Ok(false);
+        };
+        Ok(self.stage(&files, desired, cache)?.is_some_and(|stage| {
+            let is_in_copy =
+                |rest: &Delta<'_>| copies.iter().any(|it| rest.way.starts_with(&it.way));
+            stage.deltas().iter().any(is_in_copy)
+        }))
     }
 
     /// Returns the files with a strategic merge of some differences, and with operations for what differs after it.

@@ -31,9 +31,19 @@ pub(super) fn mark_entries(before: &[u8], after: &mut Vec<u8>) {
     update(before, after, super::pin_comments::keep);
     update(before, after, |before, after| {
         mark(before, after, |old, new| {
-            new_overrides(old, new, &marked_in(before))
+            let mut added = new_overrides(old, new, &marked_in(before));
+            // A key that has got its comment back is the person's.
+            added.retain(|path| !has_comment(after, path));
+            added
         })
     });
+}
+
+fn has_comment(text: &str, path: &[Step]) -> bool {
+    let index = FieldLines::read(text).ok();
+    let number = index.and_then(|index| usize::try_from(line_of(&index, path)?).ok());
+    let line = number.and_then(|number| text.lines().nth(number.checked_sub(1)?));
+    line.is_some_and(|line| line.contains(" #"))
 }
 
 /// Marks what an edit has added to a patch, which is the file or inline in it.
@@ -298,7 +308,12 @@ fn new_overrides(old: &Value, new: &Value, own: &[Steps]) -> Vec<Steps> {
                 before.get(key).is_some() && !own.contains(&field)
             });
             let mut added = additions(before, entry);
-            added.retain(|rest| !is_pin || *rest == [Step::Key("newName".to_owned())]);
+            let is_beside_pin = |rest: &Steps| match &rest[..] {
+                [Step::Key(key)] if key == "digest" => entry.get("newTag").is_some(),
+                [Step::Key(key)] => key == "newName",
+                _ => false,
+            };
+            added.retain(|rest| !is_pin || is_beside_pin(rest));
             found.extend(added.into_iter().map(|rest| [path.clone(), rest].concat()));
         }
     }

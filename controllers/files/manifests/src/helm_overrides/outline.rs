@@ -58,6 +58,26 @@ impl<'t> Outline<'t> {
         first..=last
     }
 
+    /// Widens ranges that together would empty a map to the lines of that map.
+    pub(crate) fn widen(&self, ranges: &mut [RangeInclusive<usize>]) {
+        let emptied_parent = |range: &RangeInclusive<usize>, all: &[RangeInclusive<usize>]| {
+            let parent = self.parent(*range.start())?;
+            self.entry(parent).filter(|(_, value)| value.is_empty())?;
+            let mut others = (parent + 1..=self.end_of(parent))
+                .filter(|at| !self.is_blank(*at) && !range.contains(at))
+                .peekable();
+            others.peek()?;
+            others
+                .all(|at| all.iter().any(|other| other.contains(&at)))
+                .then(|| self.removable(parent))
+        };
+        for at in 0..ranges.len() {
+            while let Some(wider) = emptied_parent(&ranges[at], ranges) {
+                ranges[at] = wider;
+            }
+        }
+    }
+
     fn holds_values(&self, at: usize) -> bool {
         self.entry(at)
             .is_some_and(|(key, value)| VALUES_FIELDS.contains(&key) || value.starts_with('|'))

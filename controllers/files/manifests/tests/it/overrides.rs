@@ -112,6 +112,21 @@ fn an_image_override_is_stale_once_the_base_has_a_third_image() {
 }
 
 #[test]
+fn our_digest_or_name_is_stale_once_the_overlay_has_another_tag() {
+    for fix in ["nginx:v2@sha256:aa", "other:v2"] {
+        let mut site = Site::new();
+        let entry = "images:\n- name: nginx\n  newTag: v2\n";
+        site.repo.put(OVERLAY, &[RESOURCES, entry].concat());
+        site.live = WEB.replace("nginx:v1", "nginx:v2");
+        site.edit("nginx:v2", fix);
+        assert_eq!(site.stale(), [""; 0]);
+
+        site.push(OVERLAY, "newTag: v2", "newTag: v3");
+        assert_eq!(site.stale().len(), 1, "{}", site.repo.text(OVERLAY));
+    }
+}
+
+#[test]
 fn a_copied_list_stays_stale_through_later_edits_until_its_comment_goes() {
     let mut site = Site::new();
     site.edit("threads=4", "threads=8");
@@ -165,6 +180,20 @@ fn the_list_of_a_cluster_takes_an_override_if_another_cluster_has_the_overlay() 
     site.edit("replicas: 1", "replicas: 3");
     assert_eq!(site.repo.text(OVERLAY), RESOURCES);
     assert!(site.repo.text(LIST).contains("count: 3"));
+}
+
+#[test]
+fn a_list_that_an_outer_patch_extends_is_copied_after_that_patch() {
+    let mut site = Site::new();
+    let append = "{op: add, path: /spec/template/spec/containers/0/args/-, value: --eu}";
+    let patches = format!("patches:\n- target: {{kind: Deployment}}\n  patch: |\n    - {append}\n");
+    site.push(LIST, "production\n", &format!("production\n{patches}"));
+    site.live = WEB.replace("threads=4", "threads=4, --eu");
+    site.edit("queue=a", "queue=fix");
+
+    site.push(BASE, "queue=a", "queue=b");
+    assert_eq!(site.repo.text(OVERLAY), RESOURCES);
+    assert_eq!(site.stale().len(), 1, "{}", site.repo.text(LIST));
 }
 
 #[test]

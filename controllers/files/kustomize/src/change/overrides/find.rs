@@ -1,6 +1,6 @@
 //! Finds our overrides of images and lists in one overlay, and what it gives without them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{FileTree, FolderPath, ReadError, RepoPath};
 use serde_json::Value;
@@ -12,7 +12,7 @@ use crate::change::merge_patch::keys_of;
 use crate::change::record::is_image_key;
 use crate::change::route::Router;
 use crate::change::{Scope, alias, marker, way_in};
-use crate::node::{Content, ImagePart, Node, Site, Supplier};
+use crate::node::{Content, ImagePart, ImageParts, Node, Site, Supplier};
 use crate::overlay::Overlay;
 use crate::{BuildError, Cache, PatchMode, Reads, Render, Rendered, build_with};
 
@@ -115,6 +115,9 @@ impl Overrides {
     }
 }
 
+/// The `file`, `path` and `removable` of an [`Override`].
+type Location = (RepoPath, Steps, Steps);
+
 struct Search<'s> {
     router: Router<'s>,
     files: &'s BTreeMap<RepoPath, OverrideFile>,
@@ -129,27 +132,25 @@ impl Search<'_> {
         way: &mut Steps,
     ) -> Result<(), ReadError> {
         let is_whole_list = || node.items().is_some() && keys_of(&object.node, way).is_none();
-        let place = match &node.supplier {
-            Supplier::Image(parts) => match parts.tag.as_ref().or(parts.digest.as_ref()) {
-                Some(ImagePart::Entry(site)) => self.in_entry(*site, &parts.original)?,
-                Some(ImagePart::Before(_)) | None => self.in_patch(&parts.original)?,
-            },
+        let places = match &node.supplier {
+            Supplier::Image(parts) => self.of_image(parts)?,
             Supplier::Patch(_) if is_image(node, way) || is_whole_list() => {
-                self.in_patch(&node.supplier)?
+                BTreeSet::from_iter(self.in_patch(&node.supplier)?)
             }
-            _ => None,
+            _ => BTreeSet::new(),
         };
-        if let Some((file, path, removable)) = place {
-            self.found.push(Override {
-                file,
-                path,
-                removable,
-                object: title(object),
-                field: names(&object.node, way),
-                value: node.to_value(),
-                hidden: None,
-                at,
-            });
+        if !places.is_empty() {
+            self.found
+                .extend(places.into_iter().map(|(file, path, removable)| Override {
+                    file,
+                    path,
+                    removable,
+                    object: title(object),
+                    field: names(&object.node, way),
+                    value: node.to_value(),
+                    hidden: None,
+                    at,
+                }));
             return Ok(());
         }
 
@@ -161,13 +162,24 @@ impl Search<'_> {
         Ok(())
     }
 
+    /// Returns where we have set parts of an image. Our name or digest also defeats a later tag in a person's entry.
+    fn of_image(&mut self, parts: &ImageParts) -> Result<BTreeSet<Location>, ReadError> {
+        let mut places = BTreeSet::new();
+        let version = parts.tag.as_ref().or(parts.digest.as_ref());
+        if !matches!(version, Some(ImagePart::Entry(_))) {
+            places.extend(self.in_patch(&parts.original)?);
+        }
+        for part in parts.tag.iter().chain(&parts.digest).chain([&parts.name]) {
+            if let ImagePart::Entry(site) = part {
+                places.extend(self.in_entry(*site, &parts.original)?);
+            }
+        }
+        Ok(places)
+    }
+
     /// Returns our key of an `images` entry, or the entry if all of it is ours. For an alias, that is the patch that
     /// names it, because only a patch keeps its comments through `kustomize edit`.
-    fn in_entry(
-        &mut self,
-        site: Site,
-        original: &Supplier,
-    ) -> Result<Option<(RepoPath, Steps, Steps)>, ReadError> {
+    fn in_entry(&mut self, site: Site, original: &Supplier) -> Result<Option<Location>, ReadError> {
         let file = self.router.path(site.file);
         let Some((file, content)) = file.and_then(|file| self.files.get_key_value(&file)) else {
             return Ok(None);
@@ -187,10 +199,7 @@ impl Search<'_> {
     }
 
     /// Returns our value in a patch.
-    fn in_patch(
-        &mut self,
-        supplier: &Supplier,
-    ) -> Result<Option<(RepoPath, Steps, Steps)>, ReadError> {
+    fn in_patch(&mut self, supplier: &Supplier) -> Result<Option<Location>, ReadError> {
         let Supplier::Patch(site) = supplier else {
             return Ok(None);
         };
