@@ -51,7 +51,8 @@ impl ReferencedSecrets {
         self.add_inlined(check, namespace, edit, in_git);
     }
 
-    /// Adds each literal that replaces a reference to an entry which cannot be read. It is most likely that entry.
+    /// Adds the new literals of an edit that drops a reference to a Secret which cannot be read. One of them is most
+    /// likely its value.
     fn add_inlined(
         &self,
         check: &mut TextCheck,
@@ -60,35 +61,36 @@ impl ReferencedSecrets {
         in_git: &Value,
     ) {
         let [before, after]: [Value; 2] = [edit.before().value().into(), edit.value().into()];
-        let now = variables(&after);
-        for old in [in_git, &before].into_iter().flat_map(variables) {
-            let reference = &old["valueFrom"]["secretKeyRef"];
-            let name = reference["name"].as_str().map(ObjectName::new);
-            let (Some(Ok(name)), Some(key)) = (name, reference["key"].as_str()) else {
-                continue;
-            };
-            let entries = self.read.get(&(namespace.clone(), name));
-            if entries.is_some_and(|entries| entries.contains_key(key)) {
-                continue;
-            }
+        let old = Vec::from_iter([in_git, &before].into_iter().flat_map(settings));
+        let new = settings(&after);
+        let is_unread = |reference: references::Reference| {
+            let entries = self.read.get(&(namespace.clone(), reference.name));
+            reference.kind == Kind::Secret && entries.is_none_or(BTreeMap::is_empty)
+        };
+        let dropped = old.iter().filter(|setting| !new.contains(setting));
+        if !dropped.flat_map(|it| references::of(it)).any(is_unread) {
+            return;
+        }
 
-            let same = now.iter().filter(|new| new["name"] == old["name"]);
-            for literal in same.filter_map(|new| new["value"].as_str()) {
-                if !passwords::is_public_entry(key, literal) {
-                    check.add_credential(literal);
-                }
+        for variable in new.iter().filter(|setting| !old.contains(setting)) {
+            if let (Some(name), Some(literal)) =
+                (variable["name"].as_str(), variable["value"].as_str())
+                && !passwords::is_public_entry(name, literal)
+            {
+                check.add_credential(literal);
             }
         }
     }
 }
 
-/// Returns the items of every `env`.
-fn variables(value: &Value) -> Vec<&Value> {
+/// Returns the items of every `env` and `envFrom`.
+fn settings(value: &Value) -> Vec<&Value> {
     match value {
-        Value::Array(items) => items.iter().flat_map(variables).collect(),
+        Value::Array(items) => items.iter().flat_map(settings).collect(),
         Value::Object(fields) => {
-            let own = value["env"].as_array().into_iter().flatten();
-            own.chain(fields.values().flat_map(variables)).collect()
+            let lists = ["env", "envFrom"].map(|key| value[key].as_array());
+            let own = lists.into_iter().flatten().flatten();
+            own.chain(fields.values().flat_map(settings)).collect()
         }
         _ => Vec::new(),
     }

@@ -81,32 +81,29 @@ impl Withholding {
     }
 
     /// A person who moves a withheld password into a Secret still has its new host in the cluster alone. Committing
-    /// the reference would deploy the new password with the old host.
+    /// the new reference, or the removal of the old one, would deploy the old host without its password.
     pub(crate) fn of_lone_reference(
         id: &ResourceId,
         edited: &[FieldPath],
         states: [&Value; 3],
     ) -> Option<Self> {
-        let mut settings = edited.iter().filter_map(passwords::settings_around);
-        let (env, unwritten) = settings.find_map(|env| {
-            let [before, after, live] = states.map(|state| {
-                let variables = env.get(state).and_then(Value::as_array);
-                variables.map_or(&[][..], Vec::as_slice)
-            });
-            let is_new_credential = |variable: &Value| {
-                variable["valueFrom"]["secretKeyRef"].is_object()
-                    && passwords::may_be_credential(variable["name"].as_str().unwrap_or_default())
-                    && !before.contains(variable)
-            };
-            after.iter().find(|it| is_new_credential(it))?;
-            let unwritten = after.iter().find(|it| has_other_live_value(it, live))?;
-            Some((env, unwritten["name"].as_str()?))
+        let (container, unwritten) = edited.iter().find_map(|field| {
+            let container = container_of(field)?;
+            let [before, after, live] = states.map(|it| container.get(it).unwrap_or(&Value::Null));
+            if secret_references(before).eq(secret_references(after)) {
+                return None;
+            }
+
+            let unwritten = items(&live["env"]).find(|variable| is_unwritten(variable, after))?;
+            Some((container, unwritten["name"].as_str()?))
         })?;
 
         let message = format!(
-            "the edit refers to a new credential, but {unwritten} beside it has another value in Git than in the cluster, so Git would get half of a change"
+            "the edit changes a reference to a Secret, but Git lacks the cluster's value of {unwritten} beside it, so it would get half of a change"
         );
-        let rest = edited.iter().filter(|field| !field.starts_with(&env));
+        let rest = edited
+            .iter()
+            .filter(|field| container_of(field).as_ref() != Some(&container));
         Some(Self {
             refusal: refusal(
                 RefusalCode::PasswordWithheld,
@@ -133,14 +130,32 @@ impl Withholding {
     }
 }
 
-/// Whether a variable of a document is a literal without tokens that the cluster has with another value.
-fn has_other_live_value(variable: &Value, live: &[Value]) -> bool {
-    let in_git = variable["value"]
-        .as_str()
-        .filter(|text| !text.contains('$'));
-    let same = live.iter().find(|other| other["name"] == variable["name"]);
-    let live = same.and_then(|other| other["value"].as_str());
-    in_git
-        .zip(live)
-        .is_some_and(|(in_git, live)| in_git != live)
+/// Returns the container whose `env` or `envFrom` has a field.
+fn container_of(field: &FieldPath) -> Option<FieldPath> {
+    let mut outer = std::iter::successors(Some(field.clone()), FieldPath::parent);
+    outer
+        .find(|it| matches!(it.key(), Some("env" | "envFrom")))?
+        .parent()
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn secret_references(container: &Value) -> impl Iterator<Item = &Value> {
+    let variables =
+        items(&container["env"]).filter(|it| it["valueFrom"]["secretKeyRef"].is_object());
+    variables.chain(items(&container["envFrom"]).filter(|it| it["secretRef"].is_object()))
+}
+
+/// Whether a live variable is a literal that the container in Git lacks, or has with another value without tokens.
+fn is_unwritten(variable: &Value, in_git: &Value) -> bool {
+    let Some(live) = variable["value"].as_str() else {
+        return false;
+    };
+    let same = items(&in_git["env"]).find(|other| other["name"] == variable["name"]);
+    same.is_none_or(|same| {
+        let text = same["value"].as_str();
+        text.is_some_and(|text| text != live && !text.contains('$'))
+    })
 }

@@ -81,7 +81,8 @@ impl<'a> Readers<'a> {
         let Some(last) = own.last().filter(|last| **last != file) else {
             return false;
         };
-        if release.chart_values_file().as_ref() == Some(file) {
+        let is_in_a_set = || release.file.is_some() && self.is_named_by_application_set(file);
+        if release.chart_values_file().as_ref() == Some(file) || is_in_a_set() {
             return true;
         }
 
@@ -107,11 +108,22 @@ impl<'a> Readers<'a> {
         }
     }
 
+    /// An ApplicationSet has templates in its paths, so only the file's name is compared.
+    fn is_named_by_application_set(&self, file: &RepoPath) -> bool {
+        let tree = self.workspace.tree;
+        let all = tree.files.paths();
+        let mut texts = all
+            .iter()
+            .filter(|path| is_yaml(path))
+            .filter_map(|path| read(tree, path).ok().flatten());
+        texts.any(|text| text.contains("kind: ApplicationSet") && text.contains(file.file_name()))
+    }
+
     /// Whether a YAML file is no manifest, and no release or kustomization names it.
     fn may_be_undeclared_values(&self, file: &RepoPath) -> bool {
         let is_manifest = || {
             let text = read(self.workspace.tree, file).ok().flatten();
-            text.is_some_and(|text| text.contains("apiVersion"))
+            text.is_some_and(|text| text.lines().any(|line| line.starts_with("apiVersion:")))
         };
         let is_declared = || self.declared.iter().any(|it| it.files().contains(&file));
         let is_built = || {

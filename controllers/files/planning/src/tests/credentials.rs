@@ -124,21 +124,49 @@ fn a_new_image_reads_no_secret_and_a_forbidden_one_stops_no_edit() {
 #[test]
 fn a_literal_in_the_place_of_an_unreadable_secret_is_withheld() {
     let before = web(&json!([from_secret("A")]), "web:1");
-    let after = web(&json!([variable("A", "mango-orchard")]), "web:1");
-    let (outcome, diff) = plan([&before, &after], "", &mut Answers::default());
-    assert!(
-        diff.is_empty() && outcome.differences.omitted.len() == 1,
-        "{diff}"
-    );
+    for name in ["A", "RENAMED"] {
+        let after = web(&json!([variable(name, "mango-orchard")]), "web:1");
+        let (outcome, diff) = plan([&before, &after], "", &mut Answers::default());
+        assert!(
+            diff.is_empty() && outcome.differences.omitted.len() == 1,
+            "{diff}"
+        );
+    }
 }
 
 #[test]
 fn a_reference_is_not_written_without_the_host_that_was_withheld_with_its_password() {
     let in_git = web(&json!([variable("HOST", "old.db")]), "web:1");
+    let mut before = web(
+        &json!([variable("HOST", "old.db"), variable("PORT", "1")]),
+        "web:1",
+    );
+    let mut after = before.clone();
+    after["spec"]["template"]["spec"]["containers"][0]["envFrom"] =
+        json!([{"secretRef": {"name": "mail"}}]);
+    assert_eq!(
+        plan_on(&in_git, [&before, &after], "", &mut with_secret()).1,
+        ""
+    );
+
+    let with_reference = web(
+        &json!([variable("HOST", "old.db"), from_secret("A")]),
+        "web:1",
+    );
+    before = web(
+        &json!([variable("HOST", "new.db"), variable("A", "x")]),
+        "web:1",
+    );
+    after = web(&json!([variable("HOST", "new.db")]), "web:1");
+    assert_eq!(
+        plan_on(&with_reference, [&before, &after], "", &mut with_secret()).1,
+        ""
+    );
+
     for (host, is_written) in [("old.db", true), ("new.db", false)] {
-        let before = web(&json!([variable("HOST", host)]), "web:1");
+        before = web(&json!([variable("HOST", host)]), "web:1");
         let after = web(
-            &json!([variable("HOST", host), from_secret("DB_PASSWORD")]),
+            &json!([variable("HOST", host), from_secret("DATABASE_URL")]),
             "web:1",
         );
         let (outcome, diff) = plan_on(&in_git, [&before, &after], "", &mut with_secret());

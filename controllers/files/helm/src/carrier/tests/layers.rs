@@ -108,16 +108,24 @@ fn without_a_document_the_files_around_a_lower_one_tell_whether_it_is_common() {
 }
 
 #[test]
-fn a_values_file_that_no_document_names_shows_that_a_lower_one_is_common() {
+fn a_lower_file_is_common_if_generated_applications_may_read_it() {
     let web = application("web", "/prod/common.yaml, /prod/own.yaml");
-    let files = [
-        ("prod/web.yaml", &*web),
-        ("prod/common.yaml", TAG),
-        ("prod/own.yaml", SIZE),
-        ("prod/generated.yaml", SIZE),
-        CHART,
-    ];
-    assert_eq!(files_for(&files, &Setup::default()), ["prod/own.yaml"; 3]);
+    for sign in [
+        ("prod/generated.yaml", "extraObjects:\n- apiVersion: v1\n"),
+        (
+            "sets/previews.yaml",
+            "kind: ApplicationSet\nspec: {valueFiles: [/prod/common.yaml]}\n",
+        ),
+    ] {
+        let files = [
+            ("prod/web.yaml", &*web),
+            ("prod/common.yaml", TAG),
+            ("prod/own.yaml", SIZE),
+            sign,
+            CHART,
+        ];
+        assert_eq!(files_for(&files, &at_root()), ["prod/own.yaml"; 3]);
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ use model::FieldPath;
 use serde_json::Value;
 
 use names::is_credential;
-pub use names::{may_be_credential, names_secret};
+pub use names::names_secret;
 
 /// Fields with a key's public ID, ciphertext, schemas, or the names of a Secret's keys.
 const SKIPPED: [&str; 6] = [
@@ -82,7 +82,7 @@ pub fn is_public_entry(key: &str, text: &str) -> bool {
 pub fn possible_secrets(values: &Value) -> Vec<&str> {
     let mut found = Vec::new();
     walk("", "", values, &mut |_, name, text| {
-        let may_be_secret = may_be_credential(name) || values::looks_like_credential(text);
+        let may_be_secret = names::may_be_credential(name) || values::looks_like_credential(text);
         found.extend(may_be_secret.then_some(text));
         found.extend(in_text(text).into_iter().map(|(_, credential)| credential));
     });

@@ -57,7 +57,7 @@ fn has_stem(lowercase: &str) -> bool {
 }
 
 /// Returns whether some value would be a credential under this name.
-pub fn may_be_credential(name: &str) -> bool {
+pub(super) fn may_be_credential(name: &str) -> bool {
     matches!(hint(name), Hint::Ambiguous | Hint::Certain)
 }
 
