@@ -61,18 +61,20 @@ impl ReferencedSecrets {
         in_git: &Value,
     ) {
         let [before, after]: [Value; 2] = [edit.before().value().into(), edit.value().into()];
-        let old = Vec::from_iter([in_git, &before].into_iter().flat_map(settings));
-        let new = settings(&after);
+        let [known, old, new] = [in_git, &before, &after].map(settings);
         let is_unread = |reference: references::Reference| {
             let entries = self.read.get(&(namespace.clone(), reference.name));
             reference.kind == Kind::Secret && entries.is_none_or(BTreeMap::is_empty)
         };
-        let dropped = old.iter().filter(|setting| !new.contains(setting));
+        let dropped = known
+            .iter()
+            .chain(&old)
+            .filter(|setting| !new.contains(setting));
         if !dropped.flat_map(|it| references::of(it)).any(is_unread) {
             return;
         }
 
-        for variable in new.iter().filter(|setting| !old.contains(setting)) {
+        for variable in new.iter().filter(|setting| !known.contains(setting)) {
             if let (Some(name), Some(literal)) =
                 (variable["name"].as_str(), variable["value"].as_str())
                 && !passwords::is_public_entry(name, literal)
