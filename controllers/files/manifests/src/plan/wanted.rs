@@ -56,6 +56,11 @@ pub(super) fn without_defaults(desired: &DesiredObject, defaults: &Defaults) -> 
         copy(&live, &mut value, &["spec", "replicas"]);
     }
     copy(&live, &mut value, &["metadata", "finalizers"]);
+    // Argo CD compares these before the server has added `apiGroup`, and would recreate the binding in each sync.
+    if &*desired.id().type_id.group == "rbac.authorization.k8s.io" {
+        copy(&live, &mut value, &["roleRef"]);
+        copy(&live, &mut value, &["subjects"]);
+    }
     if live["spec"]["suspend"] == true {
         copy(&live, &mut value, &["spec", "suspend"]);
     }

@@ -42,6 +42,20 @@ fn config_map(name: &str) -> ResourceId {
 }
 
 #[test]
+fn a_new_binding_names_the_groups_that_argo_cd_compares() {
+    let (mut repo, group) = (repo(), "rbac.authorization.k8s.io");
+    let file = create(
+        &mut repo,
+        &format!(
+            "apiVersion: {group}/v1\nkind: RoleBinding\nmetadata: {{name: incident, namespace: demo}}\n\
+             roleRef: {{apiGroup: {group}, kind: ClusterRole, name: admin}}\n\
+             subjects: [{{apiGroup: {group}, kind: User, name: visitor}}]\n"
+        ),
+    );
+    assert_eq!(repo.text(&file).matches("apiGroup").count(), 2);
+}
+
+#[test]
 fn an_added_document_goes_with_its_entry_also_after_an_edit() {
     let mut repo = repo();
     let before = repo.paths();
