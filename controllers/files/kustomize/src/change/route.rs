@@ -10,7 +10,7 @@ use super::ObjectKey;
 use super::delta::{Delta, Difference, deltas, spelled};
 use super::refuse;
 use super::scope::Scope;
-use super::source::{Source, below, way_in};
+use super::source::{Source, below, children, way_in};
 use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
 use crate::cache::{Cache, index};
 use crate::graph::{Graph, Reader};
@@ -371,19 +371,7 @@ impl Route<'_, '_> {
         way: &[Step],
         is_top: bool,
     ) -> Result<(), Stop> {
-        let below: Vec<(Step, &Node)> = match &node.content {
-            Content::Scalar(_) => Vec::new(),
-            Content::Sequence(items) => {
-                let items = items.iter().enumerate();
-                items.map(|(at, item)| (Step::Item(at), item)).collect()
-            }
-            Content::Mapping(fields) => {
-                let fields = fields.iter();
-                fields
-                    .map(|(key, value)| (Step::Key(key.clone()), value))
-                    .collect()
-            }
-        };
+        let below = children(node);
         if below.is_empty() {
             return match node.supplier.underlying() {
                 _ if node.is_opaque() => Err(self.foreign(&node.supplier, way)?),

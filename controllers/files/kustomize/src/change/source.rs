@@ -48,6 +48,23 @@ pub(super) fn below<'n>(node: &'n Node, way: &[Step]) -> Option<&'n Node> {
     })
 }
 
+/// Returns the keys or items of a value.
+pub(super) fn children(node: &Node) -> Vec<(Step, &Node)> {
+    match &node.content {
+        Content::Scalar(_) => Vec::new(),
+        Content::Sequence(items) => {
+            let items = items.iter().enumerate();
+            items.map(|(at, item)| (Step::Item(at), item)).collect()
+        }
+        Content::Mapping(fields) => {
+            let fields = fields.iter();
+            fields
+                .map(|(key, value)| (Step::Key(key.clone()), value))
+                .collect()
+        }
+    }
+}
+
 fn gather(node: &Node, way: &mut Steps, ways: &mut BTreeMap<u32, Vec<Steps>>) {
     if let Supplier::Document(Site { at, .. }) = node.supplier {
         ways.entry(at).or_default().push(way.clone());

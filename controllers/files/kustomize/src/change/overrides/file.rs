@@ -133,7 +133,7 @@ fn inline_patches(file: &RepoPath, text: &str) -> Vec<(Steps, String)> {
         .collect()
 }
 
-/// Writes documents as a YAML stream. Kustomize rejects an empty list of operations, so one that does nothing stands in.
+/// Writes documents as a YAML stream. Kustomize rejects an empty list of operations, so a no-op replaces it.
 fn stream(documents: &Value) -> String {
     let documents = documents.as_array().into_iter().flatten();
     let texts = documents.map(|document| match document.as_array() {

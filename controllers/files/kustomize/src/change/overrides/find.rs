@@ -11,6 +11,7 @@ use crate::change::delta::Steps;
 use crate::change::merge_patch::keys_of;
 use crate::change::record::is_image_key;
 use crate::change::route::Router;
+use crate::change::source::{below, children};
 use crate::change::{Scope, alias, marker, way_in};
 use crate::node::{Content, ImagePart, ImageParts, Node, Site, Supplier};
 use crate::overlay::Overlay;
@@ -252,22 +253,6 @@ fn title(object: &Rendered) -> String {
     }
 }
 
-fn children(node: &Node) -> Vec<(Step, &Node)> {
-    match &node.content {
-        Content::Scalar(_) => Vec::new(),
-        Content::Sequence(items) => {
-            let items = items.iter().enumerate();
-            items.map(|(at, item)| (Step::Item(at), item)).collect()
-        }
-        Content::Mapping(fields) => {
-            let fields = fields.iter();
-            fields
-                .map(|(key, value)| (Step::Key(key.clone()), value))
-                .collect()
-        }
-    }
-}
-
 /// Names a step so that it holds in a build whose list has other items.
 fn name_of(step: &Step, node: &Node) -> String {
     match (step, node.get("name").and_then(Node::as_str)) {
@@ -278,7 +263,7 @@ fn name_of(step: &Step, node: &Node) -> String {
 }
 
 fn names(object: &Node, way: &[Step]) -> Vec<String> {
-    let nodes = (1..=way.len()).filter_map(|end| crate::change::source::below(object, &way[..end]));
+    let nodes = (1..=way.len()).filter_map(|end| below(object, &way[..end]));
     way.iter()
         .zip(nodes)
         .map(|(step, node)| name_of(step, node))
