@@ -2025,6 +2025,46 @@ spec:
               lastHandledReconcileAt:
                 description: The last handled value of the annotation reconcile.configbutler.ai/requestedAt.
                 type: string
+              lostEdits:
+                description: The last 20 edits that were reverted before they reached Git, and periods without a watch history. Each is listed for a day, or until the annotation reconcile.configbutler.ai/requestedAt changes.
+                items:
+                  description: A change that is not written, or a period in which changes may have been missed.
+                  properties:
+                    deleted:
+                      description: Whether the object was deleted.
+                      type: boolean
+                    fields:
+                      description: The first 10 changed fields.
+                      items:
+                        type: string
+                      type: array
+                    message:
+                      description: What happened.
+                      type: string
+                    object:
+                      description: The object, as RESOURCE.GROUP NAMESPACE/NAME. Absent for a period.
+                      type: string
+                    reason:
+                      description: The reason of its refusal.
+                      type: string
+                    remedy:
+                      description: What to do.
+                      type: string
+                    since:
+                      description: When it was recorded, or the start of the period.
+                      format: date-time
+                      type: string
+                    until:
+                      description: End of the period.
+                      format: date-time
+                      type: string
+                  required:
+                  - message
+                  - reason
+                  - remedy
+                  - since
+                  type: object
+                type: array
               observedGeneration:
                 description: The metadata.generation that this status reflects.
                 format: int64
@@ -2119,6 +2159,9 @@ spec:
                               description: Whether it reads the subdirectories of a path without a kustomization.
                               type: boolean
                           type: object
+                        failing:
+                          description: Whether it fails to build or apply.
+                          type: boolean
                         kind:
                           description: Kustomization or Application.
                           type: string
@@ -2336,12 +2379,12 @@ spec:
                     minimum: 0.0
                     type: integer
                   omitted:
-                    description: Number of further such changes.
+                    description: Number of further changes that it could not find again.
                     format: int32
                     minimum: 0.0
                     type: integer
                   remembered:
-                    description: The first 20 of those that the operator could not find again after a restart.
+                    description: The first 20 of those whose reason the operator could not find again after a restart.
                     items:
                       description: A change that is not written, or a period in which changes may have been missed.
                       properties:

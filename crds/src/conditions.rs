@@ -227,6 +227,8 @@ words! {
         FolderRefused = "FolderRefused",
         /// Git has a change of the folder that is neither compared with the cluster nor applied yet.
         GitAhead = "GitAhead",
+        /// Some objects cannot be compared with Git, because their build or their applier cannot be read.
+        NotCompared = "NotCompared",
         /// An applier that objects name is not found, or reading it is forbidden.
         ApplierUnreadable = "ApplierUnreadable",
         /// The repository has appliers of several clusters for the folder, so a commit changes all of them.

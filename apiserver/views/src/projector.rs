@@ -246,7 +246,9 @@ impl Branch {
                 shown.explanations.as_ref().map(Arc::as_ptr)
                     == explanations.as_ref().map(Arc::as_ptr)
                     && self.view.targets.get(key).is_some_and(|before| {
-                        before.folder == target.folder && before.unwritten == target.unwritten
+                        before.folder == target.folder
+                            && before.unwritten == target.unwritten
+                            && before.lost == target.lost
                     })
             });
             if is_same {

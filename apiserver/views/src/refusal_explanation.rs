@@ -173,6 +173,7 @@ pub(crate) fn project(
         FolderState::NotChecked | FolderState::Accepted => &[],
     };
     let mut entries: Vec<&Unwritten> = view.unwritten.entries.iter().map(AsRef::as_ref).collect();
+    entries.extend(view.lost.iter().filter(|entry| entry.period.is_some()));
     // Refused content comes first, and so has the plain name of its object.
     entries.sort_by_key(|entry| entry.kind);
     let entries = entries

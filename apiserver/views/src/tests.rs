@@ -342,6 +342,7 @@ fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() 
             actor: model::Actor::Nobody,
             message: format!("{kind:?}"),
             remedy: String::new(),
+            waits: false,
         },
         kind,
         fields: vec!["data.beta".to_owned()],

@@ -20,6 +20,8 @@ pub(crate) struct View<S> {
 #[derive(Deserialize)]
 pub(crate) struct Spec {
     pub(crate) object: Option<Object>,
+    /// Only a GitChange has one.
+    pub(crate) operation: Option<String>,
 }
 
 #[derive(Default, Deserialize, PartialEq, Eq, PartialOrd, Ord)]

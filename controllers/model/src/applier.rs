@@ -193,15 +193,42 @@ impl Writer {
     }
 }
 
-/// An object or field that Git no longer has and that an apply did not remove from the cluster.
+/// An object or field that Git no longer has and that an apply did not remove from the cluster, or the mark of a field
+/// that must not be written.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Leftover {
-    /// The object, in its display form.
-    pub object: String,
+    pub object: crate::ResourceId,
     /// The field, in its display form; empty for the whole object.
     pub field: String,
-    /// The field manager that keeps it; empty if none is recorded.
-    pub manager: String,
+    pub kept_by: KeptBy,
+}
+
+/// What keeps a leftover in the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum KeptBy {
+    Unknown,
+    /// This field manager.
+    Manager(String),
+    /// It is a value from a pause.
+    Pause,
+}
+
+impl Leftover {
+    pub fn new(id: &crate::ResourceId, field: String) -> Self {
+        Self {
+            object: id.clone(),
+            field,
+            kept_by: KeptBy::Unknown,
+        }
+    }
+
+    #[must_use]
+    pub fn kept_by(self, manager: Option<&str>) -> Self {
+        Self {
+            kept_by: manager.map_or(KeptBy::Unknown, |name| KeptBy::Manager(name.to_owned())),
+            ..self
+        }
+    }
 }
 
 /// How many leftovers and refused fields of some objects a status has no room for.

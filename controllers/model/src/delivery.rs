@@ -147,6 +147,16 @@ pub struct Snapshot {
     pub has_complete_history: bool,
 }
 
+/// The current state of one object of a folder that people own, whoever wrote it. It follows the object's changes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ObjectState {
+    pub target: TargetKey,
+    pub collection: Collection,
+    pub id: ResourceId,
+    /// With its field managers. `None` if it is gone.
+    pub object: Option<Arc<DesiredObject>>,
+}
+
 /// News about which objects of a collection are not mirrored, because a controller owns them or they are malformed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Adoption {

@@ -43,7 +43,7 @@ pub use applier_build::{ApplierBuild, Naming};
 pub use applier_owner::ApplierOwner;
 pub use author::{Author, Identity, Signature, trailers_start};
 pub use capture::Capture;
-pub use delivery::{Adoption, Change, Delivery, Gap, Operation, Recovered, Snapshot};
+pub use delivery::{Adoption, Change, Delivery, Gap, ObjectState, Operation, Recovered, Snapshot};
 pub use edit::{Delay, Edit, Timing};
 pub use fence::Fence;
 pub use fields::FieldPath;

@@ -44,7 +44,7 @@ pub struct DesiredObject {
     pub(crate) generation: i64,
     /// The desired content as JSON text, which takes a fifth of the memory of the parsed value.
     #[serde(rename = "value", with = "as_value")]
-    pub(crate) content: Box<[u8]>,
+    pub(crate) content: Arc<[u8]>,
     pub(crate) withheld: Vec<WithheldField>,
     /// The withheld finalizers that a user set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -268,6 +268,21 @@ impl DesiredObject {
         self
     }
 
+    /// Returns whether a comparison with Git would find the same in an earlier state, as after a write of the status.
+    pub fn compares_like(&self, earlier: &Self) -> bool {
+        (self.digest, self.content_digest, self.is_paused)
+            == (earlier.digest, earlier.content_digest, earlier.is_paused)
+            && self.applier == earlier.applier
+            && self.ownership == earlier.ownership
+    }
+
+    /// Uses the memory of an earlier state that [compares alike](Self::compares_like), which others may still hold.
+    pub fn share_memory_with(&mut self, earlier: &Self) {
+        debug_assert!(self.compares_like(earlier));
+        self.content = Arc::clone(&earlier.content);
+        self.ownership.clone_from(&earlier.ownership);
+    }
+
     /// Returns whether field managers are attached.
     pub fn has_ownership(&self) -> bool {
         self.ownership.is_some()
@@ -477,7 +492,7 @@ impl From<String> for ObjectDigest {
 }
 
 /// Writes a value as JSON text, its keys sorted.
-pub(crate) fn text_of(value: &Map<String, Value>) -> Box<[u8]> {
+pub(crate) fn text_of(value: &Map<String, Value>) -> Arc<[u8]> {
     serde_json::to_vec(value).unwrap_or_default().into()
 }
 
@@ -492,7 +507,9 @@ mod as_value {
         value.serialize(to)
     }
 
-    pub(super) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<Box<[u8]>, D::Error> {
+    pub(super) fn deserialize<'a, D: Deserializer<'a>>(
+        from: D,
+    ) -> Result<std::sync::Arc<[u8]>, D::Error> {
         Ok(super::text_of(&Map::deserialize(from)?))
     }
 }

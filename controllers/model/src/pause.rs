@@ -33,6 +33,7 @@ pub fn refusal(id: &ResourceId) -> Refusal {
             id.name,
             scope.unwrap_or_default()
         ),
+        waits: false,
     }
 }
 
@@ -40,14 +41,10 @@ impl Leftover {
     /// Returns the mark of a field, in its display form, that was changed during a pause.
     pub fn from_pause(id: &ResourceId, field: String) -> Self {
         Self {
-            object: id.to_string(),
+            object: id.clone(),
             field,
-            manager: FIELD_MANAGER.to_owned(),
+            kept_by: crate::applier::KeptBy::Pause,
         }
-    }
-
-    pub fn is_from_pause(&self) -> bool {
-        self.manager == FIELD_MANAGER
     }
 }
 

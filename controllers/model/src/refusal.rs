@@ -284,6 +284,9 @@ pub struct Refusal {
     pub message: String,
     /// A human-readable fix.
     pub remedy: String,
+    /// Whether the cause may pass, so that the edit waits and is planned again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waits: bool,
 }
 
 impl RefusalCode {
@@ -347,6 +350,7 @@ mod tests {
             actor: Actor::Author,
             message: "the file does not parse".to_owned(),
             remedy: "repair it, or list it in .gittargetignore".to_owned(),
+            waits: false,
         };
         assert_eq!(
             refusal.to_string(),

@@ -218,6 +218,23 @@ impl Sensitivity {
     }
 }
 
+impl ResourceId {
+    /// Parses the display form, which a status stores.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (type_name, object_key) = text.split_once(' ')?;
+        let (resource, group) = type_name.split_once('.').unwrap_or((type_name, ""));
+        let (namespace, name) = match object_key.split_once('/') {
+            Some((namespace, name)) => (Some(Namespace::new(namespace).ok()?), name),
+            None => (None, object_key),
+        };
+        Some(Self {
+            type_id: TypeId::new(group, resource),
+            namespace,
+            name: ObjectName::new(name).ok()?,
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

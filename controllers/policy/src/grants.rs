@@ -230,6 +230,7 @@ impl<T> Admission<T> {
             actor: Actor::Platform,
             message,
             remedy,
+            waits: false,
         }))
     }
 }
@@ -257,6 +258,7 @@ fn not_admitted<S>(consumer: &Consumer, holder: &GrantHolder, grants: &[Grant<S>
             holder.field, consumer.namespace
         ),
         remedy: format!("ask the owner of {holder} for a grant"),
+        waits: false,
     }
 }
 

@@ -289,6 +289,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         unobserved,
         shared,
         unwritten,
+        lost,
         waiting,
         read_request: _,
         is_publishing: _,
@@ -306,6 +307,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         && before.stale_recipients == *stale_recipients
         && before.uncompared == *uncompared
         && before.unwritten == *unwritten
+        && before.lost == *lost
         && before.waiting == *waiting
         && before.collections == *collections
         && before.retention == *retention

@@ -250,9 +250,11 @@ pub struct TargetView {
 
     /// What differs and is not written.
     pub unwritten: Arc<crate::UnwrittenView>,
+    /// The edits that were reverted before they reached Git, and the gaps in the history. Oldest first.
+    pub lost: Arc<[crate::Unwritten]>,
     /// Why changes wait for a chart or a build. An applier may have reverted them since.
     pub waiting: Option<Refusal>,
-    /// Set while Git has a change of the folder that is neither compared nor applied.
+    /// Set while objects are neither known to agree with Git nor reported.
     pub uncompared: Option<crate::Uncompared>,
     /// Progress of each collection's first snapshot.
     pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,

@@ -41,4 +41,4 @@ pub use shared_view::{ReadRequest, SharedView};
 pub use source_view::{
     ApiHealth, RuleResolution, SourceView, StreamState, StreamView, TargetStreams,
 };
-pub use unwritten::{Uncompared, Unwritten, UnwrittenKind, UnwrittenView};
+pub use unwritten::{Uncompared, UncomparedCause, Unwritten, UnwrittenKind, UnwrittenView};

@@ -24,18 +24,19 @@ pub struct Unwritten {
     pub period: Option<Gap>,
 }
 
-/// What is not written, which decides when its entry ends.
+/// Where an entry comes from. In a folder that people own, a comparison ends the first four, which are its notes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum UnwrittenKind {
-    /// Content that the planner refuses. The next plan of the whole object decides again.
+    /// Content that the planner refuses.
     Refused,
-    /// Content that the planner leaves out. It ends in the same way.
+    /// Content that the planner leaves out.
     Omitted,
-    /// A deletion. It ends when the document is gone or the object is back.
     Deletion,
-    /// A change of fields that no snapshot shows. It ends when they or the document change again.
+    /// A change of fields that no snapshot repeats.
     Fields,
-    /// A state of the object, for as long as the watch or the applier reports it.
+    /// What a comparison has found, and no note explains.
+    Difference,
+    /// A state of the object or the folder, for as long as a watch or a scan reports it.
     State,
     /// Unknown changes. With a period, it ends a day after that.
     Period,
@@ -54,12 +55,24 @@ pub struct UnwrittenView {
     pub is_restored: bool,
 }
 
-/// The objects whose documents somebody else has changed, and that were neither compared nor applied since.
+/// The objects that are neither known to agree with Git nor reported.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uncompared {
-    /// Zero if a snapshot was compared with an older commit, so that the objects are not known.
+    pub cause: UncomparedCause,
     pub count: usize,
     pub first: Option<ResourceId>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UncomparedCause {
+    /// Git has changed them since the applied commit.
+    NotApplied,
+    /// They differ, and tell their applier to skip them.
+    Skipped,
+    /// They lack fields, and the applied commit is not known.
+    ApplierUnknown,
+    /// Their comparison has not run yet.
+    Due,
 }
 
 impl Unwritten {
@@ -71,9 +84,36 @@ impl Unwritten {
             UnwrittenKind::Fields => true,
             // Without a period, it stands for entries that the status counts.
             UnwrittenKind::Period => self.period.is_some(),
-            UnwrittenKind::Refused | UnwrittenKind::Omitted | UnwrittenKind::State => {
-                self.is_deletion || self.refusal.code == RefusalCode::PushRefused
+            // A snapshot after a gap would write over the commit of a conflict.
+            UnwrittenKind::Refused
+            | UnwrittenKind::Omitted
+            | UnwrittenKind::Difference
+            | UnwrittenKind::State => {
+                self.is_deletion
+                    || self.refusal.code == RefusalCode::PushRefused
+                    || self.refusal.code.is_conflict()
             }
+        }
+    }
+
+    /// Returns whether it has a reason that a comparison would not find again. The journal has the edits that wait.
+    pub fn is_lasting_note(&self) -> bool {
+        matches!(self.kind, UnwrittenKind::Refused | UnwrittenKind::Omitted) && !self.refusal.waits
+    }
+
+    /// Returns the kind that an entry gets when it is read from a status, which does not store that.
+    pub fn restored_kind(&self, is_shared: bool) -> UnwrittenKind {
+        let is_found_again = match self.refusal.code {
+            RefusalCode::MissingField => true,
+            // Without fields, it may be about an object that has no document to compare with.
+            RefusalCode::GitMayBeAhead => !self.fields.is_empty(),
+            _ => false,
+        };
+        match self.refusal.object {
+            None => UnwrittenKind::Period,
+            Some(_) if self.is_deletion => UnwrittenKind::Deletion,
+            Some(_) if is_shared && is_found_again => UnwrittenKind::Difference,
+            Some(_) => UnwrittenKind::Fields,
         }
     }
 }

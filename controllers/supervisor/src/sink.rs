@@ -56,6 +56,11 @@ impl Sink for BranchSink {
         Box::pin(async move { answer(self.0.notify(message).await) })
     }
 
+    fn state(&self, state: model::ObjectState) -> BoxFuture<'_, Handover> {
+        let message = BranchMessage::State(Box::new(state));
+        Box::pin(async move { answer(self.0.notify(message).await) })
+    }
+
     fn intake_paused(&self) -> bool {
         self.0.intake_paused()
     }

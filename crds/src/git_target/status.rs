@@ -42,6 +42,10 @@ pub struct GitTargetStatus {
     /// Changes that are not written. Absent when there are none; kubectl get refusals explains them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unwritten: Option<Unwritten>,
+    /// The last 20 edits that were reverted before they reached Git, and periods without a watch history. Each is listed
+    /// for a day, or until the annotation reconcile.configbutler.ai/requestedAt changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_edits: Vec<UnwrittenChange>,
     /// The tool that applies the folder. Once it is detected, only spec.appliedBy: None resets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_by: Option<DetectedApplier>,
@@ -124,10 +128,10 @@ pub struct Unwritten {
     /// Number of unwritten changes.
     #[schemars(range(min = 0))]
     pub count: i32,
-    /// The first 20 of those that the operator could not find again after a restart.
+    /// The first 20 of those whose reason the operator could not find again after a restart.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remembered: Vec<UnwrittenChange>,
-    /// Number of further such changes.
+    /// Number of further changes that it could not find again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub omitted: Option<i32>,
@@ -252,6 +256,9 @@ pub struct FolderApplier {
     pub path: Option<String>,
     /// The result of the last read.
     pub state: ApplierState,
+    /// Whether it fails to build or apply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing: Option<bool>,
     /// Whether it substitutes ${VAR} tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub substitutes: Option<bool>,

@@ -304,6 +304,7 @@ GitTarget:
   - {path: "status.sharing.appliers[].path", type: "string", list: status}
   - {path: "status.sharing.appliers[].problem", type: "string", list: status}
   - {path: "status.sharing.appliers[].state", type: "string", required: true, enum: ["Applying", "OtherSource", "Elsewhere", "Gone", "Unreadable"], list: status}
+  - {path: "status.sharing.appliers[].failing", type: "boolean", list: status}
   - {path: "status.sharing.appliers[].substitutes", type: "boolean", list: status}
   - {path: "status.sharing.appliers[].trackingName", type: "string", list: status}
   - {path: "status.sharing.appliers[].unwatchedTypes", type: "[]string", list: status}
@@ -320,6 +321,15 @@ GitTarget:
   - {path: "status.sharing.refusedFields[].field", type: "string", list: status}
   - {path: "status.sharing.refusedFields[].manager", type: "string", list: status}
   - {path: "status.sharing.refusedFields[].object", type: "string", required: true, list: status}
+  - {path: "status.lostEdits", type: "[]Object", list: status}
+  - {path: "status.lostEdits[].deleted", type: "boolean", list: status}
+  - {path: "status.lostEdits[].fields", type: "[]string", list: status}
+  - {path: "status.lostEdits[].message", type: "string", required: true, list: status}
+  - {path: "status.lostEdits[].object", type: "string", list: status}
+  - {path: "status.lostEdits[].reason", type: "string", required: true, list: status}
+  - {path: "status.lostEdits[].remedy", type: "string", required: true, list: status}
+  - {path: "status.lostEdits[].since", type: "string", required: true, list: status}
+  - {path: "status.lostEdits[].until", type: "string", list: status}
   - {path: "status.staleOverrides", type: "[]Object", list: status}
   - {path: "status.staleOverrides[].file", type: "string", required: true, list: status}
   - {path: "status.staleOverrides[].message", type: "string", required: true, list: status}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use applier_api::census::{Census, Name};
 use applier_api::coverage::ClusterNames;
 use crds::GitTarget;
-use crds::git_target::{ApplierState, FolderApplier, Hold, StaleOverride};
+use crds::git_target::{ApplierState, FolderApplier, Hold, StaleOverride, UnwrittenChange};
 use kube::ResourceExt as _;
 use model::observation::Inventory;
 use schemars::JsonSchema;
@@ -44,6 +44,7 @@ pub(super) struct RefusalStatus {
     message: String,
     #[serde(default)]
     remedy: String,
+    period: Option<serde::de::IgnoredAny>,
 }
 
 /// The output of `status -o json`.
@@ -72,6 +73,8 @@ struct Target {
     holds: Vec<Hold>,
     /// The overrides from earlier edits that keep a later change in Git from being deployed.
     stale_overrides: Vec<StaleOverride>,
+    /// The edits of the last day that were reverted before they reached Git, and the periods in which some may have been.
+    lost_edits: Vec<UnwrittenChange>,
     /// What is not written and belongs to none of its applications.
     unwritten: Vec<Unwritten>,
 }
@@ -195,7 +198,11 @@ impl StatusReport {
                 rows[position].last_commit.clone_from(&status.commit);
             }
         }
-        for View { spec, status } in &views.refusals {
+        // A period is among the lost edits.
+        let is_difference = |refusal: &&View<RefusalStatus>| {
+            refusal.spec.object.is_some() || refusal.status.period.is_none()
+        };
+        for View { spec, status } in views.refusals.iter().filter(is_difference) {
             let unwritten = Unwritten::of(spec.object.as_ref(), status);
             match row_of(&rows, spec.object.as_ref()) {
                 Some(position) => rows[position].unwritten.push(unwritten),
@@ -230,13 +237,18 @@ impl StatusReport {
         let last_changes = views
             .changes
             .iter()
-            .filter_map(|change| Some((change.spec.object.as_ref()?, &change.status.cause)));
-        for (object, cause) in BTreeMap::from_iter(last_changes) {
+            .filter_map(|change| Some((change.spec.object.as_ref()?, change)));
+        for (object, View { spec, status }) in BTreeMap::from_iter(last_changes) {
+            // An inventory shows that the applier still deploys a deleted object.
+            if spec.operation.as_deref() == Some("Delete") && owner_of(object).is_none() {
+                continue;
+            }
             let is_listed = views
                 .refusals
                 .iter()
                 .any(|refusal| refusal.spec.object.as_ref() == Some(object));
-            if let Some(cause) = cause
+            if let Some(cause) = status
+                .cause
                 .as_ref()
                 .filter(|cause| cause.reason == "AppliedElsewhere" && !is_listed)
             {
@@ -348,6 +360,23 @@ fn describe_hold(hold: &Hold) -> String {
     }
 }
 
+fn describe_lost(lost: &UnwrittenChange) -> String {
+    let UnwrittenChange {
+        message,
+        remedy,
+        since,
+        ..
+    } = lost;
+    match (&lost.object, &lost.until) {
+        (Some(object), _) => format!("Lost at {}: {object}: {message}; {remedy}", since.0),
+        (None, Some(until)) => format!(
+            "Not observed from {} to {}: {message}; {remedy}",
+            since.0, until.0
+        ),
+        (None, None) => format!("Not observed: {message}; {remedy}"),
+    }
+}
+
 fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
     items.next().filter(|_| items.next().is_none())
 }
@@ -442,6 +471,11 @@ impl Target {
                 .iter()
                 .flat_map(|status| status.stale_overrides.clone())
                 .collect(),
+            lost_edits: target
+                .status
+                .iter()
+                .flat_map(|status| status.lost_edits.clone())
+                .collect(),
             unwritten: Vec::new(),
         }
     }
@@ -453,6 +487,7 @@ impl Target {
         problems
             .chain(self.holds.iter().map(describe_hold))
             .chain(overrides.map(|stale| format!("Not deployed: {}", stale.message)))
+            .chain(self.lost_edits.iter().map(describe_lost))
     }
 }
 

@@ -1,23 +1,32 @@
 //! Leftovers as statuses and Events show them.
 
 use crds::applier_claim::Leftover;
+use model::applier::KeptBy;
+use model::{ResourceId, pause};
 
-/// Converts a leftover that a status has recorded.
-pub fn leftover_from_status(leftover: &Leftover) -> status_store::Leftover {
-    status_store::Leftover {
-        object: leftover.object.clone(),
+/// Converts a leftover that a status has recorded. Returns `None` if it names no object.
+pub fn leftover_from_status(leftover: &Leftover) -> Option<status_store::Leftover> {
+    Some(status_store::Leftover {
+        object: ResourceId::parse(&leftover.object)?,
         field: leftover.field.clone().unwrap_or_default(),
-        manager: leftover.manager.clone().unwrap_or_default(),
-    }
+        kept_by: match leftover.manager.as_deref() {
+            None | Some("") => KeptBy::Unknown,
+            Some(pause::FIELD_MANAGER) => KeptBy::Pause,
+            Some(manager) => KeptBy::Manager(manager.to_owned()),
+        },
+    })
 }
 
 /// Converts a leftover that a branch writer has published.
 pub fn leftover_for_status(leftover: &status_store::Leftover) -> Leftover {
-    let present = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     Leftover {
-        object: leftover.object.clone(),
-        field: present(&leftover.field),
-        manager: present(&leftover.manager),
+        object: leftover.object.to_string(),
+        field: Some(leftover.field.clone()).filter(|field| !field.is_empty()),
+        manager: match &leftover.kept_by {
+            KeptBy::Unknown => None,
+            KeptBy::Manager(manager) => Some(manager.clone()),
+            KeptBy::Pause => Some(pause::FIELD_MANAGER.to_owned()),
+        },
     }
 }
 

@@ -47,7 +47,7 @@ impl ApplyStatus {
             repair_pending: self.repair_pending.unwrap_or(false),
             applied: reported.filter(|_| has_succeeded),
             attempted,
-            leftovers: leftovers.map(leftover_from_status).collect(),
+            leftovers: leftovers.filter_map(leftover_from_status).collect(),
             ..RecordedState::default()
         }
     }
@@ -102,9 +102,9 @@ mod tests {
             repair_pending: true,
             base_commit: Some(commit("a")),
             leftovers: vec![status_store::Leftover {
-                object: "configmaps team-a/web".to_owned(),
+                object: model::ResourceId::parse("configmaps team-a/web").unwrap(),
                 field: "data.x".to_owned(),
-                manager: String::new(),
+                kept_by: model::applier::KeptBy::Unknown,
             }],
             ..status_store::ApplierView::default()
         };

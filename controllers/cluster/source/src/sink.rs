@@ -34,6 +34,11 @@ pub trait Sink: Send + Sync + 'static {
         Box::pin(std::future::ready(Handover::Accepted))
     }
 
+    /// Reports the state of an object. Ordered after the changes that were enqueued before.
+    fn state(&self, _state: model::ObjectState) -> BoxFuture<'_, Handover> {
+        Box::pin(std::future::ready(Handover::Accepted))
+    }
+
     /// Returns whether the sink has paused intake; reported as the reason why a watch waits.
     fn intake_paused(&self) -> bool;
 

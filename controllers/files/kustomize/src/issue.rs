@@ -107,6 +107,7 @@ impl Issue {
             actor: self.actor,
             message: format!("{}: {}", self.feature, self.message),
             remedy: self.remedy.clone(),
+            waits: false,
         }
     }
 }

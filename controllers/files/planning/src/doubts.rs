@@ -27,37 +27,29 @@ pub(crate) enum Reason {
     Unlisted(String),
     /// The live value may be that of an earlier commit.
     GitMayBeAhead,
-    /// Somebody has changed the field in Git too.
-    Conflict,
+
     /// A reviewer has closed or corrected this edit.
     Overruled,
 }
 
-impl Doubt {
-    fn refusal(&self) -> Refusal {
-        let id = self.object.id();
-        match &self.reason {
-            Reason::Paused => model::pause::refusal(id),
-            Reason::Missing => refusal(
+impl Reason {
+    pub(crate) fn refusal(&self, id: &ResourceId) -> Refusal {
+        match self {
+            Self::Paused => model::pause::refusal(id),
+            Self::Missing => refusal(
                 RefusalCode::MissingField,
                 id,
                 "Git has fields that the object lacks, and their removal was not recorded",
                 "apply the folder, or make the change in Git or with kubectl reverser pull",
             ),
-            Reason::Conflict => refusal(
-                RefusalCode::DocumentChanged,
-                id,
-                "somebody changed the same fields in Git, and it is not known which change is the later one",
-                "apply the folder, or put the live values into Git yourself",
-            ),
-            Reason::Overruled => refusal(
+            Self::Overruled => refusal(
                 RefusalCode::DocumentChanged,
                 id,
                 "a reviewer closed or corrected this change in a pull request, so it is not proposed again",
                 "apply the folder or undo the change in the cluster; after that, repeat the edit if it is still wanted",
             ),
-            Reason::Unlisted(entry) => unknown_editor(id, entry),
-            Reason::GitMayBeAhead => refusal(
+            Self::Unlisted(entry) => unknown_editor(id, entry),
+            Self::GitMayBeAhead => refusal(
                 RefusalCode::GitMayBeAhead,
                 id,
                 "the live values may come from an earlier commit, so Git may be ahead",
@@ -103,7 +95,7 @@ pub(crate) fn report(doubts: &[Doubt], mut trial: Outcome, outcome: &mut Outcome
         outcome
             .differences
             .omitted
-            .insert(id.clone(), doubt.refusal());
+            .insert(id.clone(), doubt.reason.refusal(id));
         outcome
             .differences
             .fields
@@ -121,5 +113,6 @@ pub(crate) fn refusal(code: RefusalCode, id: &ResourceId, message: &str, remedy:
         actor: Actor::Author,
         message: message.to_owned(),
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }

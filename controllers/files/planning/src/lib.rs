@@ -6,6 +6,8 @@
 //! [`secrets`] keep out what an applier filled in. Edits of the output of [`charts`] become
 //! Helm values. [`conflicts`] has the rule for an edit of what Git has changed too, and [`pause`] keeps temporary values out.
 //!
+//! [`status`] compares without planning a write.
+//!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
 mod autoscalers;
@@ -21,13 +23,13 @@ mod questions;
 mod references;
 mod removals;
 mod secrets;
+pub mod status;
 #[cfg(test)]
 mod tests;
 mod withholding;
 
 pub use charts::{
-    Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, applier_key, is_helms, is_waiting,
-    release_key,
+    Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, applier_key, is_helms, release_key,
 };
 pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason, leave_out};

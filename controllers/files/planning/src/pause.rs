@@ -19,9 +19,8 @@ use crate::{Planner, leave_out};
 
 /// Returns whether a value that a comparison has found may be from a pause, or may need one that is.
 pub(crate) fn is_paused(object: &DesiredObject, field: &FieldPath, marks: &[Leftover]) -> bool {
-    let name = std::cell::LazyCell::new(|| object.id().to_string());
     let depends = |mark: &Leftover| {
-        mark.object == *name && may_depend(field, &object.value().into(), &mark.field)
+        mark.object == *object.id() && may_depend(field, &object.value().into(), &mark.field)
     };
     object.is_paused() || is_marked(marks, object.id(), field) || marks.iter().any(depends)
 }

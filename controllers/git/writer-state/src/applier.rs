@@ -144,8 +144,6 @@ pub struct AppliedRevision {
 pub struct HistoryQueries {
     /// Removals that may be an applier's.
     pub removals: Vec<RemovalQuery>,
-    /// Applied ranges of commits whose removed objects and fields are wanted.
-    pub ranges: Vec<RangeQuery>,
     /// Commits that must still be on the branch after somebody else's push.
     pub followed: Vec<CommitId>,
     /// Objects that an applier created, and that may have no document.
@@ -187,21 +185,11 @@ pub enum RemovalAnswer {
     UnreadBuild,
 }
 
-/// Asks what a target's folder has at `from` and lacks at `to`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct RangeQuery {
-    pub target: Arc<TargetConfig>,
-    pub from: CommitId,
-    pub to: CommitId,
-}
-
 /// The answers to [`HistoryQueries`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct HistoryAnswers {
     #[serde(with = "crate::record::as_pairs")]
     pub removals: BTreeMap<DeliveryNumber, RemovalAnswer>,
-    /// The objects that each range removed, or removed fields from.
-    pub ranges: Vec<(RangeQuery, Vec<ResourceId>)>,
     /// Whether the branch still has each followed commit.
     pub followed: Vec<(CommitId, bool)>,
     /// Whether the folder has each object.
@@ -227,10 +215,10 @@ pub struct SharedFolder {
     pub leftovers: Vec<Leftover>,
     /// What an applier had set in the fields that were changed during a pause, by object. No step record has it.
     #[serde(skip)]
-    pub before_pause: BTreeMap<String, Vec<model::edit::OldValue>>,
-    /// The fields whose last edit has yielded to a commit.
+    pub before_pause: BTreeMap<ResourceId, Vec<model::edit::OldValue>>,
+    /// The fields that are reported because Git may be right, by object. No fields stand for all.
     #[serde(default)]
-    pub yielded: Vec<Leftover>,
+    pub conflicts: Vec<(ResourceId, Vec<String>)>,
     /// Edited fields that are refused because Git does not supply them or their object.
     pub refused_fields: Vec<Leftover>,
 }

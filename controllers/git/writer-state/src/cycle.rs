@@ -12,7 +12,7 @@ use crate::message::TargetConfig;
 use crate::state::{Draft, PendingWrite, WriteId};
 
 /// Input of one Git cycle.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct CycleRequest {
     /// Whether planning may use the cached base without reading the remote's refs first.
     pub trusted: bool,
@@ -62,6 +62,19 @@ pub struct CycleRequest {
     /// What is watched for each folder that is not shared.
     #[serde(default, with = "crate::record::as_pairs")]
     pub watched: BTreeMap<TargetKey, Watched>,
+    /// What to compare at the end, in each folder that people own.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub comparisons: BTreeMap<TargetKey, ComparisonRequest>,
+    /// Whether that is all. The remote's refs are not read then.
+    #[serde(default)]
+    pub only_compares: bool,
+}
+
+/// The objects of one folder to compare with Git.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ComparisonRequest {
+    pub subjects: Vec<planning::status::Subject>,
+    pub applied: planning::status::Applied,
 }
 
 /// How the writes of a request relate to those of the one before.
@@ -100,6 +113,9 @@ pub struct CycleOutcome {
     /// Those of them that were found to match the cluster.
     #[serde(default, with = "crate::record::as_pairs")]
     pub agreeing: BTreeMap<TargetKey, BTreeSet<ResourceId>>,
+    /// The results of the comparisons. A folder that could not be read has none.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub compared: BTreeMap<TargetKey, Vec<planning::status::Finding>>,
     /// Results of folder scans.
     pub folders: Vec<FolderScan>,
     /// Pending writes that were reapplied to a newer tip.

@@ -50,6 +50,8 @@ pub enum BranchMessage {
     Deliver(Box<Accepted>),
     /// A snapshot of one collection.
     Snapshot(Box<Snapshot>),
+    /// The state of one object of a folder that people own.
+    State(Box<model::ObjectState>),
     /// A target is on the branch, with these settings from now on.
     ConfigureTarget(Box<TargetConfig>),
     /// A target is about to leave: publish its changes without waiting for the window or the push interval.
@@ -107,6 +109,8 @@ pub enum RecordRequest {
     /// The status has kept these entries, and counted `unnamed` more. Only the first such request has an effect.
     Restore {
         entries: Vec<status_store::Unwritten>,
+        #[serde(default)]
+        lost: Vec<status_store::Unwritten>,
         unnamed: usize,
     },
 }

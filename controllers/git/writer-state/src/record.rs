@@ -49,6 +49,10 @@ pub fn without_content(event: &Event) -> Event {
         } => {
             snapshot.objects.iter_mut().for_each(strip);
         }
+        Event::Received {
+            message: BranchMessage::State(state),
+            ..
+        } => state.object.iter_mut().for_each(strip),
         Event::Recovered { deliveries, .. } => deliveries
             .iter_mut()
             .for_each(|recovered| strip_change(&mut recovered.delivery.change)),
@@ -76,6 +80,17 @@ pub fn effects_without_content(effects: &[Effect]) -> Vec<Effect> {
 fn strip_request(request: &mut CycleRequest) {
     for query in &mut request.history.removals {
         strip_change(&mut query.delivery.change);
+    }
+    for subject in request
+        .comparisons
+        .values_mut()
+        .flat_map(|it| &mut it.subjects)
+    {
+        let states = subject
+            .live
+            .iter_mut()
+            .chain(subject.noted_states.values_mut());
+        states.for_each(strip);
     }
     request.drafts.iter_mut().for_each(strip_draft);
     for write in &mut request.pending {

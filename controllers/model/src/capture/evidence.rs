@@ -141,5 +141,6 @@ pub fn unknown_editor(id: &ResourceId, entry: &str) -> Refusal {
         remedy: format!(
             "add {entry:?} to spec.editors to commit its changes, or list them in spec.exclude"
         ),
+        waits: false,
     }
 }

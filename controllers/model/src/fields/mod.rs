@@ -228,6 +228,19 @@ impl FieldPath {
         is_same && matches!(next, None | Some(b'.' | b'['))
     }
 
+    /// Like [`overlaps_text`](Self::overlaps_text), for a path that may tell the items of a list apart by their names.
+    /// A plan does that, where managed fields have the number of a port.
+    pub fn may_be_named(&self, other: &str) -> bool {
+        let is_by_name = |step: &&Step| match step {
+            Step::Key(_) => true,
+            Step::Item(key) => key.0.iter().all(|(name, _)| name == "name"),
+        };
+        let list = Self(self.0.iter().take_while(is_by_name).cloned().collect());
+        let item = other.strip_prefix(&list.to_string());
+        self.overlaps_text(other)
+            || (list != *self && item.is_some_and(|it| it.starts_with("[name=")))
+    }
+
     /// Returns whether a path in its display form is this field or a part of it.
     pub fn contains_text(&self, other: &str) -> bool {
         self.overlaps_text(other) && self.to_string().len() <= other.len()

@@ -241,6 +241,14 @@ impl Ownership {
             .map(|manager| manager.name.as_str())
     }
 
+    /// Returns whether a list is owned as a whole, and not item by item.
+    pub fn owns_as_one_value(&self, list: &FieldPath) -> bool {
+        let mut sets = self
+            .field_sets()
+            .filter_map(|set| list.0.iter().try_fold(set, child));
+        sets.all(|set| set.as_object().is_some_and(Map::is_empty))
+    }
+
     /// Returns the names of the field's managers.
     pub fn managers(&self, field: &FieldPath) -> Vec<&str> {
         self.owners(field)

@@ -58,6 +58,7 @@ fn refusal(code: RefusalCode, message: &str) -> Refusal {
         actor: Actor::Author,
         message: message.to_owned(),
         remedy: "move it".to_owned(),
+        waits: false,
     }
 }
 

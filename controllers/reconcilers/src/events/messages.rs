@@ -364,6 +364,7 @@ mod tests {
             actor: Actor::Platform,
             message: "a sensitive object needs encryption".to_owned(),
             remedy: "set spec.encryption".to_owned(),
+            waits: false,
         };
         let pending = occurrence_event(
             &Occurrence::Refused {
@@ -405,6 +406,7 @@ mod tests {
             actor: Actor::Author,
             message: "the file does not parse".to_owned(),
             remedy: "mend the file, or list it in .gittargetignore".to_owned(),
+            waits: false,
         };
         let about = ObjectReference {
             kind: Some("GitTarget".to_owned()),

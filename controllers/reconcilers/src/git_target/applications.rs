@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use applier::observer::{ClusterNames, Roots, Row, held_by};
+use applier::observer::{ClusterNames, Roots, Row};
 use crds::GitTarget;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_target::{ApplierState, FolderApplier};
@@ -142,14 +142,13 @@ fn may_await_review(other: &Candidate, own: &Candidate) -> bool {
         .iter()
         .flat_map(|status| &status.sharing)
         .flat_map(|sharing| &sharing.appliers);
-    let mut problems = recorded.flat_map(|applier| &applier.problem);
+    let uncovered = recorded.filter(|applier| applier.state == ApplierState::Elsewhere);
+    let mut paths = uncovered.filter_map(|applier| FolderPath::new(applier.path.as_deref()?).ok());
     other
         .branch
         .as_ref()
         .is_none_or(|branch| branch.spec.pull_request.is_some())
-        && folder_of(other).is_some_and(|(folder, name)| {
-            problems.any(|problem| *problem == held_by(&name, &folder))
-        })
+        && folder_of(other).is_some_and(|(folder, _)| paths.any(|path| path.is_in(&folder)))
 }
 
 pub(super) fn roots(observed: &Observed) -> Option<Roots> {
@@ -254,6 +253,7 @@ pub(super) fn status(observed: &Observed) -> Option<Vec<FolderApplier>> {
                 .appliers
                 .get(&row.owner)
                 .and_then(|found| found.substitutes.then_some(true)),
+            failing: is_failing.then_some(true),
             build: None,
             problem: fault.or_else(|| row.problem.clone()),
             unwatched_types: row

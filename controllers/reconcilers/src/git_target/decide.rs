@@ -234,6 +234,7 @@ fn status(observed: &Observed, set: &ConditionSet, known_keys: Vec<String>) -> G
             .and_then(retention),
         unobserved_deletions: deletions::status(observed),
         unwritten: unwritten::status(observed),
+        lost_edits: unwritten::lost_edits(observed),
         placement: layout::placement(observed, before.placement),
         stale_recipient_files: view
             .and_then(|view| Some(count(view.stale_recipients.as_ref()?.files))),

@@ -1,12 +1,13 @@
-//! The condition `InSync`: whether any change is known to be missing from Git. Pure.
+//! The condition `InSync`: whether the cluster and Git are known to differ. Pure.
 
 use crds::conditions::{ConditionType, Reason};
 use policy::ConditionStatus::{self, False, True, Unknown};
 use policy::{ConditionSet, Summary};
-use status_store::{FolderState, Uncompared};
+use status_store::{FolderState, RuleResolution, TargetView, Uncompared, UncomparedCause};
 
 use super::observe::Observed;
 use super::{gates, refusal_hint, sharing, unwritten};
+use crate::watch_rule::Rule;
 
 /// Adds the condition. Called after every gate of `Ready`.
 pub(super) fn note(observed: &Observed, set: &mut ConditionSet) {
@@ -85,12 +86,8 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
             "the folder has not been compared with the current objects".to_owned(),
         );
     };
-    match &view.uncompared {
-        Some(uncompared) => (
-            Unknown,
-            Reason::GitAhead,
-            describe(uncompared, view.shared.is_some()),
-        ),
+    match uncompared(view).or_else(|| unwatched(observed, view)) {
+        Some((reason, message)) => (Unknown, reason, message),
         None => (
             True,
             Reason::Succeeded,
@@ -99,18 +96,63 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
     }
 }
 
-fn describe(uncompared: &Uncompared, is_shared: bool) -> String {
-    let what = match &uncompared.first {
-        Some(first) => format!(
-            "changes of {} object(s) that were not seen applied (first: {first})",
-            uncompared.count
-        ),
-        None => "commits that were not seen applied".to_owned(),
+/// Returns the rule that leaves objects of a folder that people own without a watch, as a misspelt type does.
+fn unwatched(observed: &Observed, view: &TargetView) -> Option<(Reason, String)> {
+    let streams = gates::current_streams(observed).filter(|_| view.shared.is_some())?;
+    let is_watched = |rule: &&Rule| {
+        let resolution = rule.key().and_then(|key| streams.rules.get(&key));
+        matches!(resolution, Some(RuleResolution::Resolved { unresolved, .. }) if unresolved.is_empty())
     };
-    match is_shared {
-        true => format!("Git has {what}"),
-        false => format!(
-            "Git has {what}; apply them, or set the annotation reconcile.configbutler.ai/requestedAt to write the live state over them"
-        ),
+    let rule = observed.rules.iter().find(|rule| !is_watched(rule))?;
+    let name = rule.metadata().name.as_deref()?;
+    let message = format!(
+        "the rule {name} does not watch all that it names, so those objects are not compared; see its conditions"
+    );
+    Some((Reason::NotCompared, message))
+}
+
+/// Returns why some objects are neither known to agree with Git nor reported.
+fn uncompared(view: &TargetView) -> Option<(Reason, String)> {
+    if let Some((applier, issue)) = view.broken.first() {
+        let message = format!("the objects of {applier} cannot be compared with Git: {issue}");
+        return Some((Reason::NotCompared, message));
     }
+
+    let Uncompared {
+        cause,
+        count,
+        first,
+    } = view.uncompared.as_ref()?;
+    let objects = match first {
+        Some(first) => format!("{count} object(s) (first: {first})"),
+        None => "objects".to_owned(),
+    };
+    Some(match cause {
+        UncomparedCause::NotApplied if view.shared.is_some() => (
+            Reason::GitAhead,
+            format!("Git has changes of {objects} that were not seen applied"),
+        ),
+        UncomparedCause::NotApplied => (
+            Reason::GitAhead,
+            format!(
+                "Git has changes of {objects} that were not seen applied; apply them, or set the annotation reconcile.configbutler.ai/requestedAt to write the live state over them"
+            ),
+        ),
+        UncomparedCause::Skipped => (
+            Reason::GitAhead,
+            format!(
+                "{objects} differ from Git, and have an annotation that makes their applier skip them"
+            ),
+        ),
+        UncomparedCause::ApplierUnknown => (
+            Reason::NotCompared,
+            format!(
+                "{objects} lack fields that Git has, and the applied commit is not known; see the condition AppliersObserved"
+            ),
+        ),
+        UncomparedCause::Due => (
+            Reason::Progressing,
+            "the folder has not been compared with the current objects".to_owned(),
+        ),
+    })
 }

@@ -4,7 +4,6 @@ mod admission;
 mod applications;
 mod applied_build;
 mod apply;
-mod autoscaled;
 mod coordination;
 mod decide;
 pub(crate) mod deletions;
@@ -59,7 +58,6 @@ pub(crate) struct Memory {
     /// When the reminder was last logged, in wall time.
     reminded: Option<Millis>,
     first_status: FirstStatus,
-    autoscaled: autoscaled::Recheck,
     /// Whether the supervisor was told to stop the watches.
     is_paused: bool,
     /// Whether a user changed the spec or asked for a resync while the target was not running.
@@ -113,9 +111,7 @@ impl Kind for GitTargets {
 
         // The stores may have changed during the requests above.
         unreadable::target(&self.0.stores, object_key)?;
-        let mut decision = decide::decide(&observed, &self.0.settings);
-        decision.resync.extend(memory.autoscaled.due(&observed));
-        decision.next = decision.next.min(memory.autoscaled.remaining(observed.now));
+        let decision = decide::decide(&observed, &self.0.settings);
         if let (None, decide::Mirror::Start(_)) = (&memory.order, &decision.mirror)
             && let Some(restore) = unwritten::restore_first(&observed)
         {

@@ -146,7 +146,6 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
         .map(crate::applier_claim::Claim::applier);
     let is_declared = declared(&observed.subject.object).is_some();
     let listed = recorded_status(observed).and_then(|status| status.sharing.as_ref());
-    let conditions = recorded_status(observed).map_or(&[][..], |status| &status.conditions);
     let appliers = listed
         .filter(|_| {
             !is_ignored(&observed.subject.object) && observed.subject.object.spec.appliers.is_none()
@@ -181,11 +180,7 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
                 state,
                 path: path.clone(),
                 substitutes: listed.substitutes == Some(true),
-                is_failing: Some(
-                    conditions
-                        .iter()
-                        .any(|it| it.message == describe_failure(&owner)),
-                ),
+                is_failing: Some(listed.failing == Some(true)),
                 build: path
                     .zip(listed.build.clone())
                     .map(|(path, recorded)| applied_build::from_status(&owner, path, recorded)),
@@ -211,7 +206,7 @@ pub(super) fn complete(observed: &Observed, mut recorded: RecordedState) -> Reco
         recorded.leftovers = sharing
             .leftovers
             .iter()
-            .map(applier::leftover_from_status)
+            .filter_map(applier::leftover_from_status)
             .collect();
     }
     for it in &sharing.unlisted {
@@ -224,7 +219,7 @@ pub(super) fn complete(observed: &Observed, mut recorded: RecordedState) -> Reco
     recorded.refused_fields = sharing
         .refused_fields
         .iter()
-        .map(applier::leftover_from_status)
+        .filter_map(applier::leftover_from_status)
         .collect();
     recorded
 }
@@ -301,6 +296,7 @@ fn listed(owner: &ApplierOwner, found: &Found) -> Option<FolderApplier> {
             .into_iter()
             .find(|(state, _)| *state == found.state)?
             .1,
+        failing: found.is_failing.filter(|is_failing| *is_failing),
         substitutes: found.substitutes.then_some(true),
         build: found.build.as_ref().map(applied_build::for_status),
         problem: found.problem.clone(),

@@ -235,6 +235,7 @@ fn refusal(code: RefusalCode) -> Refusal {
         actor: Actor::Platform,
         message: "no".to_owned(),
         remedy: "change it".to_owned(),
+        waits: false,
     }
 }
 
@@ -924,6 +925,7 @@ fn a_waiting_change_is_not_in_sync_although_no_object_differs() {
         actor: model::Actor::Author,
         message: "a file is missing".to_owned(),
         remedy: "add it".to_owned(),
+        waits: false,
     };
     let view = TargetView {
         waiting: Some(cause),

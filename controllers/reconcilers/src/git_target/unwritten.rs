@@ -1,11 +1,8 @@
-//! Keeps in the status those unwritten changes that a later process could not find again. Pure.
+//! Keeps in the status what a later process could not find again: unwritten changes, their notes and lost edits. Pure.
 
-use crds::git_target::{self as crd, UnwrittenChange};
-use model::{
-    Actor, Author, Gap, Namespace, ObjectName, Refusal, RefusalCode, RefusalScope, ResourceId,
-    TypeId,
-};
-use status_store::{Unwritten, UnwrittenKind};
+use crds::git_target::{self as crd, GitTargetStatus, UnwrittenChange};
+use model::{Actor, Author, Gap, Refusal, RefusalCode, RefusalScope, ResourceId};
+use status_store::{TargetView, Unwritten};
 use writer::message::RecordRequest;
 
 use super::decide::count;
@@ -20,76 +17,142 @@ const MAX_REMEMBERED: usize = 20;
 const MAX_TEXT: usize = 512;
 
 pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
-    let Some(record) = gates::target_view(observed)
-        .map(|it| &it.unwritten)
-        .filter(|it| it.is_restored)
-    else {
-        return stored(observed).cloned();
+    let Some(view) = restored_view(observed) else {
+        return stored(observed)?.unwritten.clone();
     };
-    // Periods come last in the view, and cannot be found by comparing.
-    let entries = record.entries.iter().filter(|it| it.must_be_stored());
-    let (periods, mut objects): (Vec<_>, Vec<_>) =
-        entries.partition(|it| it.kind == UnwrittenKind::Period);
-    objects.sort_by_key(|it| {
+    let record = &view.unwritten;
+    let (mut needed, notes): (Vec<_>, Vec<_>) =
+        record.entries.iter().partition(|it| it.must_be_stored());
+    needed.sort_by_key(|it| {
         (
             !it.refusal.code.withholds_deletion(),
             it.refusal.code == RefusalCode::PushRefused,
         )
     });
-    let remembered: Vec<_> = periods
+    needed.truncate(MAX_REMEMBERED);
+    let omitted = record.to_store - needed.len();
+
+    // A comparison finds these differences again, but not their reasons.
+    let notes = notes
         .into_iter()
-        .chain(objects)
-        .take(MAX_REMEMBERED)
-        .map(|it| for_status(it, &observed.sensitivity))
-        .collect();
+        .filter(|it| view.shared.is_some() && it.is_lasting_note());
+    let remembered = needed.into_iter().chain(notes).take(MAX_REMEMBERED);
     (record.total() > 0).then(|| crd::Unwritten {
         count: count(record.total()),
-        omitted: Some(count(record.to_store - remembered.len())).filter(|it| *it > 0),
-        remembered,
+        omitted: Some(count(omitted)).filter(|it| *it > 0),
+        remembered: remembered
+            .map(|it| for_status(it, &observed.sensitivity))
+            .collect(),
     })
+}
+
+pub(super) fn lost_edits(observed: &Observed) -> Vec<UnwrittenChange> {
+    match restored_view(observed) {
+        Some(view) => Vec::from_iter(
+            view.lost
+                .iter()
+                .map(|it| for_status(it, &observed.sensitivity)),
+        ),
+        None => stored(observed)
+            .map(|status| status.lost_edits.clone())
+            .unwrap_or_default(),
+    }
+}
+
+fn restored_view(observed: &Observed) -> Option<&TargetView> {
+    gates::target_view(observed).filter(|view| view.unwritten.is_restored)
+}
+
+/// Returns the status, unless a user has acknowledged its entries since.
+fn stored(observed: &Observed) -> Option<&GitTargetStatus> {
+    let status = observed.subject.object.status.as_ref();
+    status.filter(|_| observed.request.is_none())
 }
 
 /// Returns the request that gives a new branch writer what the status has kept.
 pub(super) fn restore(observed: &Observed) -> Option<RecordRequest> {
     gates::target_view(observed).filter(|it| !it.unwritten.is_restored)?;
-    Some(request(&stored(observed).cloned().unwrap_or_default()))
+    Some(Stored::of(observed).into_request())
 }
 
 /// Returns the same request for a target that is about to start, if its first snapshot or recovery could otherwise
-/// carry out a withheld removal, or send what the host has refused.
+/// carry out a withheld removal, send what the host has refused, or write over the commit of a conflict.
 pub(super) fn restore_first(observed: &Observed) -> Option<RecordRequest> {
-    let target = &observed.subject.object;
-    let mut stored = target.status.as_ref()?.unwritten.clone()?;
-    let is_withheld = |it: &UnwrittenChange| {
-        from_status(it).is_some_and(|it| it.is_deletion && it.refusal.code.withholds_deletion())
-    };
-    if observed.request.is_some() {
+    let stored = Stored::of(observed);
+    let holds_back =
+        |it: &Unwritten| is_withheld(it) || it.refusal.code == RefusalCode::PushRefused;
+    let is_urgent = is_shared(observed) || stored.entries.iter().any(holds_back);
+    is_urgent.then(|| stored.into_request())
+}
+
+fn is_withheld(entry: &Unwritten) -> bool {
+    entry.is_deletion && entry.refusal.code.withholds_deletion()
+}
+
+fn is_shared(observed: &Observed) -> bool {
+    let status = observed.subject.object.status.as_ref();
+    status.is_some_and(|status| status.sharing.is_some())
+}
+
+/// What the status has kept.
+#[derive(Default)]
+struct Stored {
+    entries: Vec<Unwritten>,
+    lost: Vec<Unwritten>,
+    /// How many more it has counted.
+    unnamed: usize,
+}
+
+impl Stored {
+    fn of(observed: &Observed) -> Self {
+        let target = &observed.subject.object;
+        let Some(status) = &target.status else {
+            return Self::default();
+        };
+        let read = |stored| from_status(stored, is_shared(observed));
+        let unwritten = status.unwritten.clone().unwrap_or_default();
+        let mut entries = Vec::from_iter(unwritten.remembered.iter().filter_map(read));
+        let omitted = usize::try_from(unwritten.omitted.unwrap_or(0)).unwrap_or(0);
+        let unnamed = omitted + unwritten.remembered.len() - entries.len();
+
+        if observed.request.is_none() {
+            let lost = status.lost_edits.iter().filter_map(read).collect();
+            return Self {
+                entries,
+                lost,
+                unnamed,
+            };
+        }
+
+        // A user has acknowledged them. What keeps the coming snapshot from writing stays.
         let sweeps = target_config::prune(target) == manifests::PruneMode::Always;
-        stored.remembered.retain(|it| sweeps && is_withheld(it));
+        let is_conflict = |it: &Unwritten| {
+            is_shared(observed) && !it.is_deletion && it.refusal.code.is_conflict()
+        };
+        entries.retain(|it| (sweeps && is_withheld(it)) || is_conflict(it));
+        Self {
+            unnamed: if entries.iter().any(is_withheld) {
+                unnamed
+            } else {
+                0
+            },
+            entries,
+            lost: Vec::new(),
+        }
     }
-    stored
-        .remembered
-        .iter()
-        .any(|it| is_withheld(it) || it.reason == RefusalCode::PushRefused.as_str())
-        .then(|| request(&stored))
-}
 
-fn request(stored: &crd::Unwritten) -> RecordRequest {
-    let entries: Vec<_> = stored.remembered.iter().filter_map(from_status).collect();
-    let omitted = usize::try_from(stored.omitted.unwrap_or(0)).unwrap_or(0);
-    RecordRequest::Restore {
-        unnamed: omitted + stored.remembered.len() - entries.len(),
-        entries,
+    fn into_request(self) -> RecordRequest {
+        let Self {
+            entries,
+            lost,
+            unnamed,
+        } = self;
+        RecordRequest::Restore {
+            entries,
+            lost,
+            unnamed,
+        }
     }
-}
-
-/// Returns what the status has, unless a user has acknowledged it since.
-fn stored(observed: &Observed) -> Option<&crd::Unwritten> {
-    let status = observed.subject.object.status.as_ref()?;
-    status
-        .unwritten
-        .as_ref()
-        .filter(|_| observed.request.is_none())
 }
 
 fn for_status(entry: &Unwritten, sensitivity: &model::Sensitivity) -> UnwrittenChange {
@@ -118,35 +181,28 @@ fn for_status(entry: &Unwritten, sensitivity: &model::Sensitivity) -> UnwrittenC
 }
 
 /// Returns `None` for an entry that a later release wrote, or that somebody edited.
-fn from_status(stored: &UnwrittenChange) -> Option<Unwritten> {
+fn from_status(stored: &UnwrittenChange, is_shared: bool) -> Option<Unwritten> {
     let (is_deletion, since) = (stored.deleted == Some(true), times::millis(&stored.since));
-    let (kind, scope, object) = match &stored.object {
-        None => (UnwrittenKind::Period, RefusalScope::Target, None),
-        Some(text) if is_deletion => (
-            UnwrittenKind::Deletion,
-            RefusalScope::Object,
-            Some(parse_object(text)?),
-        ),
-        Some(text) => (
-            UnwrittenKind::Fields,
-            RefusalScope::Object,
-            Some(parse_object(text)?),
-        ),
+    let (scope, object) = match &stored.object {
+        None => (RefusalScope::Target, None),
+        Some(text) => (RefusalScope::Object, Some(ResourceId::parse(text)?)),
     };
-    Some(Unwritten {
-        refusal: Refusal {
-            code: *RefusalCode::ALL
-                .iter()
-                .find(|it| it.as_str() == stored.reason)?,
-            issue: None,
-            scope,
-            object,
-            at: None,
-            actor: Actor::Author,
-            message: stored.message.clone(),
-            remedy: stored.remedy.clone(),
-        },
-        kind,
+    let refusal = Refusal {
+        code: *RefusalCode::ALL
+            .iter()
+            .find(|it| it.as_str() == stored.reason)?,
+        issue: None,
+        scope,
+        object,
+        at: None,
+        actor: Actor::Author,
+        message: stored.message.clone(),
+        remedy: stored.remedy.clone(),
+        waits: false,
+    };
+    let entry = Unwritten {
+        kind: status_store::UnwrittenKind::Fields,
+        refusal,
         is_deletion,
         fields: stored.fields.clone(),
         author: Author::Operator,
@@ -155,20 +211,9 @@ fn from_status(stored: &UnwrittenChange) -> Option<Unwritten> {
             .until
             .as_ref()
             .map(|until| Gap::new(since, times::millis(until))),
-    })
-}
-
-/// Parses the display form of an object.
-fn parse_object(text: &str) -> Option<ResourceId> {
-    let (type_name, object_key) = text.split_once(' ')?;
-    let (resource, group) = type_name.split_once('.').unwrap_or((type_name, ""));
-    let (namespace, name) = match object_key.split_once('/') {
-        Some((namespace, name)) => (Some(Namespace::new(namespace).ok()?), name),
-        None => (None, object_key),
     };
-    Some(ResourceId {
-        type_id: TypeId::new(group, resource),
-        namespace,
-        name: ObjectName::new(name).ok()?,
+    Some(Unwritten {
+        kind: entry.restored_kind(is_shared),
+        ..entry
     })
 }

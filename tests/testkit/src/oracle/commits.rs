@@ -1,5 +1,6 @@
 //! The rules about the operator's commits.
 
+use super::KnownFault;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::conflict::{Conflict, conflicts, joined, whole};
@@ -99,7 +100,8 @@ pub fn authors(record: &Record) -> Vec<String> {
                     .keys()
                     .all(|key| undoes_own_edit(record, *number, key));
             // A held edit is reported as replaced by the next one of its text, which has its lines.
-            let is_replaced = action.writes.keys().any(|key| key.field.contains('#'))
+            let is_replaced = record.excuses(KnownFault::HeldEditIsReplaced)
+                && action.writes.keys().any(|key| key.field.contains('#'))
                 && is_reported(record, *number, "PushRefused")
                 && record.actions[*number..]
                     .iter()
@@ -112,7 +114,8 @@ pub fn authors(record: &Record) -> Vec<String> {
             let of_object = causes
                 .iter()
                 .filter(|(edited, _)| edited.object == key.object);
-            let is_restored = key.field == EXISTS
+            let is_restored = record.excuses(KnownFault::RestoredDocumentNamesLastEditor)
+                && key.field == EXISTS
                 && adds(commit, &key.object)
                 && of_object.flat_map(|(_, numbers)| numbers).any(fits);
             if commit.changes.contains_key(key) && !numbers.iter().any(fits) && !is_restored {
@@ -232,7 +235,11 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     let is_earlier = record.commits[..base]
         .iter()
         .any(|commit| commit.fields.get(key) == at_tip);
-    if is_snapshot && record.has_pipeline && is_earlier {
+    if is_snapshot
+        && record.has_pipeline
+        && is_earlier
+        && record.excuses(KnownFault::SnapshotUndoesReturn)
+    {
         return None;
     }
 
@@ -246,6 +253,7 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     let is_creation = action.writes.contains_key(&Key::new(&key.object, EXISTS));
     if is_snapshot
         && is_creation
+        && record.excuses(KnownFault::SnapshotWritesCreation)
         && document(base).next().is_some()
         && document(base).eq(document(index - 1))
         && key.field != EXISTS
@@ -256,6 +264,7 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     // A snapshot writes the lines that are left of a text whose edit has yielded.
     let mut later = record.commits[..index].iter().skip(base + 1);
     if is_snapshot
+        && record.excuses(KnownFault::SnapshotWritesYieldedLines)
         && key.field.contains('#')
         && !later.any(|commit| !commit.is_ours && commit.changes.contains_key(key))
     {
@@ -296,7 +305,7 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
         ));
     }
 
-    if record.unannounced.contains(&index) {
+    if record.unannounced.contains(&index) && record.excuses(KnownFault::KillLosesReport) {
         return None;
     }
     // Of the commits that changed one text, an Event may name only the last.
@@ -360,6 +369,7 @@ fn is_applied_again(record: &Record, index: usize, object: &str) -> bool {
             && matches!(action.writes.get(&exists), Some(Some(_)))
     };
     record.has_pipeline
+        && record.excuses(KnownFault::PipelineUndoesDeletion)
         && adds(commit, object)
         && (commit.author == OPERATOR || record.actions.iter().any(is_apply))
         && last.is_some_and(|commit| commit.is_ours)
@@ -375,6 +385,7 @@ fn is_held_item(record: &Record, index: usize, key: &Key) -> bool {
         .fields
         .get(key)
         .is_some_and(|value| value == "{}")
+        && record.excuses(KnownFault::HeldItemLacksValue)
         && refused.any(|action| action.writes.contains_key(key))
         && same_push.any(|commit| commit.changes.contains_key(key))
 }

@@ -1,5 +1,6 @@
 //! The rules about what became of each edit.
 
+use super::KnownFault;
 use std::collections::BTreeMap;
 
 use super::conflict::{conflicts, joined};
@@ -40,21 +41,8 @@ pub fn calm(record: &Record) -> Vec<String> {
     let reports = reports.map(|report| format!("reported: {}", report.text));
     missing
         .chain(reports)
-        .chain(status(record))
         .map(|what| format!("rule 3: {what}"))
         .collect()
-}
-
-/// Part of rules 2 and 3: `InSync` says whether anything is reported.
-pub fn status(record: &Record) -> Option<String> {
-    let count = record
-        .reports
-        .iter()
-        .filter(|report| report.is_current)
-        .count();
-    let found = record.in_sync.as_deref().unwrap_or("absent");
-    let expected = if count == 0 { "True" } else { "False" };
-    (found != expected).then(|| format!("InSync is {found} with {count} refusals"))
 }
 
 pub fn tally(record: &Record) -> BTreeMap<Outcome, usize> {
@@ -98,7 +86,8 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
 /// Returns whether a value has a secret, or is one that a colleague may have moved out of Git.
 fn is_hidden(record: &Record, key: &Key, value: &String) -> bool {
     let mut commits = record.commits.iter();
-    let is_moved = record.supplied.contains(key)
+    let is_moved = record.excuses(KnownFault::RemovedValueIsRefused)
+        && record.supplied.contains(key)
         && commits.any(|commit| commit.fields.get(key) == Some(value))
         && commits.any(|commit| !commit.is_ours && commit.changes.get(key) == Some(&None));
     is_moved || record.secrets.iter().any(|secret| value.contains(secret))
@@ -111,7 +100,9 @@ fn has_yielded_unannounced(record: &Record, number: usize, key: &Key) -> bool {
         return false;
     };
     (action.tip + 1..=receipt.tip).any(|commit| {
-        record.unannounced.contains(&commit) && may_conflict(record, number, key, commit)
+        record.excuses(KnownFault::KillLosesReport)
+            && record.unannounced.contains(&commit)
+            && may_conflict(record, number, key, commit)
     })
 }
 
@@ -154,7 +145,7 @@ fn is_superseded(record: &Record, number: usize, key: &Key) -> bool {
         let keeps = is_deletion && later.writes.keys().any(|other| other.object == key.object);
         // A pipeline's apply cannot be told from that of a person.
         (later.role == Role::Editor && (keeps || replaces(&later.writes)))
-            || (keeps && record.has_pipeline)
+            || (keeps && record.has_pipeline && record.excuses(KnownFault::PipelineUndoesDeletion))
     };
 
     let until = action
@@ -180,9 +171,10 @@ pub(super) fn undoes_own_edit(record: &Record, number: usize, key: &Key) -> bool
             .receipt
             .map(|receipt| &record.commits[receipt.earliest]);
         // The commit may be that of the same edit in an earlier window, which the applier has undone.
-        let is_repeated = joined(record, number)
-            .take_while(|earlier| !std::ptr::eq(*earlier, first))
-            .any(|earlier| earlier.writes.get(key) == first.writes.get(key));
+        let is_repeated = record.excuses(KnownFault::RepeatedEditAndUndoAreLost)
+            && joined(record, number)
+                .take_while(|earlier| !std::ptr::eq(*earlier, first))
+                .any(|earlier| earlier.writes.get(key) == first.writes.get(key));
         let is_written = !is_repeated
             && own_commit.is_some_and(|commit| {
                 commit.author == first.author && commit.changes.get(key) == first.writes.get(key)
@@ -211,19 +203,26 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
         "DocumentChanged" | "GitMayBeAhead" => {
             // A removal names no writer, and an upgrade that drops the field removes it too.
             let may_be_upgrade = action.writes[key].is_none()
-                && report.text.contains("a revision of its release")
+                && report.reason == "GitMayBeAhead"
+                && record.charted.contains(&key.object)
                 && record.commits[..=tip]
                     .iter()
                     .any(|commit| commit.changes.get(key) == Some(&None));
             // A change has one cause, so another field's conflict may stand for a hidden value's refusal.
-            let mut keys = action
-                .writes
-                .keys()
-                .filter(|other| *other == key || record.supplied.contains(key));
+            let mut keys = action.writes.keys().filter(|other| {
+                *other == key
+                    || (record.supplied.contains(key)
+                        && record.excuses(KnownFault::ConflictHidesRefusal))
+            });
             // A pipeline's apply replaces an edit that the host has refused.
             let is_replaced = record.has_pipeline
                 && record.refused.contains(&number)
-                && report.text.contains("kubectl applied");
+                && report.reason == "GitMayBeAhead"
+                && record.excuses(KnownFault::HeldEditIsReplaced)
+                && record.actions[number + 1..].iter().any(|apply| {
+                    apply.role == Role::Other
+                        && apply.writes.keys().any(|other| other.overlaps(key))
+                });
             is_held
                 || is_replaced
                 || may_be_upgrade
@@ -277,7 +276,8 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
             // Beside a Secret, a value that Git has removed and that is still deployed may have moved there.
             let may_have_moved = |key: &Key| {
                 !record.secrets.is_empty()
-                    && report.text.contains("or Git has removed it")
+                    && record.charted.contains(&key.object)
+                    && record.excuses(KnownFault::RemovedValueIsRefused)
                     && record.commits[..=tip]
                         .iter()
                         .any(|commit| commit.changes.get(key) == Some(&None))
@@ -293,7 +293,9 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
                 let follows_refused = record.refused.iter().any(|earlier| {
                     *earlier < number && record.actions[*earlier].writes.contains_key(key)
                 });
-                report.text.contains("the chart") && (is_applied || follows_refused)
+                record.charted.contains(&key.object)
+                    && record.excuses(KnownFault::UpgradeRefusesEdit)
+                    && (is_applied || follows_refused)
             };
             keys.any(|other| {
                 other.object == key.object
@@ -358,7 +360,7 @@ fn covers(report: &Report, number: usize, action: &Action, key: &Key) -> bool {
 }
 
 /// Returns whether a field as the views print it is this one, or a parent of it.
-fn names(field: &str, key: &Key) -> bool {
+pub(super) fn names(field: &str, key: &Key) -> bool {
     let mut steps = field.rsplit(['.', '[', ']', '"']);
     let last = steps.find(|step| !step.is_empty());
     key.field.split(['.', '#']).any(|step| Some(step) == last)

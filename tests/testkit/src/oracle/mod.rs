@@ -2,18 +2,23 @@
 //!
 //! Each rule is a pure function of a [`record`], and returns what breaks it. `commits` has the rules about what the
 //! operator wrote, `edits` those about what became of each edit, and `conflict` compares an edit with the commits of
-//! others. Self-heal and faults excuse nothing: an edit that the applier reverted must still reach Git or be reported.
+//! others. `status` compares the status with the cluster, and `known_faults` names what the rules excuse.
+//! Self-heal and faults excuse nothing: an edit that the applier reverted must still reach Git or be reported.
 
 pub mod record;
 
 mod commits;
 mod conflict;
 mod edits;
+mod known_faults;
+mod status;
 #[cfg(test)]
 mod tests;
 
 pub use commits::{authors, hidden, quiet, tidy, traced, yielding};
-pub use edits::{Outcome, accounted, calm, outcome, status, tally};
+pub use edits::{Outcome, accounted, calm, outcome, tally};
+pub use known_faults::{KnownFault, known_faults};
+pub use status::{Listed, Rest, compared, restarted};
 
 /// Checks the rules that hold for every run and every kind of folder.
 pub fn check(record: &record::Record) -> Vec<String> {

@@ -34,8 +34,12 @@ pub struct Record {
     pub supplied: BTreeSet<Key>,
     /// Only printed: a fault excuses nothing.
     pub faults: Vec<(Timestamp, String)>,
-    /// The status of the condition when the folder last settled.
-    pub in_sync: Option<String>,
+    /// The moments at which the status was judged.
+    pub rests: Vec<super::Rest>,
+    /// The objects that a chart renders.
+    pub charted: BTreeSet<String>,
+    /// The one known fault that is not excused, to see whether it has occurred.
+    pub unexcused: Option<super::KnownFault>,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -17,7 +17,6 @@ fn play(story: &str) -> Record {
     );
     let (mut live, mut git) = (first.clone(), first.clone());
     let mut record = Record {
-        in_sync: Some("True".to_owned()),
         secrets: vec!["hunter2".to_owned()],
         ..Record::default()
     };
@@ -274,4 +273,37 @@ fn a_quiet_time_has_no_commit_and_no_rollout() {
     assert_eq!(super::quiet(&record, 1, ["1", "1"]).len(), 0);
     assert_eq!(super::quiet(&record, 0, ["1", "1"]).len(), 1);
     assert_eq!(super::quiet(&record, 1, ["1", "2"]).len(), 1);
+}
+
+#[test]
+fn the_status_names_each_differing_field_of_a_person_and_no_other() {
+    for (story, live_x, listed, failures) in [
+        ("edit x=1", "1", Some("x"), 0),
+        ("edit x=1, heal", "old", None, 0),
+        ("controller x=1", "1", None, 0),
+        ("edit x=1", "1", None, 1),
+        ("edit x=1, heal", "old", Some("x"), 1),
+        ("edit x=1", "1", Some("y"), 2),
+    ] {
+        let record = play(story);
+        let key = record.actions[0].writes.keys().next().unwrap();
+        let listed = Vec::from_iter(listed.map(|field| super::Listed {
+            object: key.object.clone(),
+            reason: "GitMayBeAhead".to_owned(),
+            fields: vec![format!(".data.{field}")],
+        }));
+        let mut rest = super::Rest {
+            live: record.git().clone(),
+            deployed: record.git().clone(),
+            applied: record.tip(),
+            in_sync: Some(listed.is_empty()),
+            listed,
+        };
+        rest.live.insert(key.clone(), live_x.to_owned());
+        assert_eq!(
+            super::compared(&record, &rest).len(),
+            failures,
+            "{story}: {rest}"
+        );
+    }
 }

@@ -28,6 +28,8 @@ pub(super) struct Comparison {
     gaps: Gaps,
     /// Whether a known difference is left out, or the cluster has nothing of what was compared.
     has_omissions: bool,
+    /// Whether a paused object differs.
+    has_paused: bool,
     pub(super) is_complete: bool,
     pub(super) report: DiffReport,
 }
@@ -38,6 +40,7 @@ impl Comparison {
         let (plan, mut changes) = (&self.report.plan, self.report.changes.iter());
         self.is_complete
             && plan.folder.accepted
+            && !self.has_paused
             && plan.edits.is_empty()
             && plan.refusals.is_empty()
             && changes.all(|change| change.change != crate::report::Change::GitAhead)

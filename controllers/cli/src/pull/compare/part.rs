@@ -190,6 +190,7 @@ impl Part {
             has_omissions: !outcome.differences.omitted.is_empty()
                 || counts.retained > 0
                 || counts.unchanged == 0,
+            has_paused: !outcome.differences.paused.is_empty(),
             edits: outcome.edits,
             gaps: Gaps {
                 releases: released.skipped_count(),

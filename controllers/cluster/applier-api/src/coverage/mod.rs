@@ -76,11 +76,6 @@ const HYDRATED: &str = "Argo CD's hydrator writes its branch";
 const UNDOCUMENTED: &str = "tenants may change it or its source, and no document confirms them; if you trust its namespace, add it to spec.appliers.roots";
 const NEEDS_HELM: &str = "edits of a chart's output are written only with spec.helm.values: Edit";
 
-/// Returns the problem of an applier in the folder of another target.
-pub fn held_by(target: &str, folder: &FolderPath) -> String {
-    format!("GitTarget {target} writes {folder}")
-}
-
 /// These decide what is covered. A new one that became a document would extend its creator's reach.
 fn is_applier_kind((group, kind): &(String, String)) -> bool {
     match group.as_str() {
@@ -160,7 +155,7 @@ impl Rules<'_> {
             .held
             .iter()
             .find(|(folder, _)| directory.is_in(folder))?;
-        Some(held_by(holder, folder))
+        Some(format!("GitTarget {holder} writes {folder}"))
     }
 
     /// Returns why an applier is not covered.

@@ -22,7 +22,7 @@ use model::{ApplierOwner, CommitId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-pub use applier_api::coverage::{ClusterNames, Row, held_by};
+pub use applier_api::coverage::{ClusterNames, Row};
 
 pub use self::applications::Roots;
 pub use self::findings::{Findings, Found};

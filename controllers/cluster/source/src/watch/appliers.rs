@@ -52,6 +52,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
         Ok(())
     }
 
+    pub(super) async fn mark_if_other(&self, object: &mut Arc<DesiredObject>) -> Flow {
+        if self.role(object.applier()).await? != ApplierRole::Own {
+            mark(object);
+        }
+        Ok(())
+    }
+
     pub(super) async fn mark_other_appliers(&self, set: &mut ObjectSet) -> Flow {
         let mut roles = BTreeMap::new();
         for object in &mut set.objects {

@@ -147,6 +147,10 @@ impl Held {
         }
     }
 
+    pub(super) fn contains(&self, id: &ResourceId) -> bool {
+        self.later.contains_key(id)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.later.is_empty()
     }

@@ -147,10 +147,36 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 .map(move |result| (result, ticket, outcome))
                 .boxed(),
         );
+        Box::pin(self.report_state(pipeline, id)).await?;
         if pipeline.in_flight.len() >= MAX_IN_FLIGHT {
             self.oldest_accepted(pipeline).await?;
         }
         Ok(())
+    }
+
+    /// Tells the sink the state of an object, for the comparison with Git. That waits for its last held change, which
+    /// would otherwise look like a difference that nobody is going to write.
+    pub(super) async fn report_state(
+        &self,
+        pipeline: &mut Pipeline,
+        id: model::ResourceId,
+    ) -> Flow {
+        if !self.appliers.is_shared || pipeline.held.contains(&id) {
+            return Ok(());
+        }
+        let mut object = pipeline.session.memory().shared_state(&id).cloned();
+        if let Some(object) = &mut object {
+            self.mark_if_other(object).await?;
+        }
+        let state = model::ObjectState {
+            target: self.target.clone(),
+            collection: self.collection.clone(),
+            id,
+            object,
+        };
+        let sending = self.waiting_for(WRITER, self.sink.state(state));
+        let result = self.cancel.run_until_cancelled(sending).await;
+        self.check(result.ok_or(Ended::Terminal(WatchEnd::Stopped))?)
     }
 
     fn admit(&self, delivery: &mut Delivery) -> bool {

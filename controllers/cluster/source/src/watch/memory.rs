@@ -44,8 +44,12 @@ impl KnownObjects {
 
     /// Returns the last state of an object, if states are kept.
     pub(super) fn state(&self, id: &ResourceId) -> Option<&DesiredObject> {
+        self.shared_state(id).map(AsRef::as_ref)
+    }
+
+    pub(super) fn shared_state(&self, id: &ResourceId) -> Option<&Arc<DesiredObject>> {
         match self.0.get(id)? {
-            Known::Present { object, .. } => object.as_deref(),
+            Known::Present { object, .. } => object.as_ref(),
             Known::Terminating { .. } => None,
         }
     }

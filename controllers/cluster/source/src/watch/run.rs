@@ -436,6 +436,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
                 self.metrics.event(outcome(skip));
                 self.notice_applier(pipeline.session.take_skipped_owner())
                     .await?;
+                if let Some(id) = pipeline.session.take_skipped_news() {
+                    Box::pin(self.report_state(pipeline, id)).await?;
+                }
                 self.publish_cursor(pipeline);
             }
             Step::Deliver(change, receipt) => {

@@ -156,6 +156,8 @@ pub(crate) struct Session {
     capture: Arc<Capture>,
     /// The applier of the unchanged object of the last event.
     skipped_owner: Option<ApplierOwner>,
+    /// That object, if a comparison with Git may find something else in it now.
+    skipped_news: Option<ResourceId>,
     phase: Phase,
     /// The cursor at which the running replay interrupted the stream.
     interrupted_at: Option<String>,
@@ -189,6 +191,7 @@ impl Session {
             is_shared: false,
             capture: Arc::default(),
             skipped_owner: None,
+            skipped_news: None,
             phase: Phase::Replaying(Replay::default()),
             interrupted_at: None,
             memory: KnownObjects::default(),
@@ -221,6 +224,11 @@ impl Session {
     /// Returns the applier of the object that the last event left unchanged.
     pub(super) fn take_skipped_owner(&mut self) -> Option<ApplierOwner> {
         self.skipped_owner.take()
+    }
+
+    /// Returns the object of the last event, if only its owners or a controller's fields have changed.
+    pub(super) fn take_skipped_news(&mut self) -> Option<ResourceId> {
+        self.skipped_news.take()
     }
 
     /// Returns what the last event or accepted snapshot has changed about the objects that a controller owns.
@@ -486,12 +494,17 @@ impl Session {
         let mark = before
             .and_then(DesiredObject::applier)
             .filter(|_| matches!(object.applier(), Some(ApplierOwner::Manager { .. })));
-        let object = match mark {
+        let mut object = match mark {
             Some(mark @ ApplierOwner::ArgoCd { .. }) => {
                 Arc::new(Arc::unwrap_or_clone(object).with_applier(Some(mark.clone())))
             }
             _ => object,
         };
+        let alike = before.filter(|before| object.compares_like(before));
+        if let Some(before) = alike {
+            Arc::make_mut(&mut object).share_memory_with(before);
+        }
+        let is_news = self.is_shared && alike.is_none();
         let known = Some(Known::present(&object));
         let change = match self.is_shared {
             true => classify_change(before, &object),
@@ -501,6 +514,7 @@ impl Session {
         };
         let Some((writer, object)) = change else {
             self.skipped_owner = object.applier().cloned();
+            self.skipped_news = is_news.then(|| id.clone());
             // The owners of its fields may have changed.
             self.memory.set(id, known);
             return self.skip(Skip::Unchanged, resource_version);

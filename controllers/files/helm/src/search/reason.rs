@@ -65,6 +65,7 @@ impl Reason {
             actor: Actor::Author,
             message: format!("the change of {what} is not written, because {why}"),
             remedy: format!("{remedy}, or undo the change in the cluster"),
+            waits: false,
         };
         FieldOutcome {
             id: id.clone(),

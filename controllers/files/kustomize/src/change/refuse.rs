@@ -151,5 +151,6 @@ fn refusal(issue: IssueKind, at: Location, actor: Actor, message: String, remedy
         actor,
         message,
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }

@@ -146,5 +146,6 @@ fn refusal(
         actor,
         message,
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }

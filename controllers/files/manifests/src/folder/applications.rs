@@ -41,6 +41,7 @@ impl Folder {
             actor: Actor::Platform,
             message: format!("{unknown} yet, so edits wait"),
             remedy: "if this lasts, see the condition AppliersObserved".to_owned(),
+            waits: false,
         })
     }
 
@@ -95,6 +96,7 @@ fn missing_path(path: &FolderPath) -> Refusal {
         actor: Actor::Author,
         message: format!("the branch has no folder {path}"),
         remedy: "if it has moved, let the applier's parent apply the new path".to_owned(),
+        waits: true,
     }
 }
 
@@ -131,6 +133,7 @@ impl<'a> AcceptedFolder<'a> {
                 issue.message
             ),
             remedy: issue.remedy.clone(),
+            waits: true,
         })
     }
 

@@ -26,6 +26,7 @@ pub(crate) fn folder_issue(
         actor,
         message: message.into(),
         remedy: remedy.into(),
+        waits: false,
     }
 }
 
@@ -44,6 +45,7 @@ pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
         actor: Actor::Author,
         message: format!("\"{}\" cannot be read: {}", one.escaped(), one.rule),
         remedy: "rename the file, or move it out of the folder".to_owned(),
+        waits: false,
     }
 }
 

@@ -86,6 +86,7 @@ impl Unplaced {
             actor: Actor::Platform,
             message: format!("cannot choose a file for {id}: {self}"),
             remedy: self.remedy(),
+            waits: false,
         }
     }
 

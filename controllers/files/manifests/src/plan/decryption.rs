@@ -167,5 +167,6 @@ fn refusal(code: RefusalCode, id: &ResourceId, message: String, remedy: &str) ->
         actor: Actor::Platform,
         message,
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }

@@ -38,7 +38,11 @@ pub(super) struct Supply<'a> {
     root: Option<&'a FolderPath>,
 }
 
-impl Supply<'_> {
+impl<'a> Supply<'a> {
+    pub(super) fn owner(&self) -> &'a ApplierOwner {
+        &self.applier.reach.build.owner
+    }
+
     pub(super) fn changes_values(&self) -> bool {
         self.applier.reach.changes_values(&self.route)
     }

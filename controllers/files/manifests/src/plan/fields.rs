@@ -24,6 +24,16 @@ pub struct RenderedFolder<'a> {
     pub(super) policy: &'a Policy,
 }
 
+/// What a commit has for one object.
+#[derive(Clone, PartialEq)]
+pub enum Document {
+    /// As it is rendered.
+    Present(Value),
+    Absent,
+    /// A faulty file or build leaves it open.
+    Unknown,
+}
+
 impl<'a> RenderedFolder<'a> {
     /// Updates the index to the tree. Returns `None` if the folder is refused.
     ///
@@ -111,11 +121,39 @@ impl<'a> RenderedFolder<'a> {
             .is_some()
     }
 
+    /// Returns an object that names this applier as [`value`](Self::value) does, unless its files cannot be read.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn document(
+        &mut self,
+        id: &ResourceId,
+        applier: Option<&model::ApplierOwner>,
+    ) -> Result<Document, ReadError> {
+        if self.is_unreadable(id, applier) {
+            return Ok(Document::Unknown);
+        }
+        Ok(self.value(id)?.map_or(Document::Absent, Document::Present))
+    }
+
     /// Returns whether a faulty file or build leaves it open if the folder has an object. A missing path does not.
     pub fn is_unreadable(&self, id: &ResourceId, applier: Option<&model::ApplierOwner>) -> bool {
         self.folder
             .wait_for_build(id, applier)
             .is_some_and(|refusal| refusal.at.is_some())
+    }
+
+    /// Returns the applier that deploys an object's document.
+    pub fn applier_of(&self, id: &ResourceId) -> Option<&'a model::ApplierOwner> {
+        Some(self.builds.supply(id, None)?.owner())
+    }
+
+    /// Returns whether `prune.mode: Created` keeps an object's document after its deletion.
+    pub fn is_kept_as_unmarked(&self, id: &ResourceId) -> bool {
+        let mark = || self.folder.find(id)?.removal_mark_of(id);
+        self.policy.prune == crate::PruneMode::Created
+            && self.folder.contains(id)
+            && mark().is_none()
     }
 
     /// Returns the identities of the objects.
@@ -142,7 +180,7 @@ impl<'a> RenderedFolder<'a> {
     }
 
     /// Returns whether several builds give the object, and none is known to be the cluster's.
-    pub(super) fn has_environments(&self, id: &ResourceId) -> bool {
+    pub fn has_environments(&self, id: &ResourceId) -> bool {
         self.folder.made(id).len() > 1
     }
 

@@ -96,7 +96,7 @@ pub use encrypt::{Encryption, EncryptionContext};
 pub use explain::{
     Change, Difference, Explanation, Explanations, Fix, ShownValue, Supplier, SupplierKind,
 };
-pub use fields::RenderedFolder;
+pub use fields::{Document, RenderedFolder};
 pub use generations::{ListLive, LiveGenerations, Rename, with_live_generations};
 pub use images::may_be_rewritten;
 pub use intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};

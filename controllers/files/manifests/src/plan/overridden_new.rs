@@ -135,5 +135,6 @@ fn refusal(object: &Edit, path: &RepoPath, applier: &str, effect: Effect) -> Ref
         actor: Actor::Author,
         message: format!("{id} gets no document, because {applier} {cause}"),
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }

@@ -58,11 +58,6 @@ impl Git for ReleaseInGit<'_> {
         Ok(steps.collect())
     }
 
-    fn has_yielded(&self, field: &FieldPath) -> bool {
-        let live = self.earlier.live;
-        live.is_some_and(|live| conflicts::is_marked(&live.yielded, self.edit.id(), field))
-    }
-
     fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
         let key = (self.edit.id().clone(), field.clone());
         let live = self.earlier.live;

@@ -7,17 +7,13 @@ use helm::Program;
 use helm::carrier::{Settings, installed_as, is_other_environment};
 use manifests::Policy;
 use model::{
-    ApplierOwner, DesiredObject, Edit, FileTree, IssueKind, ReadError, Refusal, RefusalCode,
-    ResourceId,
+    ApplierOwner, DesiredObject, Edit, FileTree, IssueKind, ReadError, Refusal, ResourceId,
 };
 
 use super::Commits;
 use super::reduce::may_be_edited;
 use super::select::Group;
 use super::{failed, refused};
-
-/// Ends the remedy of an edit that has failed for a transient reason.
-pub(super) const WAITS: &str = "the edit waits and is tried again";
 
 /// The flags in remedies, with the fields that replace them.
 const FIELDS: [(&str, &str); 3] = [
@@ -39,8 +35,6 @@ pub struct Live<'a> {
     pub listed: &'a [Arc<DesiredObject>],
     /// The objects with an unwritten change. A removal leaves no editor behind.
     pub reported: BTreeSet<ResourceId>,
-    /// For a snapshot, the fields whose last edit has yielded to a commit.
-    pub yielded: Vec<model::Leftover>,
     /// The fields of the last edits that the tip had already.
     pub unchanged: BTreeSet<(ResourceId, model::FieldPath)>,
     /// For a snapshot, the fields that were changed during a pause.
@@ -63,7 +57,7 @@ impl<'a> Live<'a> {
             listed: &[],
             reported: BTreeSet::new(),
             paused: Vec::new(),
-            yielded: Vec::new(),
+
             unchanged: BTreeSet::new(),
             deleted: BTreeMap::new(),
 
@@ -127,12 +121,6 @@ fn is_applied_from_folder(application: &serde_json::Value, policy: &Policy) -> b
     let parent = deployed::spec::argocd::Application::read(application).applied_by;
     let mut builds = policy.sharing.iter().flat_map(|sharing| &sharing.builds);
     builds.any(|build| Some(&build.owner) == parent.as_ref())
-}
-
-/// Returns whether a refused edit is to be planned again.
-pub fn is_waiting(refusal: &Refusal) -> bool {
-    refusal.code == RefusalCode::BuildFailed
-        || (refusal.code == RefusalCode::HelmValues && refusal.remedy.ends_with(WAITS))
 }
 
 /// Returns a text that the objects of one release share; else those of one applier, or the others of a namespace.

@@ -35,7 +35,7 @@ use crate::Planner;
 use crate::doubts::refusal;
 use crate::secrets::Secrets;
 use earlier::Earlier;
-pub use live::{Live, applier_key, is_waiting, release_key};
+pub use live::{Live, applier_key, release_key};
 pub(crate) use neighbours::Neighbours;
 use reduce::Reducer;
 pub use removal::Remover;
@@ -587,7 +587,8 @@ fn refused(id: &ResourceId, issue: IssueKind, message: &str, remedy: &str) -> Re
 fn failed(id: &ResourceId, failure: &Failure) -> Refusal {
     let mut refusal = refused(id, failure.issue, &failure.message, &failure.remedy);
     if failure.is_transient {
-        refusal.remedy = format!("{}; {}", failure.remedy, live::WAITS);
+        refusal.remedy = format!("{}; the edit waits and is tried again", failure.remedy);
+        refusal.waits = true;
     }
     refusal
 }

@@ -10,22 +10,17 @@ use serde::{Deserialize, Serialize};
 /// How a snapshot of a shared folder is compared with Git.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SnapshotBase {
-    /// The last tip that the cluster was known to match. While the branch is elsewhere, only what differs from this
-    /// commit is written.
+    /// The last commit that the cluster was compared with. What others have changed in Git since then is not written.
     pub commit: Option<CommitId>,
-    /// Fields that users changed since then. They are written even if they have their old values again.
+    /// Fields with an edit that is not pushed yet.
     pub edited: Vec<(ResourceId, FieldPath)>,
-    /// Edited fields that an apply may have reverted. Their absence is not reported.
+    /// Edited fields that an apply may have reverted.
     pub overwritten: Vec<(ResourceId, FieldPath)>,
     /// Known leftovers, which are not written.
     pub leftovers: Vec<Leftover>,
-    /// The fields whose last edit has yielded to a commit. Their live values are not written.
+    /// The fields that are reported because Git may be right. They are not written. No fields stand for all.
     #[serde(default)]
-    pub yielded: Vec<Leftover>,
-    /// Whether later commits were applied, so that what they removed and is still live is a new leftover.
-    pub finds_leftovers: bool,
-    /// The last of those commits. What it still has was removed later, and is no leftover.
-    pub next: Option<CommitId>,
+    pub conflicts: Vec<(ResourceId, Vec<String>)>,
     /// Commits that an applier may have applied on its own. An object that one of them lacks is not swept.
     pub applied: Vec<CommitId>,
     /// The appliers that apply every field of known commits. Another one's object may lack fields without a report.
@@ -91,12 +86,22 @@ impl SnapshotBase {
                 .any(|(of, refused)| of == id && covers(refused))
     }
 
+    /// Returns whether a field is reported as a conflict or a leftover, so that no snapshot writes it.
+    pub fn is_reported(&self, id: &ResourceId, field: &FieldPath) -> bool {
+        let names_it = |(of, names): &(ResourceId, Vec<String>)| {
+            let names_only_some = names.is_empty() || names.len() >= crate::status::NAMED_FIELDS;
+            of == id && (names_only_some || names.iter().any(|name| field.may_be_named(name)))
+        };
+        self.conflicts.iter().any(names_it)
+            || crate::conflicts::is_marked(&self.leftovers, id, field)
+    }
+
     /// Returns the report about an object that it has no reason to write.
     pub fn report(id: &ResourceId) -> Refusal {
         crate::doubts::refusal(
             RefusalCode::GitMayBeAhead,
             id,
-            "Git is not known to have what an editor set, and no new edit explains that, so Git may be ahead",
+            "an editor has set a value that Git does not have, and no new edit explains that, so Git may be ahead",
             "if Git is right, change or delete the object; otherwise use kubectl reverser pull, with --new if it has no document",
         )
     }
@@ -118,7 +123,7 @@ pub struct Findings {
     /// Whether the branch still has that commit.
     #[serde(default)]
     pub is_base_on_branch: bool,
-    /// All leftovers in the snapshot's collection.
+    /// The objects that Git has removed, and what may be a leftover that the status had no room for.
     pub leftovers: Vec<Leftover>,
     /// The snapshot's applied objects that have no document or belong to another applier.
     pub left_out: Vec<(ResourceId, ApplierOwner)>,
@@ -132,9 +137,15 @@ pub struct Findings {
     /// The objects of which something is held back, because it may be an unlisted leftover or refused field.
     #[serde(default)]
     pub held_back: Vec<ResourceId>,
-    /// The objects that Git has changed since the base commit, and that do not show that change.
+    /// The documents of the collection whose objects are not live.
     #[serde(default)]
-    pub unapplied: Vec<ResourceId>,
+    pub absent: Vec<ResourceId>,
+    /// The live objects that no single document describes, such as the output of a chart. Only a plan compares them.
+    #[serde(default)]
+    pub uncomparable: BTreeSet<ResourceId>,
+    /// Those of them for which the plan has found nothing to report.
+    #[serde(default)]
+    pub settled: Vec<ResourceId>,
 }
 
 impl Findings {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use manifests::plan::{RenderedFolder, as_stored};
 use model::capture::Origin;
-use model::fields::{diff, may_replace};
+use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, FieldPath, ReadError, ResourceId};
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use crate::doubts::{Doubt, Reason};
 
 /// What to do about a differing field.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Evidence {
+pub(crate) enum Evidence {
     /// It is written.
     Edit,
     /// It is reported.
@@ -21,20 +21,20 @@ pub(super) enum Evidence {
     Automatic,
 }
 
-pub(super) const MISSING: Evidence = Evidence::Doubt(Reason::Missing);
-pub(super) const MAY_BE_OLD: Evidence = Evidence::Doubt(Reason::GitMayBeAhead);
+pub(crate) const MISSING: Evidence = Evidence::Doubt(Reason::Missing);
+pub(crate) const MAY_BE_OLD: Evidence = Evidence::Doubt(Reason::GitMayBeAhead);
 
 /// The fields in which an object differs from a document. Every encrypted value counts, until the planner compares it.
-pub(super) struct Differences {
-    pub(super) fields: Vec<(FieldPath, Evidence)>,
-    pub(super) document: Value,
+pub(crate) struct Differences {
+    pub(crate) fields: Vec<(FieldPath, Evidence)>,
+    pub(crate) document: Value,
     /// The object in the notation of the document.
-    pub(super) live: Value,
-    pub(super) is_opaque: bool,
+    pub(crate) live: Value,
+    pub(crate) is_opaque: bool,
 }
 
 impl Differences {
-    pub(super) fn of(
+    pub(crate) fn of(
         folder: &RenderedFolder<'_>,
         rendered: &Value,
         object: &DesiredObject,
@@ -116,7 +116,7 @@ impl Differences {
     }
 
     /// Adds the fields that equal the document, although the applier gives them another value.
-    pub(super) fn add_overridden(&mut self, folder: &RenderedFolder<'_>, object: &DesiredObject) {
+    pub(crate) fn add_overridden(&mut self, folder: &RenderedFolder<'_>, object: &DesiredObject) {
         let Some(deployed) = folder.deployed(object) else {
             return;
         };
@@ -136,7 +136,7 @@ impl Differences {
     }
 
     /// Replaces one result with another, for the fields about which the caller knows more.
-    pub(super) fn revise(
+    pub(crate) fn revise(
         &mut self,
         from: &Evidence,
         to: &Evidence,
@@ -149,7 +149,7 @@ impl Differences {
         }
     }
 
-    pub(super) fn edits(&self) -> Vec<FieldPath> {
+    pub(crate) fn edits(&self) -> Vec<FieldPath> {
         let edits = self
             .fields
             .iter()
@@ -157,12 +157,12 @@ impl Differences {
         edits.map(|(field, _)| field.clone()).collect()
     }
 
-    pub(super) fn are_all_edits(&self) -> bool {
+    pub(crate) fn are_all_edits(&self) -> bool {
         self.fields.iter().all(|(_, it)| *it == Evidence::Edit)
     }
 
     /// Returns the fields to write, and those to report.
-    pub(super) fn split(self, object: &DesiredObject) -> (Vec<FieldPath>, Option<Doubt>) {
+    pub(crate) fn split(self, object: &DesiredObject) -> (Vec<FieldPath>, Option<Doubt>) {
         let unwritten = Vec::from_iter(self.fields.iter().filter(|(_, it)| *it != Evidence::Edit));
         // A reordered list is written whole, and so is an encrypted document without its key.
         let obstacle = |field: &FieldPath| {
@@ -200,7 +200,7 @@ impl Differences {
 }
 
 /// Returns the edits that no comparison shows, such as that of a substituted value. The planner reports them.
-pub(super) fn hidden_edits(
+pub(crate) fn hidden_edits(
     folder: &RenderedFolder<'_>,
     document: &Value,
     object: &DesiredObject,
@@ -214,8 +214,16 @@ pub(super) fn hidden_edits(
     fields
 }
 
+/// Returns the fields that only others than the applier own.
+pub(crate) fn users_fields(object: &DesiredObject, owners: &Ownership) -> Vec<FieldPath> {
+    let nothing = Value::Object(serde_json::Map::new());
+    let mut fields = diff(&nothing, &object.value().into(), &[owners]).fields;
+    fields.retain(|field| owners.other_owner(field).is_some());
+    fields
+}
+
 /// Returns whether Kubernetes or Argo CD deletes the object of a document by itself.
-pub(super) fn expires(folder: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<bool, ReadError> {
+pub(crate) fn expires(folder: &mut RenderedFolder<'_>, id: &ResourceId) -> Result<bool, ReadError> {
     Ok(folder.value(id)?.is_some_and(|document| {
         (&*id.type_id.group == "batch" && !document["spec"]["ttlSecondsAfterFinished"].is_null())
             || document["metadata"]["annotations"]["argocd.argoproj.io/hook"].is_string()
@@ -223,7 +231,7 @@ pub(super) fn expires(folder: &mut RenderedFolder<'_>, id: &ResourceId) -> Resul
 }
 
 /// Returns whether Flux leaves the object as it is, so that it may lack what an applied commit has.
-fn is_skipped_by_flux(live: &Value) -> bool {
+pub(crate) fn is_skipped_by_flux(live: &Value) -> bool {
     let settings = [
         ("ssa", "IfNotPresent"),
         ("ssa", "Ignore"),

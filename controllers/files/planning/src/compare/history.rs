@@ -1,7 +1,8 @@
 //! What applying a commit removes from the cluster.
 
+use manifests::plan::Document;
 use manifests::plan::RenderedFolder;
-use model::{Change, Delivery, Edit, FieldPath, Operation, ReadError, ResourceId, Writer};
+use model::{Change, Delivery, Edit, FieldPath, Operation, ReadError, Writer};
 use serde_json::Value;
 
 /// Whether applying a commit has the effect of a removal.
@@ -23,11 +24,11 @@ pub fn explains_removal(
     folder: &mut RenderedFolder<'_>,
     delivery: &Delivery,
 ) -> Result<Explains, ReadError> {
-    if folder.is_unreadable(delivery.object_id(), delivery.applier()) {
-        return Ok(Explains::Unknown);
-    }
-
-    let rendered = folder.value(delivery.object_id())?;
+    let rendered = match folder.document(delivery.object_id(), delivery.applier())? {
+        Document::Present(rendered) => Some(rendered),
+        Document::Absent => None,
+        Document::Unknown => return Ok(Explains::Unknown),
+    };
     let has_effect = match (&delivery.change, rendered) {
         (Change::Upsert { object, .. }, Some(rendered))
             if delivery.writer == Writer::UnknownMigration =>
@@ -70,27 +71,6 @@ pub fn range_explains(operation: Operation, range: &[Explains]) -> Explains {
     range.max().unwrap_or(Explains::No)
 }
 
-/// Returns the objects that `new` lacks, or may lack fields of.
-///
-/// # Errors
-/// Fails if file content cannot be read.
-pub fn reduced_objects(
-    old: &mut RenderedFolder<'_>,
-    new: &mut RenderedFolder<'_>,
-) -> Result<Vec<ResourceId>, ReadError> {
-    let mut reduced = Vec::new();
-    for id in old.objects() {
-        if old.has_same_document(new, &id) {
-            continue;
-        }
-        let values = old.value(&id)?.zip(new.value(&id)?);
-        if values.is_none_or(|(old, new)| lacks_some(&old, &new)) {
-            reduced.push(id);
-        }
-    }
-    Ok(reduced)
-}
-
 /// Returns whether applying a rendered object has the effect of the change: it leaves the selection, or loses fields.
 pub(crate) fn explains(rendered: &Value, delivery: &Delivery) -> bool {
     match &delivery.change {
@@ -128,24 +108,6 @@ fn lacks(rendered: &Value, field: &FieldPath, live: &Value) -> bool {
         _ => 0,
     };
     field.get(rendered).is_none() && entries(rendered) <= entries(live)
-}
-
-/// Returns whether `new` may lack something that `old` has. Without the keys of lists, an item that moved counts too.
-fn lacks_some(old: &Value, new: &Value) -> bool {
-    match (old, new) {
-        (Value::Object(old), Value::Object(new)) => old
-            .iter()
-            .any(|(key, old)| new.get(key).is_none_or(|new| lacks_some(old, new))),
-        (Value::Array(old), Value::Array(new)) => {
-            let is_replaced = |(old, new): (&Value, &Value)| match old.get("name") {
-                Some(name) => new.get("name") != Some(name) || lacks_some(old, new),
-                None => old != new,
-            };
-            new.len() < old.len() || old.iter().zip(new).any(is_replaced)
-        }
-        (Value::Object(_) | Value::Array(_), _) => true,
-        _ => false,
-    }
 }
 
 #[cfg(test)]

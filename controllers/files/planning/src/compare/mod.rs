@@ -4,21 +4,21 @@
 //! objects a pull request changes.
 
 mod base;
-mod evidence;
+pub(crate) mod evidence;
 mod history;
 mod objects;
 mod snapshot;
 #[cfg(test)]
 mod tests;
 mod tip;
-mod unapplied;
+
 mod working_copy;
 
 pub use base::{Findings, SnapshotBase, Writable};
-pub use history::{Explains, explains_removal, range_explains, reduced_objects};
+pub use history::{Explains, explains_removal, range_explains};
 pub(crate) use history::{explains, sets_rendered};
 pub use objects::{changed_objects, operation};
-pub use snapshot::{Difference, Reduction, distrust_lists};
+pub use snapshot::{CommittedByOthers, Difference, Reduction, distrust_lists};
 pub(crate) use tip::Overwritten;
 pub(crate) use tip::keep_edits;
 pub use working_copy::History;

@@ -157,7 +157,7 @@ impl Case {
             .unwrap()
             .unwrap();
         let mut reduction =
-            Reduction::of(&self.snapshot, &self.base, current, earlier, None).unwrap();
+            Reduction::of(&self.snapshot, &self.base, current, earlier, None, None).unwrap();
         refine(&mut reduction);
         let planner = Planner {
             doubts: reduction.take_doubts(),
@@ -224,7 +224,8 @@ fn a_snapshot_and_its_preview_write_only_editors_values() {
     ] {
         let case = Case::of(&[("a", value, manager)]);
         let expected = (is_written.then(|| json!({"a": value})), reported);
-        assert_eq!(case.resync(&git, &git), expected, "{manager}");
+        // The status reports what the operator's snapshot leaves out.
+ assert_eq!(case.resync(&git, &git), (expected.0.clone(), None), "{manager}");
         assert_eq!(
             case.compare(Input::Snapshot, &git, None),
             expected,
@@ -234,13 +235,13 @@ fn a_snapshot_and_its_preview_write_only_editors_values() {
 }
 
 #[test]
-fn a_missing_field_stays_and_is_reported_if_the_applier_should_have_set_it() {
+fn a_snapshot_keeps_a_missing_field_and_a_command_removes_it() {
     let [old, new] = [json!({"a": "x"}), json!({"a": "x", "b": "x"})].map(|it| commit(&it));
     let mut case = Case::of(&[("a", "x", ARGO_CD), ("c", "x", "kubectl-edit")]);
     let written = Some(json!({"a": "x", "b": "x", "c": "x"}));
     assert_eq!(
         case.resync(&new, &new),
-        (written.clone(), Some(RefusalCode::MissingField))
+        (written.clone(), None)
     );
     assert_eq!(case.resync(&old, &new), (written.clone(), None));
     case.base.verified.clear();
@@ -252,17 +253,11 @@ fn a_missing_field_stays_and_is_reported_if_the_applier_should_have_set_it() {
 }
 
 #[test]
-fn only_an_editors_change_brings_back_a_removed_document() {
+fn a_snapshot_brings_back_no_removed_document() {
     let base = commit(&json!({"a": "x"}));
-    for (value, manager, returns) in [
-        ("y", "kubectl-edit", true),
-        ("x", "kubectl-edit", false),
-        ("y", "robot", false),
-        ("y", "Reloader", false),
-    ] {
-        let (written, _) =
-            Case::of(&[("a", value, manager)]).resync(&base, &FilesInMemory::default());
-        assert_eq!(written.is_some(), returns, "{manager}");
+    for (value, manager) in [("y", "kubectl-edit"), ("x", "kubectl-edit"), ("y", "robot")] {
+        let (written, _) = Case::of(&[("a", value, manager)]).resync(&base, &FilesInMemory::default());
+        assert_eq!(written, None, "{manager}");
     }
 }
 
@@ -331,42 +326,23 @@ fn a_field_that_takes_the_place_of_a_missing_one_is_not_written_alone() {
 }
 
 #[test]
-fn a_commit_wins_over_an_edit_that_only_a_snapshot_shows() {
+fn a_snapshot_writes_no_field_that_git_has_changed_since_the_base() {
     let case = Case::of(&[("a", "live", "kubectl-edit")]);
-    for (before, after, expected) in [
-        ("base", "base", (Some(json!({"a": "live"})), None)),
-        ("base", "theirs", (None, Some(RefusalCode::DocumentChanged))),
-        ("base", "live", (None, None)),
-        ("live", "theirs", (None, None)),
+    for (after, expected) in [
+        ("base", Some(json!({"a": "live"}))),
+        ("theirs", None),
+        ("live", None),
     ] {
         let [base, tip] = ["base", after].map(|it| commit(&json!({"a": it})));
-        let planned = case.resync_with(&base, &tip, |reduction| {
-            for (object, edit) in reduction.contested_edits(&[]) {
-                let (values, edit) = (vec!["base", before, after], &edit);
-                reduction.keep_git(
-                    object,
-                    &crate::conflicts::tests::Commits { values, edit }.resolve(),
-                );
-            }
-        });
-        assert_eq!(planned, expected);
+        assert_eq!(case.resync(&base, &tip), (expected, None));
     }
 }
 
 #[test]
-fn a_snapshot_keeps_the_lines_that_wait_for_an_apply() {
+fn a_snapshot_does_not_merge_a_text_that_git_has_changed_too() {
     let case = Case::of(&[("a", "1\n2\n3\nsecond\n", "kubectl-edit")]);
-    let texts =
-        ["1\n2\n3\n4\n", "first\n2\n3\n4\n", "first\n2\n3\nsecond\n"].map(|it| json!({"a": it}));
-    let [applied, first, both] = texts.each_ref().map(commit);
-    assert_eq!(
-        case.resync(&applied, &first),
-        (Some(texts[2].clone()), None)
-    );
-    let planned = case.resync_with(&both, &both, |reduction| {
-        case.read(&applied, |it| reduction.excuse_merged(it));
-    });
-    assert_eq!(planned, (None, None));
+    let [applied, tip] = ["1\n2\n3\n4\n", "first\n2\n3\n4\n"].map(|it| commit(&json!({"a": it})));
+    assert_eq!(case.resync(&applied, &tip), (None, None));
 }
 
 #[test]
@@ -397,11 +373,10 @@ fn the_marks_of_a_pause_outlast_a_build_that_only_the_applier_can_read() {
     let owner = case.base.verified[0].clone();
     let object = Arc::make_mut(&mut case.snapshot.objects[0]);
     *object = object.clone().with_applier(Some(owner.clone()));
-    case.base.paused = vec![model::Leftover {
-        object: object.id().to_string(),
-        field: ".data.b".to_owned(),
-        manager: String::new(),
-    }];
+    case.base.paused = vec![model::Leftover::from_pause(
+        object.id(),
+        ".data.b".to_owned(),
+    )];
     let applications = model::applications::Applications {
         are_known: true,
         ..Default::default()
@@ -422,6 +397,6 @@ fn the_marks_of_a_pause_outlast_a_build_that_only_the_applier_can_read() {
         .unwrap()
         .unwrap();
 
-    let reduction = Reduction::of(&case.snapshot, &case.base, tip, None, None).unwrap();
+    let reduction = Reduction::of(&case.snapshot, &case.base, tip, None, None, None).unwrap();
     assert_eq!(reduction.finish().1.paused, case.base.paused);
 }

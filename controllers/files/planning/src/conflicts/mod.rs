@@ -62,11 +62,6 @@ pub trait Git {
         Ok(None)
     }
 
-    /// Returns whether a snapshot has found the value of an edit that has yielded, with what the watch knew about it.
-    fn has_yielded(&self, _field: &FieldPath) -> bool {
-        false
-    }
-
     /// Returns whether an edit that has waited just before this one may have set the old value of a field.
     fn follows_waiting_edit(&self, _field: &FieldPath) -> bool {
         false
@@ -83,10 +78,9 @@ pub trait Git {
 
 /// Returns whether one of the marks is on a field.
 pub fn is_marked(marks: &[Leftover], id: &ResourceId, field: &FieldPath) -> bool {
-    let name = std::cell::LazyCell::new(|| id.to_string());
     marks
         .iter()
-        .any(|mark| mark.object == *name && field.overlaps_text(&mark.field))
+        .any(|mark| mark.object == *id && field.overlaps_text(&mark.field))
 }
 
 /// The commits of others since a base commit.

@@ -177,30 +177,6 @@ impl Rendering {
         merge_lines(old, field.get(&self.new)?.as_str()?, in_git)
     }
 
-    /// Returns whether the live text differs from that of an earlier commit, and only in ways that this one does too.
-    pub(super) fn has_lines_changed_since(&self, earlier: &Self, field: &FieldPath) -> bool {
-        self.has_lines([earlier.document.as_deref(), Some(&*self.new)], field)
-    }
-
-    /// Returns whether an edit adds a line to a text that an earlier commit has after the same line, and this one lacks.
-    pub(super) fn restores_line_of(&self, earlier: &Self, field: &FieldPath) -> bool {
-        let states = [
-            Some(&*self.old),
-            Some(&*self.new),
-            earlier.document.as_deref(),
-            self.document.as_deref(),
-        ];
-        let [old, live, earlier, own] = states.map(|state| {
-            let lines = state
-                .and_then(|state| field.get(state)?.as_str())
-                .unwrap_or_default()
-                .lines();
-            BTreeSet::from_iter(std::iter::once("").chain(lines.clone()).zip(lines))
-        });
-        live.difference(&old)
-            .any(|line| earlier.contains(line) && !own.contains(line))
-    }
-
     /// Returns whether an edit adds a line to a text that an earlier commit has, and this one lacks.
     pub(super) fn drops_new_line_of(&self, earlier: &Self, field: &FieldPath) -> bool {
         let states = [

@@ -1,6 +1,6 @@
 //! What the rule has decided about each field of a change, and the report about those that are not written.
 
-use model::{CommitId, Edit, FieldPath, Leftover, Refusal, RefusalCode, ResourceId};
+use model::{CommitId, Edit, FieldPath, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
 use crate::doubts::refusal;
@@ -55,9 +55,6 @@ pub struct Resolution {
     verdicts: Vec<(FieldPath, Verdict)>,
     /// The fields that Git keeps, as reports show them.
     names: Vec<String>,
-    /// Those of them that the tip lacks.
-    absent: Vec<FieldPath>,
-    has_document: bool,
 }
 
 impl Resolution {
@@ -69,42 +66,8 @@ impl Resolution {
             Some(field.to_string()).filter(|name| !name.is_empty())
         };
 
-        let names = kept.clone().filter_map(name).take(NAMED_FIELDS).collect();
-        let mut absent = Vec::from_iter(kept.map(|(field, _)| field.clone()));
-        absent.retain(|field| document.is_some_and(|document| field.get(document).is_none()));
-        Self {
-            verdicts,
-            names,
-            absent,
-            has_document: document.is_some(),
-        }
-    }
-
-    /// Returns whether Git keeps a document without this field.
-    pub(crate) fn is_absent(&self, field: &FieldPath) -> bool {
-        self.absent.contains(field)
-    }
-
-    pub(crate) fn has_document(&self) -> bool {
-        self.has_document
-    }
-
-    /// Returns what a late edit leaves live and Git lacks. No apply takes that out, and no snapshot may write it.
-    pub fn leftovers(&self, id: &ResourceId) -> Vec<Leftover> {
-        let late = self
-            .verdicts
-            .iter()
-            .filter(|(_, verdict)| matches!(verdict, Verdict::Reverted | Verdict::GitStays));
-        let fields = late.filter_map(|(field, _)| match self.has_document {
-            true => self.is_absent(field).then(|| field.to_string()),
-            false => Some(String::new()),
-        });
-        let leftover = |field| Leftover {
-            object: id.to_string(),
-            field,
-            manager: String::new(),
-        };
-        fields.map(leftover).collect()
+        let names = kept.filter_map(name).take(NAMED_FIELDS).collect();
+        Self { verdicts, names }
     }
 
     pub fn verdicts(&self) -> &[(FieldPath, Verdict)] {

@@ -76,15 +76,13 @@ impl<G: Git> Rule<'_, '_, G> {
         if edit.is_some_and(|edit| tip.has_last(edit, field)) {
             return Ok(Verdict::Superseded);
         }
-        if self.applies_earlier_commit(field)? || self.has_earlier_lines(field)? {
+        if self.applies_earlier_commit(field)? {
             return Ok(Verdict::EarlierCommit);
         }
         if timing.is_late() && self.is_reverted(field)? {
             return Ok(Verdict::Reverted);
         }
-        if self.renderings.git.has_yielded(field) {
-            return Ok(Verdict::GitStays);
-        }
+
         if tip.has_old(edit, field) {
             return Ok(Verdict::Written(self.undone_commit(field)?));
         }
@@ -139,31 +137,6 @@ impl<G: Git> Rule<'_, '_, G> {
         Ok(changes
             .last()
             .is_some_and(|change| has_version(change) && !is_deleted_by_us(change)))
-    }
-
-    /// Returns whether a snapshot's text is that of an earlier commit with edits that the tip has, or brings a line of
-    /// such a commit back. A text has one field manager, so all of its lines look like the last editor's.
-    fn has_earlier_lines(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
-        let Subject { edit, timing, .. } = self.subject;
-        let is_found_text = |edit: &Edit| {
-            !edit.is_watched() && edit.replaced_texts().any(|(text, _)| text == field)
-        };
-        if !timing.is_late() || !edit.is_some_and(is_found_text) {
-            return Ok(false);
-        }
-
-        let tip = Rc::clone(&self.renderings.tip);
-        let is_origin = |change: &Change| {
-            change.before.as_ref().is_some_and(|before| {
-                tip.has_lines_changed_since(before, field) || tip.restores_line_of(before, field)
-            })
-        };
-        let steps = self.recent()?;
-        Ok(self
-            .renderings
-            .changes(&steps, is_origin)?
-            .last()
-            .is_some_and(is_origin))
     }
 
     /// Returns whether somebody has taken the edit, or a line of it, out of Git again.

@@ -57,7 +57,13 @@ pub(super) struct Changes {
     reports: Vec<ChangeReport>,
     /// The reports whose field names have passed the text check of a plan.
     checked: BTreeSet<u64>,
+    /// The changes of each object that wait for their first plan.
+    unplanned: BTreeMap<Place, BTreeSet<DeliveryNumber>>,
+    /// The objects whose changes were planned or finished in this step.
+    decided: BTreeSet<Place>,
 }
+
+type Place = (model::TargetKey, ResourceId);
 
 #[derive(Debug, Clone)]
 struct Open {
@@ -154,6 +160,8 @@ impl Changes {
             held_by: None,
             state: ChangeState::Pending,
         };
+        let place = (delivery.target.clone(), delivery.object_id().clone());
+        self.unplanned.entry(place).or_default().insert(number);
         if delivery.writer != Writer::Applier {
             self.reports.push(report.clone());
         }
@@ -167,7 +175,44 @@ impl Changes {
         );
     }
 
+    /// Returns whether a change of an object is on its way to a plan, so that its difference is no news.
+    pub(super) fn is_unplanned(&self, target: &model::TargetKey, id: &ResourceId) -> bool {
+        self.unplanned.contains_key(&(target.clone(), id.clone()))
+    }
+
+    /// The same, or whether one was planned or finished in this step.
+    pub(super) fn has_news_of(&self, target: &model::TargetKey, id: &ResourceId) -> bool {
+        self.is_unplanned(target, id) || self.decided.contains(&(target.clone(), id.clone()))
+    }
+
+    pub(super) fn take_decided(&mut self) -> BTreeSet<Place> {
+        std::mem::take(&mut self.decided)
+    }
+
+    fn note_decided(&mut self, number: DeliveryNumber) {
+        let Some(ChangeReport {
+            target,
+            subject: ChangeSubject::Object(id, _),
+            ..
+        }) = self.open.get(&number).map(|open| &open.report)
+        else {
+            return;
+        };
+        let place = (target.clone(), id.clone());
+        if let Some(numbers) = self.unplanned.get_mut(&place) {
+            numbers.remove(&number);
+            if numbers.is_empty() {
+                self.unplanned.remove(&place);
+            }
+        }
+        self.decided.insert(place);
+    }
+
     pub(super) fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict, additions: &Additions) {
+        draft
+            .numbers
+            .iter()
+            .for_each(|number| self.note_decided(number));
         if let DraftKind::Resync(snapshot) = &draft.kind {
             let cause = additions.news.first().map(|refusal| {
                 let mut cause = Cause::from(refusal);
@@ -279,6 +324,7 @@ impl Changes {
 
     /// Reports why changes stay pending.
     pub(super) fn note_held(&mut self, numbers: &Numbers, refusal: &Refusal) {
+        numbers.iter().for_each(|number| self.note_decided(number));
         let cause = Arc::new(Cause::from(refusal));
         let open = numbers.iter().filter_map(|it| self.open.get(&it));
         self.reports.extend(open.map(|it| ChangeReport {
@@ -338,6 +384,15 @@ impl Changes {
         number: DeliveryNumber,
         outcome: &Outcome,
     ) -> Option<&ChangeReport> {
+        // Its comparison after the plan has included the commit.
+        if !matches!(outcome, Outcome::Pushed(_))
+            || self
+                .open
+                .get(&number)
+                .is_some_and(|open| !open.plan.is_written)
+        {
+            self.note_decided(number);
+        }
         self.reports
             .push(self.open.remove(&number)?.finish(outcome));
         self.reports.last()

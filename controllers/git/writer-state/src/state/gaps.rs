@@ -158,17 +158,12 @@ impl BranchState {
                 .applied
                 .entry(snapshot.target.clone())
                 .or_default();
-            if target
-                .record
-                .of_reason(UnwrittenKind::Period, RefusalCode::HistoryUnavailable)
-                .next()
-                .is_none()
-            {
+            if !target.lost.has_gap() {
                 applied.clear();
             }
             let room = NAMED_DOCUMENTS + 1 - applied.len();
             applied.extend(applied_in(snapshot, gap).take(room).cloned());
-            target.record.insert(period(now, gap, applied));
+            target.lost.add(period(now, gap, applied));
         }
         let before = target.retained.get(&snapshot.collection);
         let is_new = |id: &&ResourceId| {

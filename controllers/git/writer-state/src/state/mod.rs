@@ -4,12 +4,14 @@
 //! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
 //! [`permit`] gates cycles, [`recovery`] handles a previous writer's journal, and [`shutdown`] ends the writer. This
 //! file sequences them. [`changes`] follows each change to its outcome, and [`unwritten`] records what is not in Git.
+//! [`comparison`] keeps that record true for a folder that people own.
 //!
 //! [`saves`] and [`applies`] keep the state of CommitRequests and of shared folders private, and do not know
 //! [`BranchState`]. They return what the branch must do.
 
 mod applies;
 mod changes;
+mod comparison;
 mod deferred;
 mod eviction;
 mod gaps;
@@ -50,7 +52,7 @@ use status_store::{
     ApplierView, BranchView, IntakeState, ProvedBy, PushView, ReadRequest, SharedView,
 };
 
-use crate::cycle::{Backlog, CycleRequest, Unanswered};
+use crate::cycle::{CycleRequest, Unanswered};
 use crate::effect::{DropReason, Dropped, Effect};
 use crate::journal::Settled;
 use crate::message::{BranchMessage, Event, RecordRequest};
@@ -138,6 +140,8 @@ pub struct BranchState {
     /// Targets whose settings changed while a job ran with the ones before.
     changed_meanwhile: BTreeSet<TargetKey>,
     cycle: CycleState,
+    /// Whether the running cycle leaves the remote alone.
+    only_compares: bool,
     retry: Option<RetryClock>,
     last_push: Option<(PushView, Now)>,
     intake: IntakeState,
@@ -191,6 +195,7 @@ impl BranchState {
             ls_remote_wanted: true,
             changed_meanwhile: BTreeSet::new(),
             cycle: CycleState::Rests,
+            only_compares: false,
             retry: None,
             last_push: None,
             intake: IntakeState::Open,
@@ -241,8 +246,19 @@ impl BranchState {
             }
             Event::Deadline => {}
             Event::PermitGranted => self.start_cycle(now, &mut effects),
-            Event::CycleDone(outcome) => self.end_cycle(now, *outcome, &mut effects),
-            Event::CycleLost => self.take_loss(now),
+            Event::CycleDone(mut outcome) => {
+                let compared = std::mem::take(&mut outcome.compared);
+                match std::mem::take(&mut self.only_compares) {
+                    true => self.cycle = CycleState::Rests,
+                    false => self.end_cycle(now, *outcome, &mut effects),
+                }
+                self.take_findings(now, compared, &mut effects);
+            }
+            Event::CycleLost => {
+                self.only_compares = false;
+                self.take_loss(now);
+                self.take_findings(now, std::collections::BTreeMap::new(), &mut effects);
+            }
             Event::ShutDown => self.shut_down(now),
         }
         self.resume_edits();
@@ -265,10 +281,9 @@ impl BranchState {
                 .take_occurrences()
                 .map(|it| Effect::Announce(Box::new(it))),
         );
-        for (key, target) in self.targets.all_mut() {
-            if !target.uncompared.is_empty() && self.applies.has_caught_up(key) {
-                target.uncompared.clear();
-            }
+        self.compare_decided();
+        for (_, target) in self.targets.all_mut() {
+            target.compare_applied_if_due(now.monotonic);
             target.summarize_unwritten(now);
         }
         self.settle_intake();
@@ -301,6 +316,7 @@ impl BranchState {
             cycle,
             self.give_up_at(),
             self.next_retry_at(),
+            self.next_apply_check_at(),
             self.refused_removals.next_deadline(),
             waiting,
             self.applies_resume_at(),
@@ -378,7 +394,13 @@ impl BranchState {
 
     fn receive(&mut self, now: Now, message: BranchMessage) {
         match message {
-            BranchMessage::Deliver(accepted) => self.take_delivery(now, *accepted, false),
+            BranchMessage::Deliver(accepted) => {
+                if let Some(target) = self.targets.get_mut(&accepted.delivery.target) {
+                    target.expect_state(&accepted.delivery);
+                }
+                self.take_delivery(now, *accepted, false);
+            }
+            BranchMessage::State(state) => self.take_state(*state),
             BranchMessage::Snapshot(snapshot) => self.take_snapshot(now, *snapshot),
             BranchMessage::ConfigureTarget(config) => {
                 let before = self.targets.config(&config.key);
@@ -431,8 +453,15 @@ impl BranchState {
                 match (self.targets.get_mut(&key), request) {
                     (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
                     (Some(target), RecordRequest::WriteSnapshots) => target.allow_snapshot_writes(),
-                    (Some(target), RecordRequest::Restore { entries, unnamed }) => {
-                        self.ls_remote_wanted |= target.restore(now, entries, unnamed);
+                    (
+                        Some(target),
+                        RecordRequest::Restore {
+                            entries,
+                            lost,
+                            unnamed,
+                        },
+                    ) => {
+                        self.ls_remote_wanted |= target.restore(now, entries, lost, unnamed);
                     }
                     (None, _) => {}
                 }
@@ -446,9 +475,7 @@ impl BranchState {
             }
             BranchMessage::Applier(claim, report) => {
                 let tip = self.tip().cloned();
-                let requests = self
-                    .applies
-                    .take_report(now, &claim, report, tip, &self.targets);
+                let requests = self.applies.take_report(now, &claim, report, tip);
                 self.carry_out(now, requests);
             }
             BranchMessage::Observed(target, observation) => {
@@ -477,6 +504,12 @@ impl BranchState {
 
     /// Returns when the next cycle has to run, or `None` when nothing asks for one.
     fn next_cycle_at(&self) -> Option<Millis> {
+        let times = [self.next_git_work_at(), self.next_comparison_at()];
+        times.into_iter().flatten().min()
+    }
+
+    /// Returns when the remote has to be read or written.
+    fn next_git_work_at(&self) -> Option<Millis> {
         let recheck = self.targets.has_refusals().then_some(RECHECK_INTERVAL);
         let is_proposed =
             self.parent.is_some() && self.base.as_ref().is_some_and(|it| it.commit.is_some());
@@ -542,23 +575,27 @@ impl BranchState {
         if self.stopped || !matches!(self.cycle, CycleState::Waits { .. }) {
             return;
         }
+        self.only_compares = self.next_git_work_at().is_none_or(|at| at > now.monotonic)
+            && self.next_comparison_at().is_some();
+        if self.only_compares {
+            let request = CycleRequest {
+                only_compares: true,
+                comparisons: self.comparison_requests(now.monotonic),
+                ..self.bare_request(now)
+            };
+            self.cycle = CycleState::Runs;
+            return effects.push(Effect::RunCycle(Box::new(request)));
+        }
+
         self.screen_drafts();
         self.defer_later_drafts();
         self.mark_late_writes(now);
         let request = CycleRequest {
-            backlog: Backlog::Same,
             evicted: self.evicted_writes(),
-            trusted: self.trusted && self.unanswered.is_empty(),
-            known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
             unanswered: self.unanswered.clone(),
             doubtful: self.recovery.doubtful().to_vec(),
-            started_at: now.wall,
-            budget: self.settings.cycle_budget,
             publish: self.publish_at() <= now.monotonic,
             ls_remote: self.ls_remote_wanted || self.writes.is_empty(),
-            committer: self.committer.clone(),
-            targets: self.targets.configs(),
-            pending: self.writes.pending.iter().cloned().collect(),
             drafts: self.writes.drafts.iter().cloned().collect(),
             saves: self.saves.writes(),
             history: self.applies.history_queries(&self.targets),
@@ -566,10 +603,26 @@ impl BranchState {
             unobserved: self.document_queries(),
             prune_limits: self.prune_limits(),
             watched: self.targets.watched(),
+            comparisons: self.comparison_requests(now.monotonic),
+            ..self.bare_request(now)
         };
         self.ls_remote_wanted = false;
         self.cycle = CycleState::Runs;
         effects.push(Effect::RunCycle(Box::new(self.steer(request))));
+    }
+
+    /// Returns a request that describes the branch, and asks for nothing.
+    fn bare_request(&self, now: Now) -> CycleRequest {
+        CycleRequest {
+            trusted: self.trusted && self.unanswered.is_empty(),
+            known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
+            started_at: now.wall,
+            budget: self.settings.cycle_budget,
+            committer: self.committer.clone(),
+            targets: self.targets.configs(),
+            pending: self.writes.pending.iter().cloned().collect(),
+            ..CycleRequest::default()
+        }
     }
 
     /// Pauses intake while the buffer is full. During an outage it stays paused until a push lands, even if room is
@@ -655,23 +708,13 @@ impl BranchState {
         self.gaps.open(key, target)
     }
 
-    pub(crate) fn uncompared(
-        &self,
-        key: &TargetKey,
-        target: &TargetState,
-    ) -> Option<status_store::Uncompared> {
-        let (count, first) = (target.uncompared.len(), target.uncompared.first().cloned());
-        (count > 0 || self.applies.awaits_apply(key))
-            .then_some(status_store::Uncompared { count, first })
-    }
-
     pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
+        let (view, state) = (self.applies.shared_view(target)?, self.targets.get(target)?);
+        let awaits_applier = !state.has_no_applier() && state.comparisons.is_waiting_for_apply();
         Some(SharedView {
-            has_had_folder: self
-                .targets
-                .get(target)
-                .is_some_and(|state| state.has_had_folder),
-            ..self.applies.shared_view(target)?
+            has_had_folder: state.has_had_folder,
+            is_git_ahead: view.is_git_ahead || awaits_applier,
+            ..view
         })
     }
 

@@ -36,8 +36,7 @@ impl BranchState {
         self.cycle = CycleState::Rests;
         self.saves.note_refusals(&outcome);
         let parent = self.parent.as_ref();
-        let requests = self.applies.note_tip(now, &outcome, parent, &self.targets);
-        self.carry_out(now, requests);
+        self.applies.note_tip(now, &outcome, parent);
         if let Some(commit) = outcome.lost {
             self.targets.resync_overlapping(&FolderPath::root());
             let branch = self.identity.key.clone();
@@ -54,6 +53,11 @@ impl BranchState {
                     .is_some_and(|it| it.parent != proved.parent)
             {
                 self.targets.reconsider_refusals();
+            }
+            if self.parent != outcome.parent {
+                self.targets
+                    .all_mut()
+                    .for_each(|(_, target)| target.compare_differing());
             }
             self.parent = outcome.parent;
             self.take_base(now, proved);
@@ -267,8 +271,7 @@ impl BranchState {
         verdict: Verdict,
         effects: &mut Vec<Effect>,
     ) {
-        let requests = self.applies.note_verdict(draft, &verdict, &self.targets);
-        self.carry_out(now, requests);
+        self.applies.note_verdict(draft, &verdict, &self.targets);
         let key = draft.target_key().clone();
         let additions = match self.targets.get_mut(&key) {
             Some(target) => target.record_verdict(now, draft, &verdict),
@@ -329,6 +332,11 @@ impl BranchState {
                 }
             }
             note_retained(now, draft, verdict.retained.clone(), target);
+            if let super::DraftKind::Resync(snapshot) = &draft.kind
+                && target.is_compared()
+            {
+                target.compare_collection(&snapshot.collection, &verdict.findings.absent);
+            }
         }
         let has_refusals = !verdict.refused.is_empty();
         let draft = &self.hold_waiting(now, draft, verdict.refused.values());
@@ -424,9 +432,7 @@ impl BranchState {
                 prune.is_none_or(|it| it == manifests::PruneMode::Never),
             );
             self.record_replay(now, &before, &replay.refusals);
-            if let Some(window) = &before.window {
-                self.applies.note_replay(window, &replay.refusals);
-            }
+
             let window = before
                 .window
                 .as_ref()
@@ -453,10 +459,9 @@ impl BranchState {
         let Some(target) = self.targets.get_mut(&write.target.key) else {
             return;
         };
-        if target.config.coordination.is_none() {
-            for id in &write.objects {
-                target.uncompared.remove(id);
-            }
+        for id in &write.objects {
+            target.uncompared.remove(id);
+            target.compare(id);
         }
         let upserts: BTreeSet<_> = write.actions.upserts.iter().map(|it| it.id()).collect();
         for refusal in refusals {
@@ -467,11 +472,20 @@ impl BranchState {
                     true => UnwrittenKind::Omitted,
                     false => UnwrittenKind::Refused,
                 };
-                target.record.insert(Unwritten {
+                let entry = Unwritten {
                     is_deletion,
                     author: write.author.clone(),
                     ..entries::found(now, kind, refusal.clone())
-                });
+                };
+                let mut changes = write.window.iter().flat_map(|window| window.entries());
+                match changes.find(|change| change.object_id() == id) {
+                    _ if !target.is_compared() => drop(target.record.insert(entry)),
+                    Some(change) => {
+                        let fields = entries::field_names(&change.change);
+                        target.note_change(change, Some(Unwritten { fields, ..entry }));
+                    }
+                    None => target.add_note(entry),
+                }
             }
         }
     }

@@ -56,7 +56,8 @@ impl BranchState {
             Adoption::Adopted(id) => [id].into(),
             Adoption::Released(id) => {
                 target.unchecked_owned.remove(&id);
-                return target.record.resolve(&id, is_owned);
+                target.record.resolve(&id, is_owned);
+                return target.compare(&id);
             }
         };
         for id in objects {
@@ -107,6 +108,7 @@ impl BranchState {
                 target
                     .record
                     .insert(entries::controller_owned(self.step_time, id));
+                target.compare(id);
             }
             let target = key.clone();
             let occurrence = Occurrence::ControllerOwned { target, objects };

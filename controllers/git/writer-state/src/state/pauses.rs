@@ -45,12 +45,11 @@ impl BranchState {
         // A replay marks the fields again, in case the status has not got them.
         self.settle_later(change.accepted.number, &Outcome::refused(&entry.refusal));
         if let Some(target) = self.targets.get_mut(key) {
-            target.supersede_unwritten(delivery);
-            if !entry.is_deletion || target.config.prune != PruneMode::Never {
-                self.ls_remote_wanted |= target.record.insert_partial(entry);
-            }
-            // The change may have undone an earlier one.
-            target.recheck(delivery);
+            let is_kept = entry.is_deletion && target.config.prune == PruneMode::Never;
+            let has_values = !fields_of(&delivery.change).is_empty();
+            target.note_change(delivery, (has_values && !is_kept).then_some(entry));
+            // Only a plan shows whether the replaced values came from Git, and which marks are still needed.
+            target.request_snapshot_of(id);
         }
     }
 

@@ -122,6 +122,7 @@ impl Recovery {
             | BranchMessage::Retire => Some(message),
             BranchMessage::Deliver(_)
             | BranchMessage::Snapshot(_)
+            | BranchMessage::State(_)
             | BranchMessage::Save(_)
             | BranchMessage::Applier(..)
             | BranchMessage::Observed(..)

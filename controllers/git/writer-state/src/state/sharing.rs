@@ -6,7 +6,7 @@ use status_store::IntakeState;
 use super::applies::{BranchFacts, Classified, Decision, Released, Requests};
 use super::changes::Outcome;
 use super::unwritten::entries;
-use super::{BranchState, CycleState, TargetState, WriteId};
+use super::{BranchState, CycleState, WriteId};
 use crate::effect::Occurrence;
 use crate::message::TargetConfig;
 
@@ -90,15 +90,12 @@ impl BranchState {
         }
         let (key, id) = (&delivery.target, delivery.object_id());
         let decision = self.applies.decide(self.step_time.monotonic, &change);
-        if let Some(target) = self.targets.get_mut(key) {
-            target.supersede_unwritten(delivery);
-            if change.is_overtaken {
-                target.request_snapshot_of(id);
-            }
-            if target.has_leftovers(id) {
-                target.set_leftovers(now, id, &self.applies.leftovers_of(key, id));
-            }
+        if change.is_overtaken
+            && let Some(target) = self.targets.get_mut(key)
+        {
+            target.request_snapshot_of(id);
         }
+
         match decision {
             Decision::Write => return self.take_edit(now, change),
             Decision::Withhold { is_overwrite } => {
@@ -132,18 +129,10 @@ impl BranchState {
             .as_ref()
             .map_or(Outcome::NotAnEdit, |it| Outcome::refused(&it.refusal));
         self.settle_unwritten(&change.accepted, &outcome);
-        if let Some(target) = self.targets.get_mut(key) {
-            // The applier may have reverted a refused edit, or taken its fields over.
-            target.recheck(delivery);
-            match withheld {
-                Some(entry)
-                    if entry.is_deletion && target.config.prune == manifests::PruneMode::Never => {}
-                Some(entry) => self.ls_remote_wanted |= target.record.insert_partial(entry),
-                None if target.has_no_applier() => target.compare_again(delivery),
-                None => {
-                    target.uncompared.remove(id);
-                }
-            }
+        if let Some((target, entry)) = self.targets.get_mut(key).zip(withheld)
+            && !(entry.is_deletion && target.config.prune == manifests::PruneMode::Never)
+        {
+            target.note_change(delivery, Some(entry));
         }
     }
 
@@ -158,13 +147,9 @@ impl BranchState {
         if let Some(target) = self.targets.get_mut(&delivery.target)
             && let Some(refusal) = target.refusal_of_writer(&delivery)
         {
-            let (outcome, id) = (Outcome::refused(&refusal), delivery.object_id());
-            let is_reported =
-                |target: &TargetState| target.record.has(id, |it| it.refusal.code == refusal.code);
-            let was_reported = is_reported(target);
-            self.ls_remote_wanted |= target.note_unlisted(now, &delivery, refusal.clone());
+            let outcome = Outcome::refused(&refusal);
             // The entry ends when the applier reverts the change. The Event stays.
-            if !was_reported && is_reported(target) {
+            if target.note_unlisted(now, &delivery, refusal.clone()) {
                 self.applies.announce(Occurrence::Refused {
                     target: delivery.target.clone(),
                     refusal,
@@ -191,7 +176,12 @@ impl BranchState {
         self.ls_remote_wanted |= requests.ls_remote;
         for (target, entry) in requests.reports {
             if let Some(target) = self.targets.get_mut(&target) {
-                target.record.insert(entry);
+                target.add_note(entry);
+            }
+        }
+        for (target, apply) in requests.applies {
+            if let Some(target) = self.targets.get_mut(&target) {
+                target.note_apply(self.step_time.monotonic, &apply);
             }
         }
         for (target, collection, writable) in requests.resyncs {

@@ -33,6 +33,19 @@ impl NextSnapshots {
         known.or_insert(Writable::NONE).add(writable);
     }
 
+    pub(super) fn will_write_all(&self) -> bool {
+        self.writable.values().any(|it| *it == Writable::All)
+    }
+
+    /// Returns whether a snapshot is on its way that has a reason to write an object.
+    pub(super) fn will_write(&self, collection: &Collection, id: &ResourceId) -> bool {
+        match self.writable.get(collection) {
+            Some(Writable::All) => true,
+            Some(some) => some.contains(id) && self.requested.contains(collection),
+            None => false,
+        }
+    }
+
     pub(super) fn take(&mut self, collection: &Collection) -> Writable {
         self.requested.remove(collection);
         self.writable.remove(collection).unwrap_or(Writable::NONE)
@@ -40,7 +53,7 @@ impl NextSnapshots {
 }
 
 impl TargetState {
-    /// Asks for a snapshot that compares an object.
+    /// Asks for a snapshot that plans an object again, without a new reason to write it.
     pub(super) fn request_snapshot_of(&mut self, id: &ResourceId) {
         for collection in self.collections.keys().filter(|it| it.holds(id)) {
             self.snapshots.request(collection, Writable::NONE);
@@ -99,7 +112,7 @@ impl TargetState {
             let waiting = verdict
                 .refused
                 .iter()
-                .filter(|(id, refusal)| planning::is_waiting(refusal) && base.may_write(id, &[]));
+                .filter(|(id, refusal)| refusal.waits && base.may_write(id, &[]));
             let objects = BTreeSet::from_iter(waiting.map(|(id, _)| id.clone()));
             if !objects.is_empty() {
                 self.snapshots
@@ -110,7 +123,7 @@ impl TargetState {
 }
 
 /// Returns whether a report is about an edit that is written once the planner accepts it.
-fn is_retried(refusal: &Refusal) -> bool {
+pub(super) fn is_retried(refusal: &Refusal) -> bool {
     let is_doubt = refusal.code.is_conflict()
         || matches!(
             refusal.code,
@@ -119,7 +132,7 @@ fn is_retried(refusal: &Refusal) -> bool {
     // Its report names the fields that were written beside it, so a retry would write them over later commits.
     let is_final = refusal.code == RefusalCode::PasswordWithheld;
     // A broken build or an unavailable chart refuses every difference, and the edits among them wait on their own.
-    !is_doubt && !is_final && !planning::is_waiting(refusal)
+    !is_doubt && !is_final && !refusal.waits
 }
 
 impl Draft {

@@ -33,8 +33,11 @@ pub struct TargetState {
     pub(super) baselines: Baselines,
     pub(super) prune_limit: PruneLimit,
     pub(super) mass_removal: MassRemoval,
-    /// The objects whose documents others have changed, until they are compared or applied.
+    /// In a mirror, the objects whose documents others have changed, until they are written or found to agree.
     pub(super) uncompared: BTreeSet<ResourceId>,
+    pub(super) comparisons: super::comparison::Comparisons,
+    pub(super) noted_states: super::unwritten::NotedStates,
+    pub(crate) lost: super::unwritten::Lost,
     /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
     pub(super) replayed: BTreeSet<ResourceId>,
     watched: Watched,
@@ -85,6 +88,7 @@ impl Targets {
                 let is_changed = *state.config != *config;
                 if is_changed {
                     state.reconsider_refusals();
+                    state.compare_with_settings(&config);
                     state.refused_by_write = false;
                 }
                 let same_keys = state.config.encryption == config.encryption;
@@ -204,14 +208,6 @@ impl Targets {
         all.any(|progress| *progress == CollectionProgress::Decided)
     }
 
-    /// Returns whether the target is written from this collection.
-    pub(super) fn mirrors(&self, key: &TargetKey, collection: &Collection) -> bool {
-        let state = self.states.get(key);
-        state.is_some_and(|state| {
-            !state.config.suspended && state.collections.contains_key(collection)
-        })
-    }
-
     pub(super) fn get_mut(&mut self, key: &TargetKey) -> Option<&mut TargetState> {
         self.states.get_mut(key)
     }
@@ -226,6 +222,7 @@ impl Targets {
         Arc::make_mut(&mut state.watched).retain(|(it, _)| it != collection);
         state.retained.remove(collection);
         state.snapshots.take(collection);
+        state.forget_states(collection);
         state.unchecked_owned.retain(|id, _| !collection.holds(id));
         state.uncompared.retain(|id| !collection.holds(id));
         state.baselines.forget(|id| collection.holds(id));
@@ -246,6 +243,9 @@ impl Targets {
         let Some(state) = self.states.get_mut(&snapshot.target) else {
             return Writable::NONE;
         };
+        let may_lack_reports = state.record.unnamed > 0
+            && state.is_compared()
+            && !state.collections.contains_key(collection);
         let writable = state.take_writable(collection);
 
         let watched = Arc::make_mut(&mut state.watched);
@@ -254,7 +254,10 @@ impl Targets {
         Arc::make_mut(&mut state.collections)
             .entry(collection.clone())
             .or_insert(CollectionProgress::Queued);
-        if snapshot.has_complete_history {
+        if may_lack_reports {
+            // Any difference may be one of the conflicts that the status had no room for.
+            Writable::NONE
+        } else if snapshot.has_complete_history {
             writable
         } else {
             Writable::All
@@ -348,6 +351,9 @@ impl TargetState {
             prune_limit: PruneLimit::default(),
             mass_removal: MassRemoval::default(),
             uncompared: BTreeSet::new(),
+            comparisons: super::comparison::Comparisons::default(),
+            noted_states: super::unwritten::NotedStates::default(),
+            lost: super::unwritten::Lost::default(),
             replayed: BTreeSet::new(),
             watched: Arc::default(),
             to_reconsider: BTreeSet::new(),
@@ -532,6 +538,7 @@ mod tests {
             actor: Actor::Platform,
             message: "a sensitive object needs encryption".to_owned(),
             remedy: "set spec.encryption".to_owned(),
+            waits: false,
         };
         let state = targets.get_mut(&key).unwrap();
         state.advance(&collection, CollectionProgress::Published);

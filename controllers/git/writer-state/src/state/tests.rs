@@ -599,6 +599,7 @@ fn a_refusal_under_outdated_settings_requests_a_resync() {
         actor: model::Actor::Platform,
         message: "no encryption is configured".to_owned(),
         remedy: "configure it".to_owned(),
+        waits: false,
     };
     let outcome = CycleOutcome {
         drafts: vec![DraftOutcome {

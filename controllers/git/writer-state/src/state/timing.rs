@@ -1,12 +1,10 @@
 //! Gives each change its base commit, and notes when it becomes late. The Git job decides conflicts by these.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{Change, Delay, Delivery, Leftover, Millis, Now, Refusal};
+use model::{Change, Delay, Delivery, Millis, Now};
 use status_store::PublicationErrorKind;
 
-use super::applies::fields_of;
 use super::{BranchState, Draft, DraftKind};
 use crate::message::{BranchMessage, Event};
 
@@ -81,30 +79,6 @@ impl Draft {
         self.entries()
             .iter()
             .all(|entry| entry.change.timing().is_late())
-    }
-
-    /// Returns the fields of its changes that have yielded to a commit, or came with one that has.
-    pub fn yielded_fields<'a>(
-        &self,
-        reports: impl IntoIterator<Item = &'a Refusal>,
-    ) -> Vec<Leftover> {
-        let conflicts = reports
-            .into_iter()
-            .filter(|report| report.code.is_conflict());
-        let objects = BTreeSet::from_iter(conflicts.filter_map(|report| report.object.as_ref()));
-
-        let yielded = self
-            .entries()
-            .iter()
-            .filter(|entry| objects.contains(entry.object_id()));
-        let marks = yielded.flat_map(|entry| {
-            fields_of(&entry.change).into_iter().map(|field| Leftover {
-                object: entry.object_id().to_string(),
-                field: field.to_string(),
-                manager: String::new(),
-            })
-        });
-        marks.collect()
     }
 
     pub(super) fn mark_late(&mut self) {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{Change, Millis, Now, Refusal, RefusalCode, TargetKey};
-use planning::{applier_key, is_waiting, release_key};
+use planning::{applier_key, release_key};
 use status_store::{Cause, UnwrittenKind};
 
 use super::changes::Outcome;
@@ -93,7 +93,7 @@ impl BranchState {
         draft: &Arc<Draft>,
         refusals: impl IntoIterator<Item = &'a Refusal>,
     ) -> Arc<Draft> {
-        let waiting = refusals.into_iter().filter(|it| is_waiting(it));
+        let waiting = refusals.into_iter().filter(|it| it.waits);
         let waiting = BTreeMap::from_iter(waiting.filter_map(|it| Some((it.object.as_ref()?, it))));
         let Some(first) = waiting
             .values()
@@ -240,15 +240,22 @@ impl BranchState {
     pub(super) fn shared_folders(&self) -> BTreeMap<TargetKey, SharedFolder> {
         let mut folders = self.applies.shared_folders(&self.writes);
         for (key, folder) in &mut folders {
+            let entries = self
+                .targets
+                .get(key)
+                .into_iter()
+                .flat_map(|it| it.record.all());
+            let conflicts = entries.filter(|entry| entry.refusal.code.is_conflict());
+            folder.conflicts.extend(
+                conflicts.filter_map(|it| Some((it.refusal.object.clone()?, it.fields.clone()))),
+            );
+
             if let Some(target) = self
                 .targets
                 .get(key)
                 .filter(|it| it.config.capture.helm.is_some() || it.config.applications().is_some())
             {
-                let entries = target
-                    .record
-                    .of_kind(UnwrittenKind::Refused)
-                    .chain(target.record.of_kind(UnwrittenKind::Omitted));
+                let entries = target.record.all().filter(|entry| !entry.is_deletion);
                 folder
                     .reported
                     .extend(entries.filter_map(|it| it.refusal.object.clone()));

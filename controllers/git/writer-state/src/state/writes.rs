@@ -276,6 +276,9 @@ impl Draft {
 impl BranchState {
     /// Queues a snapshot. It closes the windows with its objects, so that earlier changes are planned first.
     pub(super) fn take_snapshot(&mut self, now: Now, snapshot: Snapshot) {
+        if let Some(target) = self.targets.get_mut(&snapshot.target) {
+            target.take_states(&snapshot);
+        }
         // The checkpoint moves on while the snapshot is parked.
         if !snapshot.has_complete_history
             && let Some(target) = self.targets.get_mut(&snapshot.target)
@@ -306,7 +309,9 @@ impl BranchState {
             return;
         }
         let bytes = snapshot.size() + self.settings.item_charge * (1 + snapshot.objects.len());
-        let mut base = self.applies.snapshot_base(&snapshot, writable);
+        let mut base = self
+            .applies
+            .snapshot_base(self.step_time.monotonic, &snapshot, writable);
         if let Some((base, state)) = base.as_mut().zip(self.targets.get(&snapshot.target)) {
             base.retried = state.retried_edits(&snapshot.collection);
         }

@@ -8,7 +8,7 @@ use helm::carrier::Settings;
 use manifests::{DecidedActions, Intent, Outcome, Policy};
 use model::{Change, CommitId, Delivery, FileTree, Operation, TargetKey, Timing};
 use planning::conflicts::{Committer, Range, Step};
-use planning::{Commits, Helm, HelmReport, Live, Planner, Remover, is_waiting, release_key};
+use planning::{Commits, Helm, HelmReport, Live, Planner, Remover, release_key};
 use repository::Attempt;
 use writer_state::applier::{RemovalAnswer, RemovalQuery};
 
@@ -177,10 +177,8 @@ impl Cycle<'_> {
         match draft.map(|it| &it.kind) {
             Some(DraftKind::Resync(snapshot)) => {
                 live.listed = &snapshot.objects;
-                let base = draft.and_then(|draft| self.snapshot_base(draft));
-                (live.yielded, live.paused) = base
-                    .map(|base| (base.yielded, base.paused))
-                    .unwrap_or_default();
+                let base = draft.and_then(|draft| draft.base.as_ref());
+                live.paused = base.map(|base| base.paused.clone()).unwrap_or_default();
                 // The state machine learns of these only after this cycle.
                 for verdict in self.outcome.verdicts_of(target, &self.request) {
                     let unwritten = verdict.refused.keys().chain(verdict.details.omitted.keys());
@@ -196,7 +194,7 @@ impl Cycle<'_> {
                     live.listed
                         .iter()
                         .map(|it| it.id())
-                        .filter(|id| refused.contains(&id.to_string()))
+                        .filter(|id| refused.contains(id))
                         .cloned(),
                 );
             }
@@ -248,7 +246,7 @@ impl Cycle<'_> {
         intents: &[Intent],
         outcome: &Outcome,
     ) {
-        for refusal in outcome.refusals().filter(|it| is_waiting(it)) {
+        for refusal in outcome.refusals().filter(|it| it.waits) {
             let edits = DecidedActions::capturing(intents).upserts;
             let edit = edits
                 .iter()
@@ -371,7 +369,7 @@ impl Cycle<'_> {
 
 /// Returns the changes that the ledger may record with a push. Only the state machine can tell those that wait from the others.
 pub(super) fn sent_numbers(numbers: &Numbers, outcome: &Outcome) -> Numbers {
-    match outcome.refusals().any(is_waiting) {
+    match outcome.refusals().any(|it| it.waits) {
         true => Numbers::default(),
         false => numbers.clone(),
     }

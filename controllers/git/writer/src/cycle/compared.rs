@@ -3,6 +3,7 @@
 //! The whole snapshot is planned first, so that an edit which the planner refuses keeps its own report and remedy.
 
 use std::collections::BTreeSet;
+use writer_state::applier::Findings;
 
 use manifests::plan::ObjectDecision;
 use manifests::{Decision, Intent, Outcome};
@@ -17,12 +18,12 @@ type Planned = (Outcome, Vec<HelmReport>);
 
 /// Plans a draft again until it writes no object that is only to be compared.
 pub(super) fn report_instead_of_writing(
-    draft: &Draft,
+    (draft, base): (&Draft, Option<&SnapshotBase>),
     intents: &mut Vec<Intent>,
     planned: Planned,
     mut plan: impl FnMut(&Draft, &mut [Intent]) -> Result<Planned, CycleError>,
 ) -> Result<Planned, CycleError> {
-    let compared = written_without_reason(draft, &planned.0);
+    let compared = written_without_reason(draft, base, &planned.0);
     if compared.is_empty() {
         return Ok(planned);
     }
@@ -36,18 +37,30 @@ pub(super) fn report_instead_of_writing(
             .retain(|object| !compared.contains(object.id()));
     }
     let again = plan(&rest, intents)?;
-    let (mut outcome, values) = report_instead_of_writing(&rest, intents, again, plan)?;
+    let (mut outcome, values) = report_instead_of_writing((&rest, base), intents, again, plan)?;
 
     report(&compared, planned.0, &mut outcome);
     Ok((outcome, values))
 }
 
-fn written_without_reason(draft: &Draft, outcome: &Outcome) -> BTreeSet<ResourceId> {
-    let (DraftKind::Resync(snapshot), Some(base)) = (&draft.kind, &draft.base) else {
+fn written_without_reason(
+    draft: &Draft,
+    base: Option<&SnapshotBase>,
+    outcome: &Outcome,
+) -> BTreeSet<ResourceId> {
+    let (DraftKind::Resync(snapshot), Some(base)) = (&draft.kind, base) else {
         return BTreeSet::new();
+    };
+    // The output of a chart is planned as it is listed, with the fields of its conflicts.
+    let has_conflict = |id: &ResourceId| {
+        let mut conflicts = base.conflicts.iter();
+        draft.target.capture.helm.is_some()
+            && !outcome.differences.changes.contains_key(id)
+            && conflicts.any(|(of, _)| of == id)
     };
     let is_unexplained =
         |one: &&ObjectDecision| match (&one.decision, outcome.differences.fields.get(&one.id)) {
+            (Decision::Edited { .. }, _) if has_conflict(&one.id) => true,
             // The fields of an encrypted document may not be known.
             (Decision::Edited { .. }, Some(fields)) if !snapshot.served.sensitive => {
                 !base.may_write(&one.id, fields)
@@ -94,4 +107,25 @@ fn report(compared: &BTreeSet<ResourceId>, trial: Outcome, outcome: &mut Outcome
     differences.remembered.extend(found.remembered);
     differences.paused.extend(found.paused);
     differences.secrets.extend(&found.secrets);
+}
+
+/// Takes the doubts out of a snapshot's plan that the comparison of their objects judges better, and lists the objects
+/// that only this plan could find to agree.
+pub(super) fn leave_to_comparison(outcome: &mut Outcome, findings: &mut Findings) {
+    let omitted = &mut outcome.differences.omitted;
+    let decided = outcome.decisions.iter().filter(|one| {
+        !matches!(one.decision, Decision::Refused(_))
+            && !outcome.partly_refused.contains_key(&one.id)
+    });
+    let agreeing = decided
+        .map(|one| &one.id)
+        .filter(|id| !omitted.contains_key(id));
+    findings.settled = agreeing
+        .filter(|id| findings.uncomparable.contains(id))
+        .cloned()
+        .collect();
+
+    omitted.retain(|id, report| {
+        report.code != RefusalCode::GitMayBeAhead || findings.uncomparable.contains(id)
+    });
 }

@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 use manifests::{Intent, Outcome, Policy};
 use model::capture::Exclusions;
-use model::{CommitId, Delay, Edit, Files, Leftover, Refusal, ResourceId, Timing};
-use planning::conflicts::{Verdict, is_marked};
+use model::{CommitId, Delay, Edit, Files, Refusal, ResourceId, Timing};
+use planning::conflicts::Verdict;
 use writer_state::applier::SnapshotBase;
 
 use writer_state::state::{Draft, OverwrittenCommit, PendingWrite};
 
+use super::CycleError;
 use super::history::{Changed, Origin};
 use super::order::Cycle;
 use super::shared::SharedEdits;
-use super::{CycleError, DraftResult};
 use crate::message::TargetConfig;
 
 /// What the rule has found in one write.
@@ -26,7 +26,6 @@ pub(super) struct Conflicts {
     pub(super) reports: BTreeMap<ResourceId, Refusal>,
     /// The deleted objects whose documents stay.
     pub(super) kept: BTreeSet<ResourceId>,
-    pub(super) leftovers: Vec<Leftover>,
 
     overwritten: BTreeSet<(ResourceId, CommitId)>,
 }
@@ -78,7 +77,7 @@ impl Cycle<'_> {
         let resolutions = self.history().resolve_conflicts(
             (policy, files),
             &changes,
-            Origin::Watch {
+            Origin {
                 sources: &sources,
                 unchanged: &unchanged,
                 keys: keys.as_deref(),
@@ -101,7 +100,6 @@ impl Cycle<'_> {
                     .map(|commit| (id.clone(), commit.clone())),
             );
             if let Some(report) = resolution.report(id) {
-                found.leftovers.extend(resolution.leftovers(id));
                 match edit {
                     Some(_) => drop(found.reports.insert(id.clone(), report)),
                     None => drop(found.kept.insert(id.clone())),
@@ -127,48 +125,29 @@ impl Cycle<'_> {
         Ok(found)
     }
 
-    /// Returns the base of a snapshot, with the edits that have yielded since it was queued.
+    /// Returns the base of a snapshot, with the conflicts that were reported since it was queued.
     pub(super) fn snapshot_base(&self, draft: &Draft) -> Option<SnapshotBase> {
-        let mut base = SnapshotBase::clone(draft.base.as_ref()?);
-        if let Some(folder) = self.request.shared.get(draft.target_key()) {
-            base.yielded.extend_from_slice(&folder.yielded);
-        }
-        for verdict in self.outcome.verdicts_of(draft.target_key(), &self.request) {
-            base.leftovers
-                .extend_from_slice(&verdict.findings.leftovers);
+        let (mut base, key) = (draft.base.clone()?, draft.target_key());
+        if let Some(folder) = self.request.shared.get(key) {
+            base.conflicts.clone_from(&folder.conflicts);
+            base.leftovers.extend_from_slice(&folder.leftovers);
         }
 
-        let is_own = |window: &&Arc<Draft>| window.target_key() == draft.target_key();
-        for window in self.request.drafts.iter().filter(is_own) {
-            let decided = self
-                .outcome
-                .drafts
-                .iter()
-                .find(|decided| decided.id == window.id);
-            if let Some(DraftResult::Classified(verdict)) = decided.map(|decided| &decided.result) {
-                base.yielded
-                    .extend(window.yielded_fields(verdict.details.omitted.values()));
-            }
-        }
-        for window in self
-            .request
-            .pending
+        // The state machine learns of these only after this cycle.
+        let planned = self
+            .outcome
+            .verdicts_of(key, &self.request)
+            .flat_map(|verdict| verdict.details.omitted.values());
+        let replayed = self
+            .outcome
+            .replayed
             .iter()
-            .flat_map(|write| &write.window)
-            .filter(is_own)
-        {
-            let replays = self
-                .outcome
-                .replayed
-                .iter()
-                .filter(|replay| replay.id == window.id);
-            base.yielded
-                .extend(window.yielded_fields(replays.flat_map(|replay| &replay.refusals)));
-        }
-
-        // A snapshot repeats the edits that were seen, deletions too.
-        base.edited
-            .retain(|(id, field)| !is_marked(&base.yielded, id, field));
+            .flat_map(|replay| &replay.refusals);
+        let conflicts = planned
+            .chain(replayed)
+            .filter(|report| report.code.is_conflict());
+        base.conflicts
+            .extend(conflicts.filter_map(|report| Some((report.object.clone()?, Vec::new()))));
         Some(base)
     }
 

@@ -101,6 +101,7 @@ pub(super) fn folder_refusal(error: &StoreError, folder: &FolderPath) -> Option<
         actor: Actor::Author,
         message: error.to_string(),
         remedy: remedy.to_owned(),
+        waits: false,
     })
 }
 

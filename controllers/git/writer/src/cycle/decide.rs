@@ -73,10 +73,11 @@ impl Cycle<'_> {
             Ok(snapshot) => snapshot,
             Err(error) => return refuse_folder(&error, &target.folder),
         };
-        let reduced = match (&draft.kind, self.snapshot_base(draft)) {
+        let base = self.snapshot_base(draft);
+        let reduced = match (&draft.kind, &base) {
             (DraftKind::Resync(objects), Some(base)) => {
                 let catalogs = Arc::clone(&self.git.catalogs);
-                SnapshotReducer::new(self.history(), &*catalogs, &base, &policy)
+                SnapshotReducer::new(self.history(), &*catalogs, base, &policy)
                     .reduce(objects, &snapshot.files)?
             }
             _ => None,
@@ -107,10 +108,12 @@ impl Cycle<'_> {
         if !withheld.is_empty() {
             (outcome, values) = self.plan_draft(draft, files, &mut intents, &doubts, &policy)?;
         }
-        (outcome, values) =
-            report_instead_of_writing(draft, &mut intents, (outcome, values), |rest, intents| {
-                self.plan_draft(rest, files, intents, &doubts, &policy)
-            })?;
+        (outcome, values) = report_instead_of_writing(
+            (draft, base.as_ref()),
+            &mut intents,
+            (outcome, values),
+            |rest, intents| self.plan_draft(rest, files, intents, &doubts, &policy),
+        )?;
         if !outcome.folder.is_accepted() {
             return Ok(DraftResult::FolderRefused(outcome.folder.issues().to_vec()));
         }
@@ -119,11 +122,8 @@ impl Cycle<'_> {
         if !is_written_whole(draft, &outcome) && self.catch_up()? {
             return self.decide_one(draft);
         }
-        // Only a plan shows that a document was encrypted again with the same values.
-        if draft.types().iter().all(|it| it.sensitive) {
-            findings
-                .unapplied
-                .retain(|id| !outcome.differences.agreeing.contains(id));
+        if base.is_some() {
+            super::compared::leave_to_comparison(&mut outcome, &mut findings);
         }
         let paused = outcome.differences.paused.iter();
         findings
@@ -134,7 +134,6 @@ impl Cycle<'_> {
         let mut details = super::details::details(draft, &mut outcome, &stopped, &excluded);
         let mut retained = retained(&outcome);
         details.omitted.extend(conflicts.reports);
-        findings.leftovers.extend(conflicts.leftovers);
 
         match draft.kind {
             DraftKind::Window { .. } => division.report(&mut details),

@@ -9,6 +9,7 @@ mod batch;
 mod broken_builds;
 mod charts;
 mod compared;
+mod comparison;
 mod conflicts;
 mod cycle_error;
 mod decide;

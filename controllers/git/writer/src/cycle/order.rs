@@ -62,6 +62,7 @@ impl GitContext {
         if request.backlog != Backlog::Same {
             self.projection = None;
         }
+        let only_compares = request.only_compares;
         // A backlog can take several cycles. It has ended once fresh edits follow.
         if !request.drafts.is_empty() && request.drafts.iter().all(|draft| !draft.is_late()) {
             self.unchanged.clear();
@@ -82,6 +83,11 @@ impl GitContext {
             depth: NonZeroU32::MIN,
             signing: None,
         };
+        if only_compares {
+            cycle.compare_objects();
+            return cycle.outcome;
+        }
+
         let result = cycle.work();
         cycle.git.remote.end_by(None);
         cycle.pending.append(&mut cycle.deferred);
@@ -95,6 +101,9 @@ impl GitContext {
         }
         cycle.find_agreeing();
         cycle.scan_remaining();
+        if result.is_ok() && !cycle.is_trial() {
+            cycle.compare_objects();
+        }
         cycle.forget_folders();
         if is_done && cycle.git.renew_worn_store() {
             cycle.outcome.fetches.push(FetchReason::Renewal);

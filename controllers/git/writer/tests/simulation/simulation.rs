@@ -6,14 +6,15 @@ use std::sync::Arc;
 use model::capture::HelmValues;
 use model::observation::{Attempt, Inventory, Observation, Reading};
 use model::{Applier, Author, Capture, Collection, Delivery, Identity, Millis, Now, ServedType};
-use status_store::{ApplierView, ApplyPhase, ApplyReason, SharedView, TargetView};
+use status_store::{ApplierView, ApplyPhase, ApplyReason, SharedView, TargetView, Unwritten};
 use writer::applier::{
     AppliedRevision, ApplierReport, Coordination, OperationFacts, RecordedState,
 };
 use writer::journal::DeliveryNumber;
+use writer::message::RecordRequest;
 use writer::{BranchMessage, Event, Occurrence};
 
-use crate::cluster::{Cluster, Tool};
+use crate::cluster::{Cluster, Tool, WatchEvent};
 use crate::git::Git;
 use crate::journal::Disk;
 use crate::layout::Layout;
@@ -33,6 +34,8 @@ pub(crate) struct Setup {
     pub(crate) takes_over: bool,
     /// A key of [`WEB`], and a text that the applier sets it to or appends to it.
     pub(crate) hidden: Option<(&'static str, &'static str)>,
+    /// A key of [`APP`] whose live value the applier keeps, as with `RespectIgnoreDifferences`.
+    pub(crate) skipped: Option<&'static str>,
     /// Whether the target has `capture: Edits`, and a mutating webhook stamps the writes of users.
     pub(crate) is_on_call: bool,
 }
@@ -73,6 +76,8 @@ pub(crate) struct Simulation {
     pub(crate) observed_at_start: Option<model::CommitId>,
     /// The claim's status.
     pub(crate) status: RecordedState,
+    /// The entries and the lost edits that the target's status has.
+    stored: (Vec<Unwritten>, Vec<Unwritten>),
     /// The changes that were accepted and not parked when the last flush began.
     to_flush: BTreeSet<DeliveryNumber>,
     /// The reason of each apply that was started.
@@ -161,6 +166,7 @@ impl Simulation {
             observed: None,
             observed_at_start: None,
             status: RecordedState::default(),
+            stored: Default::default(),
             to_flush: BTreeSet::new(),
             applies: Vec::new(),
             has_outages: false,
@@ -268,7 +274,21 @@ impl Simulation {
         self.to_flush.clear();
         (self.observation, self.observed) = (None, None);
         self.observed_at_start.clone_from(&self.status.observed);
+
+        // As the supervisor does: the replay of the journal needs it, and the record exists only afterwards.
+        self.restore();
         self.configure();
+        self.restore();
+    }
+
+    fn restore(&mut self) {
+        let (entries, lost) = self.stored.clone();
+        let request = RecordRequest::Restore {
+            entries,
+            lost,
+            unnamed: 0,
+        };
+        self.send(BranchMessage::Record(target::key(), request));
     }
 
     /// Suspends or resumes the target.
@@ -340,12 +360,20 @@ impl Simulation {
 
     /// Delivers one watch event.
     pub(crate) fn watch(&mut self) {
-        let event = self.cluster.events.pop_front();
-        let delivery = event
-            .and_then(|event| watch::delivery(&event, &self.capture, self.author.clone(), None));
-        if let Some(delivery) = delivery {
+        let Some(event) = self.cluster.events.pop_front() else {
+            return;
+        };
+        if let Some(delivery) = watch::delivery(&event, &self.capture, self.author.clone(), None) {
             self.deliver(delivery);
         }
+        self.send_state(&event);
+    }
+
+    pub(crate) fn send_state(&mut self, event: &WatchEvent) {
+        self.send(BranchMessage::State(Box::new(watch::state(
+            event,
+            &self.capture,
+        ))));
     }
 
     pub(crate) fn deliver(&mut self, delivery: Delivery) {
@@ -382,6 +410,23 @@ impl Simulation {
     }
 
     pub(crate) fn end_cycle(&mut self) {
+        self.end_comparison();
+        self.end_one_cycle();
+    }
+
+    /// A cycle that only compares makes no request, and so takes no step of its own.
+    pub(crate) fn end_comparison(&mut self) {
+        if self
+            .process
+            .running
+            .as_ref()
+            .is_some_and(|request| request.only_compares)
+        {
+            self.end_one_cycle();
+        }
+    }
+
+    fn end_one_cycle(&mut self) {
         if let Some(outcome) = self.run_cycle() {
             self.feed(Event::CycleDone(Box::new(outcome)));
         }
@@ -406,6 +451,19 @@ impl Simulation {
         self.status.leftovers = view.leftovers;
         self.status.refused_fields = view.refused_fields;
         self.status.unlisted = view.unlisted;
+
+        let view = self.target_view();
+        let restored = |entry: &Unwritten| Unwritten {
+            kind: entry.restored_kind(true),
+            author: Author::Operator,
+            ..entry.clone()
+        };
+        let entries = view.unwritten.entries.iter().map(AsRef::as_ref);
+        let entries = entries.filter(|entry| entry.must_be_stored() || entry.is_lasting_note());
+        self.stored = (
+            entries.map(restored).collect(),
+            view.lost.iter().map(restored).collect(),
+        );
     }
 
     /// Does the dispatcher's next step. Like Flux's source, it offers the newest commit of the branch.
@@ -484,8 +542,8 @@ impl Simulation {
         self.apply();
     }
 
-    /// Applies or prunes one object, with what the applier adds to it.
-    pub(crate) fn apply_object(&mut self, commit: usize, name: &str) {
+    /// Returns the objects of a commit, with what the applier adds to them.
+    pub(crate) fn deployed_by(&self, commit: usize) -> Objects {
         let mut objects = self.git.objects(commit);
         for data in objects.values_mut().filter(|_| self.transforms) {
             data.insert("patched".to_owned(), self.git.id(commit).to_string());
@@ -497,6 +555,17 @@ impl Simulation {
                 .entry(key.to_owned())
                 .or_default();
             *value = format!("{value} {secret}").trim_start().to_owned();
+        }
+        objects
+    }
+
+    /// Applies or prunes one object.
+    pub(crate) fn apply_object(&mut self, commit: usize, name: &str) {
+        let mut objects = self.deployed_by(commit);
+        let kept = (self.setup.skipped)
+            .and_then(|key| self.cluster.state().get_mut(APP)?.remove_entry(key));
+        if let Some(data) = objects.get_mut(APP) {
+            data.extend(kept);
         }
 
         if self.setup.layout == Layout::Helm {

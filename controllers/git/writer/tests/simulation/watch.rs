@@ -5,8 +5,8 @@ use std::sync::Arc;
 use model::capture::FolderKind;
 use model::fields::{classify_change, classify_removal};
 use model::{
-    Author, Capture, Change, Delivery, DesiredObject, LiveObject, Operation, Recovered, ServedType,
-    Snapshot, Writer,
+    Author, Capture, Change, Delivery, DesiredObject, LiveObject, ObjectState, Operation,
+    Recovered, ServedType, Snapshot, Writer,
 };
 
 use crate::cluster::{Cluster, WatchEvent};
@@ -55,6 +55,17 @@ pub(crate) fn delivery(
         owner,
     };
     capture.admit(&mut delivery, true).then_some(delivery)
+}
+
+/// Returns the state of an event's object, which follows its delivery.
+pub(crate) fn state(event: &WatchEvent, capture: &Capture) -> ObjectState {
+    let object = read(&event.object, capture);
+    ObjectState {
+        target: target::key(),
+        collection: target::collection(object.served()),
+        id: object.id().clone(),
+        object: (!event.is_deletion).then(|| Arc::new(object)),
+    }
 }
 
 pub(crate) fn snapshot(cluster: &Cluster, served: &Arc<ServedType>, capture: &Capture) -> Snapshot {

@@ -67,6 +67,7 @@ fn in_sync_is_true_only_when_nothing_is_known_or_suspected_to_be_missing() {
         (
             with(|it| {
                 it.uncompared = Some(Uncompared {
+                    cause: status_store::UncomparedCause::NotApplied,
                     count: 0,
                     first: None,
                 });
@@ -103,10 +104,56 @@ fn a_large_record_keeps_the_status_small_and_reaches_the_next_branch_writer() {
     assert_eq!(decision(&restarted).status.unwritten, status.unwritten);
     let restore = RecordRequest::Restore {
         entries: (0..20).map(deletion).collect(),
+        lost: Vec::new(),
         unnamed: 4_980,
     };
     assert_eq!(
         crate::git_target::unwritten::restore(&restarted),
         Some(restore)
     );
+}
+
+/// The file has the format of f52f06ea. Never edit it.
+#[test]
+fn an_earlier_status_reaches_the_branch_writer_whole_before_its_first_snapshot() {
+    let mut observed = new();
+    let status = serde_json::from_str(include_str!("status-f52f06ea.json")).unwrap();
+    Arc::make_mut(&mut observed.subject.object).status = Some(status);
+
+    let Some(RecordRequest::Restore { entries, unnamed, .. }) = crate::git_target::unwritten::restore_first(&observed) else {
+        unreachable!("nothing is restored");
+    };
+    let entries = entries.iter().map(|it| format!("{:?} {} {}", it.kind, it.refusal.code, it.fields.concat()));
+    let expected = [
+        "Period HistoryUnavailable ",
+        "Deletion RemovalWithheld ",
+        "Fields RemovalWithheld .data.removed",
+        "Fields PushRefused .metadata.labels.held",
+    ];
+    assert_eq!(Vec::from_iter(entries), expected);
+    assert_eq!(unnamed, 1);
+
+    let Mirror::Start(order) = decision(&observed).mirror else {
+        unreachable!("the target does not start");
+    };
+    let recorded = order.config.coordination.unwrap().recorded;
+    let marks = recorded.leftovers.iter().chain(&recorded.refused_fields);
+    let marks = marks.map(|mark| format!("{} {} {:?}", mark.object, mark.field, mark.kept_by));
+    let expected = [
+        r#"configmaps team-a/app .data.old Manager("kubectl-edit")"#,
+        "configmaps team-a/app .data.token Unknown",
+        "deployments.apps team-a/web .spec.replicas Pause",
+    ];
+    assert_eq!(Vec::from_iter(marks), expected);
+}
+
+#[test]
+fn a_lost_edit_is_stored_and_leaves_the_target_in_sync() {
+    let observed = with(|it| it.lost = [deletion(1)].into());
+    assert_eq!(shown(&observed, "InSync"), "True Succeeded");
+
+    let mut restarted = running();
+    Arc::make_mut(&mut restarted.subject.object).status = Some(decision(&observed).status);
+    let restore = RecordRequest::Restore { entries: Vec::new(), lost: vec![deletion(1)], unnamed: 0 };
+    assert_eq!(crate::git_target::unwritten::restore(&restarted), Some(restore));
 }

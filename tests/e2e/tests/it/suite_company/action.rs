@@ -16,6 +16,8 @@ pub(super) struct Action {
     pub(super) second_effect: Option<Effect>,
     /// A text that no commit, view, Event or log may have.
     pub(super) hidden: Option<&'static str>,
+    /// Whether the manual excludes the edited field from both Git and the status.
+    pub(super) is_excluded: bool,
     /// An object that a Warning about the commit must name.
     pub(super) warned_of: Option<&'static str>,
     pub(super) release: Release,
@@ -100,6 +102,7 @@ pub(super) const fn row(
         effect,
         second_effect: None,
         hidden: None,
+        is_excluded: false,
         warned_of: None,
         release: Release(release, NEXT_IMAGE),
         only,
@@ -119,6 +122,11 @@ impl Action {
 
     pub(super) const fn hiding(mut self, text: &'static str) -> Self {
         self.hidden = Some(text);
+        self
+    }
+
+    pub(super) const fn excluded(mut self) -> Self {
+        self.is_excluded = true;
         self
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 
-use super::action::{Action, Outcome, Step};
+use super::action::{Action, Effect, Outcome, Step};
 use super::cluster::{Event, Fields, Objects};
 use super::reports::{self, Status};
 use super::score::{Question, Score, WHOLE};
@@ -192,7 +192,9 @@ impl Observation {
 
     fn wrong_status(&self, action: &Action) -> Option<String> {
         let differing = match &self.rendered[action.name] {
-            Ok(rendered) => differences(rendered, &self.live[action.name]),
+            Ok(rendered) => {
+                differences(rendered, &without_excluded(action, &self.live[action.name]))
+            }
             Err(error) => return Some(format!("the build fails: {error}")),
         };
         let reports = self.status.of(action);
@@ -255,6 +257,17 @@ pub(super) fn check_restart(
         (old != new).then(|| format!("{old:?} became {new:?}")),
     );
     Ok(())
+}
+
+/// Takes out a field that the row wants neither committed nor reported.
+fn without_excluded(action: &Action, live: &Objects) -> Objects {
+    let mut live = live.clone();
+    if let (true, Effect::Has(object, end)) = (action.is_excluded, action.effect)
+        && let Some(fields) = live.get_mut(object)
+    {
+        fields.retain(|field| !field.ends_with(end));
+    }
+    live
 }
 
 /// Returns the objects that differ, each with its first such field.

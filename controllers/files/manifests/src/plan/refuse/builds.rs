@@ -206,6 +206,7 @@ pub(super) fn of_build(
         actor: Actor::Author,
         message,
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }
 
@@ -226,6 +227,7 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
         ),
         remedy: "point spec.path at one of them, and give each of the others a target of its own"
             .to_owned(),
+        waits: false,
     }
 }
 
@@ -287,5 +289,6 @@ pub(crate) fn unrendered(id: &ResourceId, path: &RepoPath, root: &FolderPath) ->
             root.as_str()
         ),
         remedy: "keep the template inside of that folder, or point spec.path at it".to_owned(),
+        waits: false,
     }
 }

@@ -38,6 +38,7 @@ pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal
         actor: Actor::Platform,
         message: format!("{id} is sensitive and no encryption is configured, so it is not written"),
         remedy: "configure encryption for the target, or remove the type from its rules".to_owned(),
+        waits: false,
     }
 }
 
@@ -57,6 +58,7 @@ pub(crate) fn not_encrypted(
         actor: Actor::Platform,
         message,
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }
 
@@ -161,6 +163,7 @@ pub(crate) fn applied_elsewhere(object: &Edit, owner: &ApplierOwner) -> Refusal 
         actor: Actor::Author,
         message: format!("{id} is applied by {owner}, {cause}, so the change is not written"),
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }
 
@@ -174,8 +177,7 @@ pub(crate) fn removed_folder(folder: &model::FolderPath) -> Refusal {
         at: None,
         actor: Actor::Author,
         message: format!("the folder {folder} was removed in Git, and is not created again"),
-        remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(),
-    }
+        remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(), waits: false }
 }
 
 /// No applier would deploy a new document as this object.
@@ -194,6 +196,7 @@ pub(crate) fn unapplied(id: &ResourceId, path: &model::RepoPath, cause: &str) ->
         message: format!("{id} would be written to {path}, but {cause}"),
         remedy: "add its document in Git where an applier reads it, or change the applier"
             .to_owned(),
+        waits: false,
     }
 }
 
@@ -218,8 +221,7 @@ pub(crate) fn supplied(
         message: format!(
             "the change of {names} of {id} is not written, because {applier} does not take that part of the object from the folder"
         ),
-        remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(),
-    }
+        remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(), waits: false }
 }
 
 /// Annotations of a sensitive object repeat its values. The rest of the object is written.
@@ -240,8 +242,7 @@ pub(crate) fn revealing_annotations(object: &DesiredObject) -> Refusal {
         message: format!(
             "{id} is written without the annotation {keys}, which has or had a value of the object and would show it unencrypted"
         ),
-        remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(),
-    }
+        remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(), waits: false }
 }
 
 fn listed(names: &[String]) -> String {
@@ -381,6 +382,7 @@ pub(crate) fn shadowed(id: &ResourceId, path: &RepoPath, hidden: &Shadow) -> Ref
             hidden.pattern, hidden.line, hidden.rules
         ),
         remedy: "remove the pattern, or place the object at another path".to_owned(),
+        waits: false,
     }
 }
 
@@ -412,6 +414,7 @@ pub(crate) fn several_namespaces(
             names.join(", ")
         ),
         remedy: "unset spec.serializeNamespace, or use one target for each namespace".to_owned(),
+        waits: false,
     }
 }
 
@@ -457,6 +460,7 @@ pub(crate) fn folder(id: &ResourceId, issues: &[Refusal]) -> Refusal {
         actor: first.map_or(Actor::Author, |issue| issue.actor),
         message: format!("the folder is not accepted{cause}"),
         remedy: "resolve the issues of the folder".to_owned(),
+        waits: false,
     }
 }
 
@@ -537,6 +541,7 @@ fn edit_refusal(id: &ResourceId, at: Location) -> Refusal {
         actor: Actor::Author,
         message: String::new(),
         remedy: String::new(),
+        waits: false,
     }
 }
 

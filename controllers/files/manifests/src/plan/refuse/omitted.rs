@@ -117,5 +117,6 @@ fn omitted(
         actor: Actor::Author,
         message,
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }

@@ -26,9 +26,7 @@ impl<'s> Reduction<'s> {
         let mut found = Vec::new();
         for object in &self.snapshot.objects {
             let mut fields = match self.writes.get(object.id()) {
-                Some(Write::Fields(fields) | Write::Restore(fields)) if !fields.is_empty() => {
-                    fields.clone()
-                }
+                Some(Write::Fields(fields)) if !fields.is_empty() => fields.clone(),
                 Some(Write::Whole) if !tip.contains(object.id()) => vec![FieldPath::default()],
                 _ => continue,
             };

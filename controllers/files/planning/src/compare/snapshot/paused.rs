@@ -25,7 +25,7 @@ impl Comparison<'_> {
                     .collect(),
             ),
             // These may be written whole.
-            Write::Fields(fields) | Write::Restore(fields) => Some(std::mem::take(fields)),
+            Write::Fields(fields) => Some(std::mem::take(fields)),
             Write::Whole => {
                 *write = Write::Nothing;
                 None

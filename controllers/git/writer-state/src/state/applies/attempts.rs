@@ -24,7 +24,6 @@ impl Applies {
         claim: &ClaimKey,
         report: ApplierReport,
         tip: Option<CommitId>,
-        targets: &Targets,
     ) -> Requests {
         let mut requests = Requests::default();
         let tips = &self.tips;
@@ -98,7 +97,8 @@ impl Applies {
                 let applied = result.as_ref().ok();
                 requests.ls_remote =
                     applied.is_some_and(|applied| tips.position(&applied.commit).is_none());
-                applier.complete(now, result, facts, fences, (tips, targets));
+                applier.complete(now, result, facts, fences, tips);
+                requests.applies.extend(applier.applies());
             }
             ApplierReport::Follow(commit) => {
                 let position = tips.position(&commit);
@@ -234,7 +234,7 @@ impl Applier {
         let tip = branch.tip.clone();
         if self.control == Control::Releasing {
             self.base = None;
-            self.next_base = None;
+            self.applied_base = None;
             self.phase = Phase::Released { tip };
             return;
         }
@@ -256,11 +256,10 @@ impl Applier {
             .clone()
             .filter(|applied| applied.commit == commit);
         // A base that this writer never saw as the tip may have been dropped by a forced push, and still be live.
-        let base = self.next_base.as_ref().map(|next| &next.commit);
-        let base = base.or(self.base.as_ref());
+        let base = self.applied_base.as_ref().or(self.base.as_ref());
         let is_base_known = base.is_none_or(|base| tips.position(base).is_some());
         if let Some(applied) = applied.filter(|_| reasons == Reasons::CONVERGE && is_base_known) {
-            return self.succeed(branch.now, &applied, position, (tips, targets));
+            return self.succeed(&applied, position, tips);
         }
         *attempts += 1;
         let attempt = Attempt {
@@ -352,7 +351,7 @@ impl Applier {
         result: Result<AppliedRevision, String>,
         more: OperationFacts,
         fences: Vec<(TargetKey, Collection, String)>,
-        (tips, targets): (&Tips, &Targets),
+        tips: &Tips,
     ) {
         let Phase::Applying {
             attempt, mut facts, ..
@@ -384,7 +383,7 @@ impl Applier {
         if let Some(oldest) =
             oldest.filter(|oldest| position(oldest) < self.base.as_ref().and_then(position))
         {
-            (self.base, self.next_base) = (Some(oldest.clone()), None);
+            (self.base, self.applied_base) = (Some(oldest.clone()), None);
         }
         if !self.edits.is_empty() {
             self.exposed_until = now.monotonic + super::writers::UNFENCED;
@@ -405,9 +404,11 @@ impl Applier {
             self.due.add(Reasons::CONVERGE);
             match &result {
                 Ok(applied) if position(&applied.commit).is_some() => {
-                    self.move_base(now, &applied.commit, targets);
+                    self.applied_base = Some(applied.commit.clone());
                 }
-                Ok(applied) => (self.base, self.next_base) = (Some(applied.commit.clone()), None),
+                Ok(applied) => {
+                    (self.base, self.applied_base) = (Some(applied.commit.clone()), None)
+                }
                 Err(_) => {}
             }
             return;
@@ -418,7 +419,7 @@ impl Applier {
                 .position(&applied.commit)
                 .filter(|at| *at >= attempt.position)
             {
-                Some(position) => return self.succeed(now, &applied, position, (tips, targets)),
+                Some(position) => return self.succeed(&applied, position, tips),
                 None => format!(
                     "the applier applied {} instead of commit {}",
                     applied.revision,
@@ -441,13 +442,7 @@ impl Applier {
     }
 
     /// Notes that the tip at this position is applied.
-    fn succeed(
-        &mut self,
-        now: Now,
-        applied: &AppliedRevision,
-        position: u64,
-        (tips, targets): (&Tips, &Targets),
-    ) {
+    fn succeed(&mut self, applied: &AppliedRevision, position: u64, tips: &Tips) {
         self.retry = None;
         self.due_since = None;
         self.is_unverified = false;
@@ -468,13 +463,7 @@ impl Applier {
                 followed.state = FollowedCommit::Applied { revision };
             }
         }
-        let base = self.base.as_ref().and_then(|base| tips.position(base));
-        if base.is_some_and(|base| base >= tips.newest_foreign) && self.next_base.is_none() {
-            // Only commits of ours lie between, and those leave nothing behind.
-            self.base = Some(applied.commit.clone());
-        } else {
-            self.move_base(now, &applied.commit, targets);
-        }
+        self.applied_base = Some(applied.commit.clone());
     }
 
     fn back_off(&mut self, now: Now, message: String, is_other_commit: bool) {

@@ -181,7 +181,9 @@ impl Applies {
                     observed.paused.forget(delivery.object_id(), &replaced);
                 }
             }
-            applier.forget_leftovers(delivery, writer, &replaced);
+            if writer.is_user() {
+                applier.forget_leftovers(delivery, &replaced);
+            }
             if !writer.is_user() {
                 is_overwrite = applier.withhold(&key, &replaced);
             } else if applier.window_of(delivery, now).is_some() {
@@ -206,11 +208,10 @@ impl Observed {
             return;
         }
 
-        let name = object.id().to_string();
         // What surrounds a written field may still have an editor's values.
         let is_written = |mark: &str| replaced.ends(mark, FieldPath::contains_text);
         self.refused_fields.retain(|mark| {
-            mark.object != name || mark.field.is_empty() || !is_written(&mark.field)
+            mark.object != *object.id() || mark.field.is_empty() || !is_written(&mark.field)
         });
     }
 
@@ -219,8 +220,7 @@ impl Observed {
             Change::Remove { id, .. } => {
                 self.left_out.remove(id);
                 self.unchecked.remove(id);
-                let name = id.to_string();
-                self.refused_fields.retain(|field| field.object != name);
+                self.refused_fields.retain(|field| field.object != *id);
             }
             Change::Upsert { object, operation } => {
                 let id = object.id();
@@ -242,19 +242,13 @@ impl Observed {
 }
 
 impl Applier {
-    /// Forgets the leftovers and the yielded fields that a change has replaced or removed.
-    fn forget_leftovers(&mut self, delivery: &Delivery, writer: Writer, replaced: &Replaced) {
-        if self.leftovers.is_empty() && self.yielded.is_empty() {
-            return;
+    /// Forgets the leftovers that a user has changed, so that the edit is not taken for one.
+    fn forget_leftovers(&mut self, delivery: &Delivery, replaced: &Replaced) {
+        if !self.leftovers.is_empty() {
+            let object = delivery.object_id();
+            self.leftovers.retain(|left| {
+                left.object != *object || !replaced.ends(&left.field, FieldPath::overlaps_text)
+            });
         }
-        let object = delivery.object_id().to_string();
-        let touches = |left: &str| replaced.ends(left, FieldPath::overlaps_text);
-        self.yielded
-            .retain(|mark| mark.object != object || !touches(&mark.field));
-        // An applier that changes a leftover object has not removed it.
-        let is_gone = writer.is_user() || matches!(delivery.change, Change::Remove { .. });
-        self.leftovers.retain(|left| {
-            left.object != object || !touches(&left.field) || (left.field.is_empty() && !is_gone)
-        });
     }
 }

@@ -3,12 +3,12 @@
 //! [`attempts`] runs the phases of an apply, [`events`] decides which watch events are edits, [`snapshots`] keeps a
 //! snapshot from undoing unapplied commits, [`outage`] applies while pushes fail, and [`view`] publishes the state.
 //! [`observed`] follows what appliers do on their own. A folder without a claim has the same state as one with a claim, and never starts an attempt.
-//! [`by_hand`] is for a folder without any applier, and [`round_trips`] checks that reverted edits return.
+//! [`applied`] moves the base commit, and [`round_trips`] checks that reverted edits return.
 //!
 //! [`Applies`] changes nothing but itself. It returns what the branch must do, and [`super::sharing`] does that.
 
+mod applied;
 mod attempts;
-mod by_hand;
 mod edits;
 mod events;
 mod observed;
@@ -16,7 +16,6 @@ mod orphans;
 mod outage;
 mod overflow;
 mod parked;
-mod past_bases;
 mod paused_fields;
 mod replaced;
 mod round_trips;
@@ -30,12 +29,11 @@ use model::{ClaimKey, Collection, CommitId, FieldPath, Millis, Now, ResourceId, 
 use status_store::{ApplyCounts, ApplyFailure, ApplyReason, FollowedCommit, Leftover};
 
 use super::{Targets, WriteId, WriteQueue};
-use crate::applier::{
-    AppliedRevision, Coordination, HistoryQueries, OperationFacts, RangeQuery, Writable,
-};
+use crate::applier::{AppliedRevision, Coordination, HistoryQueries, OperationFacts, Writable};
 use crate::cycle::CycleOutcome;
 use crate::effect::Occurrence;
 use crate::message::TargetConfig;
+pub(super) use applied::Apply;
 pub(super) use edits::fields_of;
 pub(super) use events::{Admission, Classified, Decision};
 use observed::Observed;
@@ -90,6 +88,7 @@ pub(super) struct Requests {
     /// Objects whose edits were left out as another applier's.
     pub(super) newly_covered: Vec<(TargetKey, ResourceId)>,
     pub(super) reports: Vec<(TargetKey, status_store::Unwritten)>,
+    pub(super) applies: Vec<(TargetKey, Apply)>,
 }
 
 impl Requests {
@@ -134,8 +133,8 @@ struct Applier {
     /// One for each target.
     observed: BTreeMap<TargetKey, Observed>,
     is_unclaimed: bool,
-    /// Set while the folder has no applier.
-    by_hand: Option<by_hand::ByHand>,
+    /// Whether the folder has no applier.
+    by_hand: bool,
     /// Whether the first base was the tip, for lack of an applier that names its commit.
     is_base_assumed: bool,
     known_since: Millis,
@@ -150,24 +149,22 @@ struct Applier {
     behind_since: Option<Millis>,
     retry: Option<Retry>,
     applied: Option<AppliedRevision>,
-    /// The last commit that the cluster is known to have matched.
+    /// The last applied commit that every object was compared with.
     base: Option<CommitId>,
+    /// The base when this process began.
+    first_base: Option<CommitId>,
+    /// The collections that have had a snapshot since then.
+    planned: BTreeSet<Collection>,
     /// Without a claim, the base when no edit was last waiting to be published.
     backlog_base: Option<CommitId>,
-    past_bases: past_bases::PastBases,
+
     /// Whether the cluster may be behind for a cause that no reason names: a start, or somebody else's operation.
     is_unverified: bool,
     /// Until when the watch may still report that the last apply overwrote an edit. The base stays meanwhile.
     exposed_until: Millis,
-    /// An applied commit that becomes the base once its leftovers are known.
-    next_base: Option<NextBase>,
-    /// The base from which a type lost objects or fields in a namespace, until a snapshot has looked for them.
-    passed_bases: BTreeMap<(TargetKey, model::TypeId, Option<model::Namespace>), CommitId>,
-    /// Collections whose last snapshot was compared with an older commit.
-    owed: BTreeMap<(TargetKey, Collection), Writable>,
+    /// An applied commit that becomes the base once every object has been compared with it.
+    applied_base: Option<CommitId>,
     leftovers: BTreeSet<Leftover>,
-    /// The fields whose last edit has yielded to a commit, until they change again.
-    yielded: BTreeSet<Leftover>,
     /// User edits that no confirmed operation contains yet.
     edits: BTreeMap<(TargetKey, ResourceId), Vec<Edit>>,
     /// Without a claim, the write before which `edits` has been cleared.
@@ -283,15 +280,6 @@ struct Retry {
 }
 
 #[derive(Debug, Clone)]
-struct NextBase {
-    commit: CommitId,
-    queries: Vec<RangeQuery>,
-    /// Collections that lost objects or fields in Git and have not been listed since.
-    unlisted: BTreeSet<(TargetKey, Collection)>,
-    give_up_at: Millis,
-}
-
-#[derive(Debug, Clone)]
 struct Edit {
     field: FieldPath,
     /// No later than the write that publishes it.
@@ -345,26 +333,6 @@ impl Applies {
         self.all().next().is_none()
     }
 
-    /// Returns whether the folder is shared and its appliers have applied the commits of others.
-    pub(super) fn has_caught_up(&self, target: &TargetKey) -> bool {
-        self.get(target)
-            .is_some_and(|it| it.by_hand.is_none() && !it.is_git_ahead())
-    }
-
-    /// Returns whether a snapshot was compared with an older commit, and the newer ones are not applied yet.
-    pub(super) fn awaits_apply(&self, target: &TargetKey) -> bool {
-        self.get(target)
-            .is_some_and(|it| it.is_git_ahead() && it.owed.keys().any(|(of, _)| of == target))
-    }
-
-    pub(super) fn leftovers_of(&self, target: &TargetKey, id: &ResourceId) -> Vec<&Leftover> {
-        let (all, name) = (
-            self.get(target).into_iter().flat_map(|it| &it.leftovers),
-            id.to_string(),
-        );
-        all.filter(|it| it.object == name).collect()
-    }
-
     pub(super) fn claims(&self) -> Vec<ClaimKey> {
         self.appliers.keys().cloned().collect()
     }
@@ -409,7 +377,6 @@ impl Applies {
                 applier.retry.as_ref().map(|retry| retry.at),
                 applier.catch_up_at(),
                 Some(applier.exposed_until),
-                applier.next_base.as_ref().map(|next| next.give_up_at),
                 applier
                     .due_since
                     .map(|since| since.monotonic + attempts::RESYNC_WAIT),
@@ -446,9 +413,10 @@ impl Applies {
                 commit,
             }),
             base: recorded.base_commit.clone(),
+            first_base: recorded.base_commit.clone(),
             is_unverified: true,
             leftovers: recorded.leftovers.iter().cloned().collect(),
-            yielded: BTreeSet::new(),
+
             recorded_attempts: recorded.attempted.clone(),
             ..Applier::default()
         };
@@ -463,8 +431,7 @@ impl Applies {
         }
         let observed = applier.observed.entry(target.clone());
         observed.or_insert_with(|| Observed::new(recorded)).capture = config.capture.clone();
-        let by_hand = applier.by_hand.take().unwrap_or_default();
-        applier.by_hand = coordination.sharing.has_no_applier.then_some(by_hand);
+        applier.by_hand = coordination.sharing.has_no_applier;
     }
 
     /// Takes a target from its applier. Its parked changes must have been released.
@@ -477,7 +444,7 @@ impl Applies {
         applier.observed.remove(target);
         applier.edits.retain(|(of, _), _| of != target);
         applier.reapplied.retain(|(of, _)| of != target);
-        applier.owed.retain(|(of, _), _| of != target);
+
         if applier.targets.is_empty() {
             applier.unused_since = Some(now);
         }
@@ -489,14 +456,12 @@ impl Applies {
         now: Now,
         outcome: &CycleOutcome,
         known_parent: Option<&CommitId>,
-        targets: &Targets,
-    ) -> Requests {
+    ) {
         if let Some(parent) = &outcome.parent {
-            return self.note_proposed_tips(parent, known_parent, outcome, targets);
+            return self.note_proposed_tips(parent, known_parent, outcome);
         }
-        let mut requests = Requests::default();
         let Some(tip) = outcome.base.as_ref().and_then(|base| base.commit.as_ref()) else {
-            return requests;
+            return;
         };
         let tips = &mut self.tips;
         let is_first = tips.known.is_empty();
@@ -529,12 +494,11 @@ impl Applies {
             if pushed.is_some() {
                 applier.behind_since.get_or_insert(now.monotonic);
             }
-            applier.take_answers(&outcome.history, targets, &mut requests);
+            applier.take_answers(&outcome.history);
             for followed in applier.followed.values_mut() {
                 followed.is_doubted |= is_foreign && followed.is_open();
             }
         }
-        requests
     }
 
     /// Notes that a write is on the remote, or needs no commit after all.
@@ -569,12 +533,7 @@ impl Applies {
                 .iter()
                 .filter_map(|parked| parked.query(targets));
             queries.removals.extend(removals);
-            queries.ranges.extend(
-                applier
-                    .next_base
-                    .iter()
-                    .flat_map(|next| next.queries.clone()),
-            );
+
             let doubted = applier
                 .followed
                 .iter()
@@ -600,10 +559,16 @@ impl Applies {
         targets: &Targets,
         writes: &WriteQueue,
     ) -> Requests {
+        let bases = Vec::from_iter(self.all().map(|applier| applier.base.clone()));
         self.advance_unclaimed(branch, targets, writes);
+
         let mut requests = Requests::default();
-        for applier in self.all_mut() {
-            applier.advance_base(branch, targets, &mut requests);
+        for (applier, before) in self.all_mut().zip(bases) {
+            applier.advance_base(branch, targets);
+            // The base stands for the commit of an applier that names none.
+            if applier.base != before {
+                requests.applies.extend(applier.applies());
+            }
         }
         requests
     }
@@ -616,11 +581,18 @@ impl Applier {
                 .observed
                 .values()
                 .any(|observed| !observed.unchecked.is_empty())
-            || self
-                .next_base
-                .as_ref()
-                .is_some_and(|next| !next.queries.is_empty())
             || self.followed.values().any(|followed| followed.is_doubted)
+    }
+
+    /// Returns an apply for each of its targets.
+    fn applies(&self) -> impl Iterator<Item = (TargetKey, Apply)> {
+        let apply = || Apply {
+            owner: None,
+            is_forward: true,
+        };
+        self.targets
+            .iter()
+            .map(move |target| (target.clone(), apply()))
     }
 
     fn catch_up_at(&self) -> Option<Millis> {

@@ -103,7 +103,8 @@ impl Evidence {
 impl Observed {
     pub(super) fn new(recorded: &RecordedState) -> Self {
         let marks = recorded.refused_fields.iter().cloned();
-        let (paused, refused_fields): (BTreeSet<_>, _) = marks.partition(Leftover::is_from_pause);
+        let (paused, refused_fields): (BTreeSet<_>, _) =
+            marks.partition(|mark| mark.kept_by == model::applier::KeptBy::Pause);
         Self {
             recorded: recorded.observed.clone(),
             refused_fields,
@@ -134,8 +135,41 @@ impl Observed {
         }
     }
 
-    /// Returns the fences of the observation.
-    fn take(&mut self, now: Millis, observation: Observation) -> Arc<BTreeMap<Collection, u128>> {
+    pub(super) fn applied_by(&self) -> impl Iterator<Item = planning::status::AppliedBy> {
+        self.applying()
+            .map(|(owner, seen)| planning::status::AppliedBy {
+                owner: owner.clone(),
+                commit: seen
+                    .applied
+                    .clone()
+                    .filter(|_| !seen.reading.is_new && !seen.reading.lacks_commit),
+                inventory: seen.reading.created_objects().cloned(),
+            })
+    }
+
+    /// Returns the appliers of which an observation has news for the comparison.
+    fn applies_in(&self, observation: &Observation, tips: &Tips) -> Vec<super::Apply> {
+        let apply = |(owner, reading): &(ApplierOwner, Reading)| {
+            let before = self.appliers.get(owner);
+            let facts = |it: &Reading| (it.state, it.is_new, it.lacks_commit);
+            let had_commit = before.and_then(|seen| seen.applied.as_ref());
+            let commit = reading.applied.as_ref().or(had_commit);
+            let is_same = before.is_some_and(|seen| {
+                facts(&seen.reading) == facts(reading)
+                    && had_commit == commit
+                    && seen.reading.created_objects() == reading.created_objects()
+            });
+            // A commit that we have not fetched yet is a later one.
+            let [old, new] = [had_commit, commit].map(|commit| tips.position(commit?));
+            (!is_same).then(|| super::Apply {
+                owner: Some(owner.clone()),
+                is_forward: new.is_none() || new >= old,
+            })
+        };
+        observation.readings.iter().filter_map(apply).collect()
+    }
+
+    fn take(&mut self, now: Millis, observation: Observation) {
         self.answered = self.answered.max(observation.request);
         self.wanted_appliers
             .retain(|_, number| *number > observation.request);
@@ -157,7 +191,6 @@ impl Observed {
             });
             seen.take(now, reading, &fences);
         }
-        fences
     }
 
     /// Forgets what was left out or refused because its applier did not apply the folder, and now does. Returns the objects.
@@ -177,9 +210,9 @@ impl Observed {
             .left_out
             .extract_if(.., |_, owner| returned.contains(owner));
         let objects: Vec<_> = objects.map(|(id, _)| id).collect();
-        let names: BTreeSet<_> = objects.iter().map(ToString::to_string).collect();
+
         self.refused_fields
-            .retain(|field| !names.contains(&field.object));
+            .retain(|field| !objects.contains(&field.object));
         objects
     }
 
@@ -504,12 +537,22 @@ impl Applies {
         let unknown = commits
             .find(|commit| self.tips.position(commit).is_none())
             .cloned();
-        let Some(applier) = self.of_target(target) else {
+        let Self {
+            appliers,
+            unclaimed,
+            tips,
+            ..
+        } = self;
+        let mut claimed = appliers
+            .values_mut()
+            .filter(|it| it.targets.contains(target));
+        let Some(applier) = unclaimed.get_mut(target).or_else(|| claimed.next()) else {
             return requests;
         };
         let Some(observed) = applier.observed.get_mut(target) else {
             return requests;
         };
+
         // The applier may have fetched a commit that we have not.
         requests.ls_remote = unknown.is_some_and(|commit| {
             observed
@@ -518,7 +561,11 @@ impl Applies {
                 .all(|seen| seen.applied.as_ref() != Some(&commit))
         });
         let returned = observed.forget_left_out(&observation);
-        let fences = observed.take(now.monotonic, observation);
+        let applies = observed.applies_in(&observation, tips);
+        requests
+            .applies
+            .extend(applies.into_iter().map(|apply| (target.clone(), apply)));
+        observed.take(now.monotonic, observation);
         requests
             .newly_covered
             .extend(returned.into_iter().map(|id| (target.clone(), id)));
@@ -540,9 +587,7 @@ impl Applies {
         {
             (applier.base, applier.is_unverified) = (Some(applied), true);
         }
-        if let Some(base) = applier.base.as_ref().filter(|_| applier.is_unclaimed) {
-            applier.past_bases.record(now.monotonic, base, &fences);
-        }
+
         let appliers = self
             .appliers
             .values_mut()
@@ -563,9 +608,7 @@ impl Applies {
         parent: &CommitId,
         known_parent: Option<&CommitId>,
         outcome: &CycleOutcome,
-        targets: &Targets,
-    ) -> Requests {
-        let mut requests = Requests::default();
+    ) {
         let tips = &mut self.tips;
         let tip = outcome.base.as_ref().and_then(|base| base.commit.as_ref());
         if let Some(tip) = tip.filter(|tip| tips.position(tip).is_none()) {
@@ -584,9 +627,8 @@ impl Applies {
             if has_moved {
                 applier.due.add(Reasons::FOREIGN);
             }
-            applier.take_answers(&outcome.history, targets, &mut requests);
+            applier.take_answers(&outcome.history);
         }
-        requests
     }
 
     /// Follows the applies of the folders that have no claim.
@@ -611,11 +653,10 @@ impl Applies {
                 applier.backlog_base.clone_from(&applier.base);
             }
             applier.is_unverified &= tip.is_none() || applier.base != *tip;
-            if applier.by_hand.is_some() {
+            if applier.by_hand {
                 applier.follow_objects(branch, targets);
             } else if has_snapshot && (applier.is_git_ahead() || branch.is_proposed) {
-                // A snapshot proves that discovery has ended. Without types, a commit seems to remove nothing.
-                applier.follow_applied(branch.now, &self.tips, targets);
+                applier.follow_applied(&self.tips);
             }
         }
     }
@@ -623,7 +664,7 @@ impl Applies {
 
 impl Applier {
     /// Makes the commit that all appliers have applied the base.
-    fn follow_applied(&mut self, now: Now, tips: &Tips, targets: &Targets) {
+    fn follow_applied(&mut self, tips: &Tips) {
         let seen = self.observed.values().flat_map(Observed::applying);
         // One that has applied nothing yet has no objects to compare.
         let applied = seen
@@ -635,12 +676,12 @@ impl Applier {
         let Some((position, commit)) = applied.min().flatten() else {
             return;
         };
-        let next = self.next_base.as_ref().map(|next| &next.commit);
+        let next = self.applied_base.as_ref();
         let base = next
             .or(self.base.as_ref())
             .and_then(|base| tips.position(base));
         if Some(position) > base {
-            self.move_base(now, &commit, targets);
+            self.applied_base = Some(commit);
         }
         if position >= tips.newest_foreign {
             self.due.remove(Reasons::FOREIGN);

@@ -48,9 +48,14 @@ impl Overflow {
         leftovers: &BTreeSet<Leftover>,
         refused_fields: impl Iterator<Item = &'a Leftover>,
     ) -> BTreeMap<String, Unlisted> {
-        let group = |Leftover { object, .. }: &Leftover| match object.split_once('/') {
-            Some((group, _)) if !self.planned.contains(type_of(object)) => group.to_owned(),
-            _ => type_of(object).to_owned(),
+        let group = |Leftover { object, .. }: &Leftover| {
+            let type_name = object.type_id.to_string();
+            match &object.namespace {
+                Some(namespace) if !self.planned.contains(&type_name) => {
+                    format!("{type_name} {namespace}")
+                }
+                _ => type_name,
+            }
         };
         let mut counts = self.recorded.clone();
         for entry in leftovers.iter().skip(MAX_LEFTOVERS) {

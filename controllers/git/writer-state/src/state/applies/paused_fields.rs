@@ -7,7 +7,6 @@ use model::pause::{has_parts, may_depend};
 use model::{Change, Collection, Delivery, Edit, FieldPath, Leftover, ResourceId, Writer};
 
 use super::replaced::Replaced;
-use super::snapshots::names_object_of;
 use crate::cycle::Verdict;
 use crate::state::WriteId;
 
@@ -15,11 +14,11 @@ use crate::state::WriteId;
 pub(in crate::state) struct PausedFields {
     marks: BTreeSet<Leftover>,
     /// For each object, the first write whose snapshot can know its last marks.
-    known_from: BTreeMap<String, WriteId>,
+    known_from: BTreeMap<ResourceId, WriteId>,
     /// The objects whose last change was a deletion during a pause.
     deleted: BTreeSet<ResourceId>,
     /// What an applier had set in the marked fields of each object. It may not be from Git.
-    applied: BTreeMap<String, Vec<OldValue>>,
+    applied: BTreeMap<ResourceId, Vec<OldValue>>,
 }
 
 impl PausedFields {
@@ -35,11 +34,10 @@ impl PausedFields {
     }
 
     pub(in crate::state) fn has_marks(&self, id: &ResourceId) -> bool {
-        let name = id.to_string();
-        self.marks.iter().any(|mark| mark.object == name)
+        self.marks.iter().any(|mark| mark.object == *id)
     }
 
-    pub(super) fn applied_values(&self) -> &BTreeMap<String, Vec<OldValue>> {
+    pub(super) fn applied_values(&self) -> &BTreeMap<ResourceId, Vec<OldValue>> {
         &self.applied
     }
 
@@ -57,7 +55,7 @@ impl PausedFields {
                     .iter()
                     .filter(|old| is_paused && old.is_applied())
                 {
-                    let known = self.applied.entry(object.id().to_string()).or_default();
+                    let known = self.applied.entry(object.id().clone()).or_default();
                     known.retain(|earlier| earlier.field != old.field);
                     known.push(old.clone());
                 }
@@ -71,7 +69,7 @@ impl PausedFields {
     ///
     /// A list or a text keeps its own unless it is restored, because that shows what is left of the pause.
     pub(in crate::state) fn with_applied_values(&self, edit: &Edit) -> Option<Edit> {
-        let applied = self.applied.get(&edit.id().to_string())?;
+        let applied = self.applied.get(edit.id())?;
         let live = edit.value_with_withheld();
 
         let before_pause = |old: &OldValue| {
@@ -95,7 +93,7 @@ impl PausedFields {
         let marks = fields.into_iter();
         self.marks
             .extend(marks.map(|field| Leftover::from_pause(id, field)));
-        self.known_from.insert(id.to_string(), next);
+        self.known_from.insert(id.clone(), next);
     }
 
     /// Returns the marks that concern an edit, and its fields that may need a marked value. Those have to be marked too.
@@ -107,8 +105,7 @@ impl PausedFields {
         edit: &Edit,
         is_recovered: bool,
     ) -> (Vec<String>, Vec<FieldPath>) {
-        let name = std::cell::LazyCell::new(|| edit.id().to_string());
-        let own = self.marks.iter().filter(|mark| mark.object == *name);
+        let own = self.marks.iter().filter(|mark| mark.object == *edit.id());
         let mut marks = Vec::from_iter(own.map(|mark| mark.field.clone()));
         if marks.is_empty() {
             return Default::default();
@@ -147,8 +144,7 @@ impl PausedFields {
         if self.marks.is_empty() {
             return;
         }
-        let name = id.to_string();
-        if let Some(applied) = self.applied.get_mut(&name) {
+        if let Some(applied) = self.applied.get_mut(id) {
             applied.retain(|old| {
                 !replaced
                     .values
@@ -157,7 +153,7 @@ impl PausedFields {
             });
         }
         self.marks
-            .retain(|mark| mark.object != name || !replaced.ends(&mark.field, surely_contains));
+            .retain(|mark| mark.object != *id || !replaced.ends(&mark.field, surely_contains));
     }
 
     /// Takes a planned snapshot. An object keeps its marks while it has a report, or if the snapshot has `skipped` it.
@@ -165,15 +161,15 @@ impl PausedFields {
         &mut self,
         (write, collection): (WriteId, &Collection),
         verdict: &Verdict,
-        skipped: &BTreeSet<String>,
+        skipped: &BTreeSet<ResourceId>,
     ) {
         self.known_from
-            .retain(|object, first| write < *first || !names_object_of(object, collection));
+            .retain(|object, first| write < *first || !collection.holds(object));
         let reported = verdict.refused.keys().chain(verdict.details.omitted.keys());
-        let reported = BTreeSet::from_iter(reported.map(ToString::to_string));
+        let reported = BTreeSet::from_iter(reported);
 
         self.marks.retain(|Leftover { object, .. }| {
-            !names_object_of(object, collection)
+            !collection.holds(object)
                 || self.known_from.contains_key(object)
                 || reported.contains(object)
                 || skipped.contains(object)

@@ -24,7 +24,7 @@ impl Applies {
             has_had_folder: false,
             base_commit: applier.base.clone(),
             applied_commit: observed.oldest_applied(&self.tips).cloned(),
-            is_git_ahead: applier.by_hand.is_none()
+            is_git_ahead: !applier.by_hand
                 && (applier.is_git_ahead() || observed.round_trips.has_reverted),
             leftovers: applier
                 .leftovers

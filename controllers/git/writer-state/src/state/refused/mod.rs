@@ -363,9 +363,7 @@ impl BranchState {
                 && !held.entry.fields.is_empty()
                 && let Some(target) = self.targets.get_mut(&snapshot.target)
             {
-                target
-                    .record
-                    .insert(entries::lost_with_journal(&held.entry));
+                target.lost.add(entries::lost_with_journal(&held.entry));
             }
             if held.stage == Stage::Restored && held.entry.is_deletion == live.is_none() {
                 (held.stage, held.state) = (
@@ -436,6 +434,7 @@ impl BranchState {
                 target
                     .record
                     .resolve(id, |it| it.refusal.code == RefusalCode::PushRefused);
+                target.compare(id);
                 let why = if is_moved {
                     DropReason::FolderChanged
                 } else {

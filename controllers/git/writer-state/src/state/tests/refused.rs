@@ -113,6 +113,7 @@ impl Host {
         self.sim.send(BranchMessage::Record(
             target("a"),
             RecordRequest::Restore {
+                lost: Vec::new(),
                 entries,
                 unnamed: 0,
             },
@@ -207,7 +208,7 @@ impl Host {
                 kind: PublicationErrorKind::PushRefused,
                 ..cycle_error(None)
             });
-            commits.truncate(if request.backlog == Backlog::Trial {
+            commits.truncate(if request.backlog == crate::cycle::Backlog::Trial {
                 0
             } else {
                 at

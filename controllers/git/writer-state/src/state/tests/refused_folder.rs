@@ -27,6 +27,7 @@ pub(super) fn issues() -> Vec<model::Refusal> {
         actor: model::Actor::Author,
         message: "not YAML".to_owned(),
         remedy: "fix it".to_owned(),
+        waits: false,
     }]
 }
 

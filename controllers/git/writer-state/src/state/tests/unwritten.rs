@@ -202,6 +202,7 @@ fn deletions_during_a_suspension_are_restored_after_a_restart() {
     let restore = BranchMessage::Record(
         target("a"),
         RecordRequest::Restore {
+            lost: Vec::new(),
             entries,
             unnamed: 3,
         },
@@ -259,6 +260,7 @@ fn a_period_ends_after_a_day() {
     sim.send(BranchMessage::Record(
         target("a"),
         RecordRequest::Restore {
+            lost: Vec::new(),
             entries,
             unnamed: 0,
         },
@@ -266,7 +268,8 @@ fn a_period_ends_after_a_day() {
     for expected in [1, 0] {
         sim.advance(50_000_000);
         sim.drain();
-        assert_eq!(sim.entries().len(), expected);
+        assert_eq!(sim.state.view().targets[&target("a")].lost.len(), expected);
+        assert_eq!(sim.entries().len(), 0);
     }
 }
 
@@ -294,7 +297,7 @@ fn an_edit_waits_for_its_chart_alone_and_keeps_its_author() {
     let mut sim = listed();
     let waits = |verdict: &mut Verdict| {
         let mut refusal = refusal(RefusalCode::HelmValues, &id("web"));
-        refusal.remedy = "the edit waits and is tried again".to_owned();
+        refusal.waits = true;
         verdict.refused.insert(id("web"), refusal);
     };
     sim.send(delivery("a", "web", 1, "alice"));

@@ -1,13 +1,11 @@
 //! The entries that the branch writer makes itself, with their wording.
 
 use model::{
-    Actor, Author, Change, Delivery, Gap, Leftover, Now, Operation, Refusal, RefusalCode,
-    RefusalScope, ResourceId,
+    Actor, Author, Change, Delivery, Gap, Now, Operation, Refusal, RefusalCode, RefusalScope,
+    ResourceId,
 };
+use planning::status::NAMED_FIELDS;
 use status_store::{Unwritten, UnwrittenKind};
-
-/// How many fields an entry or a report names.
-const NAMED_FIELDS: usize = 10;
 
 const ACKNOWLEDGE: &str = "set the annotation reconcile.configbutler.ai/requestedAt on the GitTarget, which also commits the edits that differ from Git";
 
@@ -76,6 +74,7 @@ fn refusal(code: RefusalCode, object: Option<&ResourceId>, message: &str, remedy
         actor: Actor::Author,
         message: message.to_owned(),
         remedy: remedy.to_owned(),
+        waits: false,
     }
 }
 
@@ -108,7 +107,7 @@ pub(crate) fn lost_with_journal(held: &Unwritten) -> Unwritten {
     );
     Unwritten {
         kind: UnwrittenKind::Fields,
-        refusal: acknowledgeable(lost),
+        refusal: lost,
         ..held.clone()
     }
 }
@@ -215,21 +214,15 @@ pub(crate) fn controller_owned(now: Now, id: &ResourceId) -> Unwritten {
     found(now, UnwrittenKind::State, refusal)
 }
 
-pub(super) fn leftover<'a>(
-    now: Now,
-    id: &ResourceId,
-    leftovers: impl Iterator<Item = &'a Leftover>,
-) -> Unwritten {
-    let fields = first_fields(leftovers.map(|it| it.field.clone()));
-    let message = match fields.is_empty() {
-        true => "the object was removed in Git and is still in the cluster",
-        false => "fields were removed in Git and are still in the cluster",
-    };
-    let remedy = "make the same removal in the cluster, or undo it in Git";
-    let refusal = refusal(RefusalCode::Leftover, Some(id), message, remedy);
+/// Returns the entry for an edit that was reverted before it reached Git.
+pub(super) fn reverted(now: Now, mut note: Unwritten) -> Unwritten {
+    note.refusal.message = format!(
+        "the edit was reverted before it reached Git: {}",
+        note.refusal.message
+    );
     Unwritten {
-        fields,
-        ..found(now, UnwrittenKind::State, refusal)
+        since: now.wall,
+        ..note
     }
 }
 

@@ -1,9 +1,12 @@
 //! The record of what differs between the cluster and a folder, and is not written.
 //!
-//! [`record`] stores the entries and [`entries`] words them. [`planned`] takes the planner's results; this file has
+//! [`record`] stores the entries and [`entries`] words them. [`planned`] takes the planner's results. In a folder that
+//! people own, those are [`notes`] that a comparison ends, and [`lost`] lists what no comparison shows. This file has
 //! the other rules by which entries begin and end.
 
 pub(super) mod entries;
+mod lost;
+mod notes;
 mod opaque;
 mod planned;
 mod record;
@@ -11,17 +14,16 @@ mod record;
 use std::collections::BTreeSet;
 
 use manifests::PruneMode;
-use model::{Change, Delivery, Leftover, Millis, Now, Refusal, RefusalCode, ResourceId};
+use model::{Change, Delivery, Now, Refusal, RefusalCode, ResourceId};
 use status_store::{Unwritten, UnwrittenKind};
 
 use super::TargetState;
 use crate::applier::Writable;
+pub(super) use lost::Lost;
+pub(super) use notes::{NotedStates, is_note};
 pub(super) use opaque::Baselines;
 pub(super) use planned::Additions;
 pub(super) use record::Record;
-
-/// How long a period is reported.
-const PERIOD_LIFETIME: Millis = 86_400_000;
 
 /// Returns whether each plan of the whole object decides about the entry again.
 pub(super) fn is_planned(entry: &Unwritten) -> bool {
@@ -38,20 +40,8 @@ fn ends_with_document(entry: &Unwritten) -> bool {
     }
 }
 
-/// Returns `None` for a change of the whole object.
-fn changed_fields(delivery: &Delivery) -> Option<&[model::FieldPath]> {
-    match &delivery.change {
-        Change::Upsert { object, .. } => object.changed_fields(),
-        Change::Remove { .. } => None,
-    }
-}
-
-fn is_leftover(entry: &Unwritten) -> bool {
-    entry.refusal.code == RefusalCode::Leftover
-}
-
 impl TargetState {
-    /// Ends the entries that a later change of their object outdates, whoever made it.
+    /// Ends the entries of a mirror that a later change of their object outdates.
     pub(super) fn supersede_unwritten(&mut self, delivery: &Delivery) {
         self.record.resolve(delivery.object_id(), |entry| {
             match (entry.kind, &delivery.change) {
@@ -70,28 +60,12 @@ impl TargetState {
         });
     }
 
-    /// Asks for a snapshot that shows whether the planner still leaves the object unwritten, if the change can alter that.
-    pub(super) fn recheck(&mut self, delivery: &Delivery) {
-        let is_untouched = |entry: &Unwritten| {
-            let is_named =
-                |field: &model::FieldPath| entry.fields.iter().any(|it| field.overlaps_text(it));
-            matches!(
-                entry.refusal.code,
-                RefusalCode::UnknownEditor | RefusalCode::MissingField
-            ) && !entry.fields.is_empty()
-                && changed_fields(delivery)
-                    .is_some_and(|all| !all.is_empty() && !all.iter().any(is_named))
-        };
-        if self.record.has(delivery.object_id(), |it| {
-            is_planned(it) && !is_untouched(it)
-        }) {
-            self.request_snapshot_of(delivery.object_id());
-        }
-    }
-
     /// Takes a change that is dropped because the target is suspended. Returns whether the folder must be scanned.
     pub(super) fn note_suspended(&mut self, now: Now, delivery: &Delivery) -> bool {
-        self.supersede_unwritten(delivery);
+        match self.is_compared() {
+            true => drop(self.note_change(delivery, None)),
+            false => self.supersede_unwritten(delivery),
+        }
         // The snapshot after the suspension writes every other change.
         matches!(delivery.change, Change::Remove { .. })
             && self.config.prune != PruneMode::Never
@@ -117,46 +91,28 @@ impl TargetState {
         ))
     }
 
-    /// Takes a change whose writer is not known to be an editor. Returns whether the folder must be scanned.
+    /// Takes a change whose writer is not known to be an editor. Returns whether its report is news.
     pub(super) fn note_unlisted(
         &mut self,
         now: Now,
         delivery: &Delivery,
         refusal: Refusal,
     ) -> bool {
-        let id = delivery.object_id();
-        let is_unlisted = |entry: &Unwritten| entry.refusal.code == RefusalCode::UnknownEditor;
-        if let Change::Upsert { object, .. } = &delivery.change {
-            // The first entry stands for all later writes, so that a busy controller does not change the status.
-            if object.other_applier().is_none() && !self.record.has(id, is_unlisted) {
-                self.record.insert(entries::observed(
-                    now,
-                    UnwrittenKind::Omitted,
-                    refusal,
-                    delivery,
-                ));
-                // A pipeline that applies a commit has changed nothing that Git lacks.
-                self.compare_again(delivery);
-            } else if let Some(changed) = object.changed_fields() {
-                // It may have taken back what it had added.
-                let live = object.value_with_withheld();
-                if changed.iter().all(|it| it.get(&live).is_none()) {
-                    self.recheck(delivery);
-                }
-            }
-            return false;
-        }
-        self.compare_again(delivery);
-        self.record.resolve(id, is_planned);
-        let entry = entries::observed(
-            now,
-            UnwrittenKind::Deletion,
-            entries::acknowledgeable(refusal),
+        let (kind, refusal) = match &delivery.change {
+            Change::Upsert { object, .. } if object.other_applier().is_some() => return false,
+            Change::Upsert { .. } => (UnwrittenKind::Omitted, refusal),
+            Change::Remove { .. } if self.config.prune == PruneMode::Never => return false,
+            Change::Remove { .. } => (UnwrittenKind::Deletion, entries::acknowledgeable(refusal)),
+        };
+        // One Event stands for all writes, so that a busy controller causes no flood.
+        let was_reported = self
+            .record
+            .has(delivery.object_id(), |it| it.refusal.code == refusal.code);
+        self.note_change(
             delivery,
+            Some(entries::observed(now, kind, refusal, delivery)),
         );
-        self.config.prune != PruneMode::Never
-            && !self.record.has(id, is_unlisted)
-            && self.record.insert(entry)
+        !was_reported
     }
 
     /// Returns whether people own the folder, and only its objects show which commits are applied.
@@ -165,20 +121,6 @@ impl TargetState {
             .coordination
             .as_ref()
             .is_some_and(|it| it.sharing.has_no_applier)
-    }
-
-    /// Takes a change of such a folder, which may have applied somebody's commit.
-    pub(super) fn compare_again(&mut self, delivery: &Delivery) {
-        let id = delivery.object_id();
-        let metadata = model::FieldPath::of_keys(&["metadata"]);
-        let changes_data = changed_fields(delivery)
-            .is_none_or(|all| !all.iter().all(|it| it.starts_with(&metadata)));
-        if delivery.change.served().sensitive && changes_data {
-            // Without its private key, no snapshot can tell.
-            self.uncompared.remove(id);
-        } else if self.uncompared.contains(id) {
-            self.request_snapshot_of(id);
-        }
     }
 
     /// Replaces the entry about what keeps new documents from being written. Returns its refusal if that is news.
@@ -205,26 +147,17 @@ impl TargetState {
         self.record.insert(entry).then(|| obstacle.clone())
     }
 
-    /// Replaces the entry about an object's leftovers.
-    pub(super) fn set_leftovers(&mut self, now: Now, id: &ResourceId, leftovers: &[&Leftover]) {
-        if leftovers.is_empty() {
-            self.record.resolve(id, is_leftover);
-        } else {
-            self.record
-                .insert(entries::leftover(now, id, leftovers.iter().copied()));
-        }
-    }
-
-    pub(super) fn has_leftovers(&self, id: &ResourceId) -> bool {
-        self.record.has(id, is_leftover)
-    }
-
     /// Returns the objects whose entries end with their documents.
     pub(super) fn kept_documents(&self) -> impl Iterator<Item = &ResourceId> {
         let owned = self
             .record
             .of_reason(UnwrittenKind::State, RefusalCode::ControllerOwned);
-        let entries = self.record.of_kind(UnwrittenKind::Deletion).chain(owned);
+        // A comparison ends the deletions of a folder that people own.
+        let deletions = self
+            .record
+            .of_kind(UnwrittenKind::Deletion)
+            .filter(|_| !self.is_compared());
+        let entries = deletions.chain(owned);
         entries
             .filter(|it| ends_with_document(it))
             .filter_map(|entry| entry.refusal.object.as_ref())
@@ -260,6 +193,13 @@ impl TargetState {
         objects: &BTreeSet<ResourceId>,
         agreeing: Option<&BTreeSet<ResourceId>>,
     ) {
+        self.to_reconsider.insert(UnwrittenKind::Omitted);
+        if self.is_compared() {
+            // The commit may have the values of a chart's output, which only a plan shows.
+            self.to_reconsider.insert(UnwrittenKind::Fields);
+            return self.compare_changed_by_others(objects);
+        }
+
         for id in objects {
             let is_watched = self.collections.keys().any(|it| it.holds(id));
             let is_kept = self.record.has(id, ends_with_document)
@@ -276,11 +216,7 @@ impl TargetState {
                 self.record
                     .resolve(id, |entry| entry.kind == UnwrittenKind::Fields);
             }
-            if self.has_leftovers(id) || self.has_no_applier() {
-                self.request_snapshot_of(id);
-            }
         }
-        self.to_reconsider.insert(UnwrittenKind::Omitted);
     }
 
     /// Ends the entries that no comparison can end, because a user has seen them.
@@ -289,8 +225,13 @@ impl TargetState {
         let sweeps = self.config.prune == PruneMode::Always;
         let is_needed =
             |it: &Unwritten| sweeps && it.is_deletion && it.refusal.code.withholds_deletion();
-        self.record
-            .resolve_all(|it| (it.is_deletion || it.must_be_stored()) && !is_needed(it));
+        // Nobody has decided a conflict by this, so the snapshot that follows must not write its fields.
+        let is_conflict = |it: &Unwritten| !it.is_deletion && it.refusal.code.is_conflict();
+        self.compare_differing();
+        self.record.resolve_all(|it| {
+            (it.is_deletion || it.must_be_stored()) && !is_needed(it) && !is_conflict(it)
+        });
+        self.lost = Lost::default();
         // Those that the status only counted may be withheld too.
         let keeps_unnamed = self.record.of_kind(UnwrittenKind::Deletion).any(is_needed);
         self.record
@@ -302,10 +243,23 @@ impl TargetState {
     }
 
     /// Adds the entries that the status has kept, unless a snapshot has outdated them. Returns whether there are any.
-    pub(super) fn restore(&mut self, now: Now, stored: Vec<Unwritten>, unnamed: usize) -> bool {
+    pub(super) fn restore(
+        &mut self,
+        now: Now,
+        stored: Vec<Unwritten>,
+        lost: Vec<Unwritten>,
+        unnamed: usize,
+    ) -> bool {
         if !self.record.begin_restore() {
             return false;
         }
+        let (gaps, stored): (Vec<_>, Vec<_>) = stored
+            .into_iter()
+            .partition(|entry| entry.kind == UnwrittenKind::Period);
+        for entry in gaps.into_iter().chain(lost) {
+            self.lost.add(entry);
+        }
+
         for entry in stored {
             let is_outdated = entry.refusal.object.as_ref().is_some_and(|id| {
                 let mut listed = self
@@ -321,20 +275,22 @@ impl TargetState {
                 self.record.insert(entry);
             }
         }
+        self.compare_differing();
         self.record.unnamed = unnamed;
-        if unnamed > 0 {
+        // A comparison finds the others again. Only a sweep could carry out a withheld deletion among them.
+        if unnamed > 0 && (!self.is_compared() || self.config.prune == PruneMode::Always) {
             self.record.insert(entries::truncated(now, unnamed));
         }
         self.kept_documents().next().is_some()
     }
 
-    /// Ends old periods, asks for due snapshots and updates what is derived from the record. Called at the end of every step.
+    /// Ends what is old, asks for due snapshots and updates what is derived from the record. Called at the end of every step.
     pub(super) fn summarize_unwritten(&mut self, now: Now) {
-        self.record.resolve_periods(|entry| {
-            entry
-                .period
-                .is_some_and(|it| it.to.saturating_add(PERIOD_LIFETIME) <= now.wall)
-        });
+        self.lost.expire(now.wall);
+        if self.record.unnamed > 0 && self.config.prune != PruneMode::Always && self.is_up_to_date()
+        {
+            self.record.forget_unnamed();
+        }
         // A snapshot of a folder that is not shared would revert what is not applied yet.
         if self.config.coordination.is_some() || self.uncompared.is_empty() {
             for kind in std::mem::take(&mut self.to_reconsider) {

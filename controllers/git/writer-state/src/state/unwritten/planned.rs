@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{
-    Change, Delivery, Leftover, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot,
-};
+use model::{Delivery, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot};
 use status_store::{Unwritten, UnwrittenKind};
 
-use super::{entries, is_leftover, is_planned};
+use super::{entries, is_planned};
 use crate::cycle::Verdict;
 use crate::state::{Draft, DraftKind, TargetState};
 
@@ -99,7 +97,11 @@ impl TargetState {
                 .map(|it| (it.object_id(), Some(it)))
                 .collect(),
             DraftKind::Resync(snapshot) => {
-                self.record_snapshot(now, (snapshot, draft.closed_at), verdict);
+                match self.is_compared() {
+                    true => self.end_notes_by_snapshot(snapshot, verdict),
+                    false => self.record_snapshot(snapshot, verdict),
+                }
+                self.record_replayed(now, snapshot, verdict);
                 snapshot.objects.iter().map(|it| (it.id(), None)).collect()
             }
         };
@@ -113,80 +115,76 @@ impl TargetState {
                 change,
                 verdict,
             };
-            self.record_object(planned, &mut additions);
-            if self.config.coordination.is_none() {
-                if let Some(change) = change {
-                    self.supersede_unwritten(change);
-                }
-                self.uncompared.remove(id);
-                self.record_opaque(planned, &mut additions);
-            } else if let Some(change) = change.filter(|_| self.has_no_applier()) {
-                self.compare_again(change);
+            if self.is_compared() {
+                self.note_planned(planned, &mut additions);
+                continue;
             }
+            self.record_object(planned, &mut additions);
+            if let Some(change) = change {
+                self.supersede_unwritten(change);
+            }
+            self.uncompared.remove(id);
+            self.record_opaque(planned, &mut additions);
         }
         additions
     }
 
+    /// Leaves a note of what the plan has not written, in a folder that people own.
+    fn note_planned(&mut self, planned: Planned<'_>, additions: &mut Additions) {
+        let mut note = planned.unwritten();
+        let refusal = note.as_ref().map(|note| note.refusal.clone());
+        let is_news = match (planned.change, &mut note) {
+            (Some(change), note) => {
+                // The plan may name other fields too, and an earlier edit of those has its own reason.
+                let edited = planned.verdict.details.edited.get(planned.id).cloned();
+                let edited = edited.unwrap_or_else(|| entries::field_names(&change.change));
+                if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
+                    note.fields = edited;
+                }
+                self.note_change(change, note.take())
+            }
+            (None, note) => note.take().is_some_and(|note| self.note_found(note)),
+        };
+        if let Some(refusal) = refusal.filter(|_| is_news) {
+            self.announce_refusal(refusal, additions);
+        }
+    }
+
+    fn announce_refusal(&mut self, refusal: Refusal, additions: &mut Additions) {
+        // A failed read of the Secret gets one more try, once the cluster answers a list.
+        if refusal.code == RefusalCode::SubstitutedSecret {
+            self.to_reconsider.insert(UnwrittenKind::Omitted);
+        }
+        // A running search is no cause for a Warning.
+        if refusal.issue != Some(model::IssueKind::HelmSearchRunning) {
+            additions.news.push(refusal);
+        }
+    }
+
+    /// Replaces the planner's entry about an object of a mirror.
     fn record_object(&mut self, planned: Planned<'_>, additions: &mut Additions) {
         let (id, entry) = (planned.id, planned.unwritten());
-        let is_partial = planned.change.is_some_and(
-            |it| matches!(&it.change, Change::Upsert { object, .. } if object.changed_fields().is_some()),
-        );
-        // A program may have written to an object while its creation waited.
-        let lacks_later_writes = |it: &Delivery| {
-            it.change.operation() != Operation::Delete
-                && self
-                    .record
-                    .has(id, |known| known.refusal.code == RefusalCode::UnknownEditor)
-        };
-        if let Some(change) = planned
-            .change
-            .filter(|it| entry.is_none() && (is_partial || lacks_later_writes(it)))
-        {
-            // Writing some fields of an object does not show whether its other ones are still unwritten.
-            return self.recheck(change);
-        }
-        if let Some(entry) = entry
-            .as_ref()
-            .filter(|it| it.kind == UnwrittenKind::Omitted && !is_partial)
-            && self.record.has(id, |known| {
-                (known.kind, known.refusal.code) == (entry.kind, entry.refusal.code)
-            })
-            && planned.change.is_some()
-            && planned
-                .verdict
-                .write
-                .as_ref()
-                .is_some_and(|it| it.objects.contains(id))
-        {
+        let reason = entry.as_ref().map(|it| (it.kind, it.refusal.code));
+        let has_same_reason = |known: &Unwritten| reason == Some((known.kind, known.refusal.code));
+
+        let mut written = planned
+            .verdict
+            .write
+            .iter()
+            .flat_map(|write| &write.objects);
+        let is_earlier_omission = reason.is_some_and(|(kind, _)| kind == UnwrittenKind::Omitted)
+            && self.record.has(id, has_same_reason);
+        if is_earlier_omission && planned.change.is_some() && written.any(|it| it == id) {
             additions.standing.insert(id.clone());
             return;
         }
-        let reason = entry.as_ref().map(|it| (it.kind, it.refusal.code));
-        self.record.resolve(id, |known| {
-            is_planned(known) && reason != Some((known.kind, known.refusal.code))
-        });
+
+        self.record
+            .resolve(id, |known| is_planned(known) && !has_same_reason(known));
         if let Some(entry) = entry {
             let refusal = entry.refusal.clone();
-            let is_news = match is_partial {
-                true => self.record.insert_partial(entry),
-                false => self.record.insert(entry),
-            };
-            // A running search is no cause for a Warning.
-            if is_news && refusal.issue != Some(model::IssueKind::HelmSearchRunning) {
-                // An apply that restored the field while the snapshot was planned found no entry to check again.
-                // The same goes for the apply of a commit that an edit has lost to.
-                let has_lost = refusal.code == RefusalCode::DocumentChanged
-                    && planned.change.is_some()
-                    && self.config.coordination.is_some();
-                if refusal.code == RefusalCode::MissingField || has_lost {
-                    self.request_snapshot_of(id);
-                }
-                // A failed read of the Secret gets one more try, once the cluster answers a list.
-                if refusal.code == RefusalCode::SubstitutedSecret {
-                    self.to_reconsider.insert(UnwrittenKind::Omitted);
-                }
-                additions.news.push(refusal);
+            if self.record.insert(entry) {
+                self.announce_refusal(refusal, additions);
             }
         }
     }
@@ -224,34 +222,40 @@ impl TargetState {
         }
     }
 
-    fn record_unapplied(&mut self, snapshot: &Snapshot, verdict: &Verdict) {
-        let (collection, findings) = (&snapshot.collection, &verdict.findings);
-        if !self.has_no_applier() {
-            return self
-                .uncompared
-                .retain(|id| findings.was_stale || !collection.holds(id));
+    /// Ends the notes that only a plan can end, and those of refused deletions, which no snapshot repeats.
+    fn end_notes_by_snapshot(&mut self, snapshot: &Snapshot, verdict: &Verdict) {
+        for id in &verdict.findings.settled {
+            self.record.resolve(id, super::is_note);
         }
-        let unapplied = BTreeSet::from_iter(&findings.unapplied);
-        self.uncompared
-            .retain(|id| !collection.holds(id) || unapplied.contains(id));
-        // The first snapshot finds what was pushed before this process watched.
-        if !self.retained.contains_key(collection) {
-            self.uncompared.extend(unapplied.into_iter().cloned());
-        }
+        let refused = self.record.resolve_all(|entry| {
+            let mut object = entry.refusal.object.iter();
+            entry.is_deletion
+                && is_planned(entry)
+                && super::is_note(entry)
+                && object
+                    .any(|id| snapshot.collection.holds(id) && !verdict.refused.contains_key(id))
+        });
+        refused
+            .into_iter()
+            .for_each(|entry| self.keep_refused_deletion(entry));
     }
 
-    /// Takes what a snapshot shows about which objects exist, and about leftovers.
-    fn record_snapshot(
-        &mut self,
-        now: Now,
-        (snapshot, queued_at): (&Snapshot, Now),
-        verdict: &Verdict,
-    ) {
+    fn keep_refused_deletion(&mut self, entry: Arc<Unwritten>) {
+        let entry = Arc::unwrap_or_clone(entry);
+        self.record.insert(Unwritten {
+            kind: UnwrittenKind::Deletion,
+            refusal: entries::acknowledgeable(entry.refusal),
+            ..entry
+        });
+    }
+
+    /// Takes what a mirror's snapshot shows about which objects exist.
+    fn record_snapshot(&mut self, snapshot: &Snapshot, verdict: &Verdict) {
         let live: BTreeSet<_> = snapshot.objects.iter().map(|it| it.id()).collect();
         let left_out: BTreeSet<_> = snapshot.protected.iter().collect();
         let written: BTreeSet<_> = verdict.write.iter().flat_map(|it| &it.objects).collect();
         let is_listed = |id: &ResourceId| snapshot.collection.holds(id);
-        let is_shared = self.config.coordination.is_some();
+
         let ended = self.record.resolve_all(|entry| {
             let Some(id) = entry.refusal.object.as_ref().filter(|id| is_listed(id)) else {
                 return false;
@@ -260,65 +264,45 @@ impl TargetState {
                 UnwrittenKind::Refused | UnwrittenKind::Omitted => {
                     !live.contains(id) && !verdict.refused.contains_key(id)
                 }
-                // The snapshot is older than the deletion, and the next one would sweep the document.
-                UnwrittenKind::Deletion
-                    if entry.refusal.code == RefusalCode::Paused
-                        && entry.since >= queued_at.wall =>
-                {
-                    false
-                }
                 UnwrittenKind::Deletion => {
                     live.contains(id) || left_out.contains(id) || written.contains(id)
                 }
-                UnwrittenKind::Fields => {
-                    !(live.contains(id) || (is_shared && left_out.contains(id)))
-                        || (is_shared && written.contains(id))
-                }
-                UnwrittenKind::State | UnwrittenKind::Period => {
-                    is_leftover(entry) && !live.contains(id)
-                }
+                UnwrittenKind::Fields => !live.contains(id),
+                UnwrittenKind::Difference | UnwrittenKind::State | UnwrittenKind::Period => false,
             }
         });
         // A snapshot does not repeat a refused deletion. It only finds a document without an object.
         for entry in ended.into_iter().filter(|it| it.is_deletion) {
-            if entry.refusal.object.as_ref().is_some_and(|id| {
-                verdict.retained.contains(id)
-                    || (entry.refusal.code == RefusalCode::HelmValues && !live.contains(id))
-            }) {
-                let mut entry = Arc::unwrap_or_clone(entry);
-                (entry.kind, entry.refusal) = (
-                    UnwrittenKind::Deletion,
-                    entries::acknowledgeable(entry.refusal),
-                );
-                self.record.insert(entry);
+            if entry
+                .refusal
+                .object
+                .iter()
+                .any(|id| verdict.retained.contains(id))
+            {
+                self.keep_refused_deletion(entry);
             }
         }
-        // An outdated journal brings back the document of an object that was deleted since. A gap reports that itself.
-        for id in Vec::from_iter(self.replayed.extract_if(.., is_listed)) {
+
+        self.baselines
+            .forget(|id| is_listed(id) && !live.contains(id));
+        self.uncompared.retain(|id| !is_listed(id));
+    }
+
+    /// An outdated journal brings back the document of an object that was deleted since. A gap reports that itself.
+    fn record_replayed(&mut self, now: Now, snapshot: &Snapshot, verdict: &Verdict) {
+        for id in Vec::from_iter(
+            self.replayed
+                .extract_if(.., |id| snapshot.collection.holds(id)),
+        ) {
             if snapshot.gap.is_none()
                 && self.needs_deletion(verdict, &id)
                 && !self.record.has(&id, |it| it.is_deletion)
             {
                 let cause = "the journal had an earlier change of it and lacked its deletion";
-                let refusal =
-                    entries::kept_document(model::RefusalCode::HistoryUnavailable, &id, cause);
+                let refusal = entries::kept_document(RefusalCode::HistoryUnavailable, &id, cause);
                 self.record
                     .insert(entries::found(now, UnwrittenKind::Deletion, refusal));
             }
-        }
-        self.baselines
-            .forget(|id| is_listed(id) && !live.contains(id));
-        self.record_unapplied(snapshot, verdict);
-        let mut leftovers: BTreeMap<&str, Vec<&Leftover>> = BTreeMap::new();
-        for leftover in &verdict.findings.leftovers {
-            leftovers
-                .entry(&leftover.object)
-                .or_default()
-                .push(leftover);
-        }
-        for id in live {
-            let found = (!leftovers.is_empty()).then(|| leftovers.remove(id.to_string().as_str()));
-            self.set_leftovers(now, id, &found.flatten().unwrap_or_default());
         }
     }
 }

@@ -16,7 +16,7 @@ pub(crate) struct Record {
     groups: BTreeMap<(UnwrittenKind, RefusalCode), Group>,
     to_store: usize,
     /// How many entries earlier processes have only counted.
-    pub(super) unnamed: usize,
+    pub(in crate::state) unnamed: usize,
     is_restored: bool,
     view: Arc<UnwrittenView>,
     is_view_stale: bool,
@@ -25,10 +25,11 @@ pub(crate) struct Record {
 /// Returns whether an entry may take its field names from a change, without the text check of a plan.
 fn is_unplanned(entry: &Unwritten) -> bool {
     use RefusalCode::{NotApplied, Paused, PushRefused, RemovalWithheld, UnknownEditor};
-    matches!(
-        entry.refusal.code,
-        NotApplied | Paused | PushRefused | RemovalWithheld | UnknownEditor
-    )
+    entry.kind != UnwrittenKind::Difference
+        && matches!(
+            entry.refusal.code,
+            NotApplied | Paused | PushRefused | RemovalWithheld | UnknownEditor
+        )
 }
 
 impl Record {
@@ -57,23 +58,17 @@ impl Record {
         is_news
     }
 
-    /// Like [`insert`](Self::insert), for a change of some fields. Those of the known entry are still unwritten.
-    pub(crate) fn insert_partial(&mut self, mut entry: Unwritten) -> bool {
-        let group = self.groups.get(&(entry.kind, entry.refusal.code));
-        if let Some(known) = group.and_then(|it| it.get(&entry.refusal.object)) {
-            entry.fields.retain(|it| !known.fields.contains(it));
-            entry.fields =
-                super::entries::first_fields(known.fields.iter().cloned().chain(entry.fields));
+    /// Removes and returns the matching entries of one object.
+    pub(crate) fn resolve(
+        &mut self,
+        id: &ResourceId,
+        matches: impl Fn(&Unwritten) -> bool,
+    ) -> Vec<Arc<Unwritten>> {
+        if self.groups.is_empty() {
+            return Vec::new();
         }
-        self.insert(entry)
-    }
-
-    /// Removes the matching entries of one object.
-    pub(crate) fn resolve(&mut self, id: &ResourceId, matches: impl Fn(&Unwritten) -> bool) {
-        if !self.groups.is_empty() {
-            let key = Some(id.clone());
-            self.remove(key.clone()..=key, matches);
-        }
+        let key = Some(id.clone());
+        self.remove(key.clone()..=key, matches)
     }
 
     /// Removes and returns all matching entries.
@@ -114,8 +109,27 @@ impl Record {
 
     /// Returns whether an object has a matching entry.
     pub(crate) fn has(&self, id: &ResourceId, matches: impl Fn(&Unwritten) -> bool) -> bool {
-        let mut groups = self.groups.values();
-        groups.any(|group| group.get(&Some(id.clone())).is_some_and(|it| matches(it)))
+        self.of_object(id).any(matches)
+    }
+
+    pub(crate) fn of_object(&self, id: &ResourceId) -> impl Iterator<Item = &Unwritten> + use<'_> {
+        let key = Some(id.clone());
+        self.groups
+            .values()
+            .filter_map(move |group| group.get(&key).map(AsRef::as_ref))
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Unwritten> {
+        self.groups
+            .values()
+            .flat_map(|group| group.values().map(AsRef::as_ref))
+    }
+
+    /// Returns the object of each entry.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = &ResourceId> {
+        self.groups
+            .values()
+            .flat_map(|group| group.keys().flatten())
     }
 
     pub(crate) fn of_kind(&self, kind: UnwrittenKind) -> impl Iterator<Item = &Unwritten> {
@@ -130,6 +144,12 @@ impl Record {
     ) -> impl Iterator<Item = &Unwritten> {
         let group = self.groups.get(&(kind, code)).into_iter();
         group.flat_map(|group| group.values().map(AsRef::as_ref))
+    }
+
+    /// Takes the end of the first comparison, which has found again what earlier processes had only counted.
+    pub(super) fn forget_unnamed(&mut self) {
+        self.unnamed = 0;
+        self.is_view_stale = true;
     }
 
     /// Returns `true` only the first time.

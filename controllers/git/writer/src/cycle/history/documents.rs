@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::plan::RenderedFolder;
 use manifests::{Encryption, EncryptionContext, Policy};
-use model::{
-    ApplierOwner, CommitId, Delay, Edit, FieldPath, Files, Leftover, ReadError, ResourceId, Timing,
-};
+use model::{ApplierOwner, CommitId, Delay, Edit, FieldPath, Files, ReadError, ResourceId, Timing};
 use planning::conflicts::{self, Git, Range, Rendering, Resolution, Step, Subject};
 use rand::Rng as _;
 
@@ -41,17 +39,12 @@ impl Changed<'_> {
 /// The fields of the last edits that the tip had already.
 pub(in crate::cycle) type UnchangedFields = BTreeSet<(ResourceId, FieldPath)>;
 
-/// Where the changes come from.
+/// What is known about the changes beyond Git. Each has its own base, and old values that may not be Git's.
 #[derive(Clone, Copy)]
-pub(in crate::cycle) enum Origin<'a> {
-    /// Each has its own base, and old values that may not be Git's.
-    Watch {
-        sources: &'a SharedEdits<'a>,
-        unchanged: &'a UnchangedFields,
-        keys: Option<&'a Encryption>,
-    },
-    /// All have this range, and their refused fields are marked already. The marks are of edits that have yielded.
-    Snapshot(&'a Range, &'a [Leftover]),
+pub(in crate::cycle) struct Origin<'a> {
+    pub(in crate::cycle) sources: &'a SharedEdits<'a>,
+    pub(in crate::cycle) unchanged: &'a UnchangedFields,
+    pub(in crate::cycle) keys: Option<&'a Encryption>,
 }
 
 impl Origin<'_> {
@@ -64,13 +57,7 @@ impl Origin<'_> {
         let mut rendering = Rendering::in_folder(folder, changed.id, changed.edit)?;
 
         let sharing = folder.policy().sharing.as_ref();
-        if let (
-            Self::Watch {
-                keys: Some(encryption),
-                ..
-            },
-            Some(edit),
-        ) = (self, changed.edit)
+        if let Some((encryption, edit)) = self.keys.zip(changed.edit)
             && sharing.is_some_and(|sharing| sharing.has_no_applier)
             && !edit.applied_by_kubectl().is_empty()
         {
@@ -192,10 +179,13 @@ impl Batch<'_, '_> {
         for (commit, waiting) in commits {
             self.render(&commit, waiting)?;
         }
-        if let Origin::Watch { sources, .. } = self.origin {
+        if !unproven.is_empty() {
             let edits =
                 Vec::from_iter(unproven.iter().filter_map(|document| document.changed.edit));
-            let fields = sources.not_from_git(self.history, files, &edits)?;
+            let fields = self
+                .origin
+                .sources
+                .not_from_git(self.history, files, &edits)?;
             for (document, fields) in unproven.into_iter().zip(fields) {
                 document.not_from_git = Some(fields);
             }
@@ -246,9 +236,6 @@ impl Batch<'_, '_> {
     }
 
     fn range_since(&mut self, timing: &Timing) -> Result<Range, CycleError> {
-        if let Origin::Snapshot(range, _) = self.origin {
-            return Ok(range.clone());
-        }
         let key = (
             timing.base.clone(),
             timing.is_late(),
@@ -314,22 +301,15 @@ impl Git for DocumentInGit<'_, '_, '_, '_> {
         Ok(self.batch.history.parent_of(commit)?)
     }
 
-    fn has_yielded(&self, field: &FieldPath) -> bool {
-        let id = self.document.changed.id;
-        matches!(self.batch.origin, Origin::Snapshot(_, yielded) if conflicts::is_marked(yielded, id, field))
-    }
-
     fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
         let key = (self.document.changed.id.clone(), field.clone());
-        matches!(self.batch.origin, Origin::Watch { unchanged, .. } if unchanged.contains(&key))
+        self.batch.origin.unchanged.contains(&key)
     }
 
     fn not_from_git(&mut self) -> Result<Vec<FieldPath>, Stop> {
-        match (self.batch.origin, self.document.changed.edit) {
-            (Origin::Watch { .. }, Some(_)) => {
-                self.document.not_from_git.clone().ok_or(Stop::NeedsSources)
-            }
-            _ => Ok(Vec::new()),
+        match self.document.changed.edit {
+            Some(_) => self.document.not_from_git.clone().ok_or(Stop::NeedsSources),
+            None => Ok(Vec::new()),
         }
     }
 }

@@ -78,25 +78,6 @@ impl History<'_> {
         }
     }
 
-    /// Returns the commits of others that the live objects may lack, given the commit that they last matched.
-    pub(in crate::cycle) fn range_since_applied(
-        &mut self,
-        applied: &CommitId,
-    ) -> Result<Range, CycleError> {
-        let Some(tip) = self.tip_after(Some(applied)) else {
-            return Ok(Range::default());
-        };
-        let mut range = match self.foreign_commits(tip.clone(), Some(applied))? {
-            Some(commits) => range_of(commits, Some(applied)),
-            None => self.rewritten(Some(applied), tip)?,
-        };
-
-        range
-            .steps
-            .splice(..0, range_of(self.reviewers_commits(), None).steps);
-        Ok(range)
-    }
-
     /// A rewritten branch counts as one commit on top of the base.
     fn rewritten(&mut self, base: Option<&CommitId>, tip: CommitId) -> Result<Range, CycleError> {
         let is_there = base.map(|base| self.fetch_if_there(base)).transpose()? == Some(true);

@@ -125,11 +125,7 @@ impl<'a> SharedEdits<'a> {
         }
         fields
             .iter()
-            .map(|(id, field)| Leftover {
-                object: id.to_string(),
-                field: field.to_string(),
-                manager: String::new(),
-            })
+            .map(|(id, field)| Leftover::new(id, field.to_string()))
             .collect()
     }
 
@@ -177,11 +173,10 @@ impl<'a> SharedEdits<'a> {
         // The live object has the substituted values, which may be secret.
         missing.retain(|edit| !is_substituted(edit));
         for object in &mut missing {
-            let name = object.id().to_string();
             let mut is_removed = folder
                 .leftovers
                 .iter()
-                .any(|left| left.object == name && left.field.is_empty());
+                .any(|left| left.object == *object.id() && left.field.is_empty());
             for commit in &folder.applied {
                 is_removed = is_removed
                     || history
@@ -333,13 +328,12 @@ fn upserts(intents: &mut [Intent]) -> impl Iterator<Item = &mut Arc<Edit>> {
 
 /// The user owns a refused field afterwards, so the next edit or snapshot does not show that it is not Git's.
 fn with_refused_fields(object: &Edit, known: &[Leftover]) -> Option<Edit> {
-    let name = object.id().to_string();
     let changed = object.changed_fields().unwrap_or_default().iter();
     let recalled = changed
         .filter(|field| {
             known
                 .iter()
-                .any(|it| it.object == name && field.overlaps_text(&it.field))
+                .any(|it| it.object == *object.id() && field.overlaps_text(&it.field))
         })
         .filter(|field| object.unproven().all(|old| !old.field.overlaps(field)));
 

@@ -27,7 +27,7 @@ impl Cycle<'_> {
             return Ok(Vec::new());
         };
         let mut edits = Vec::from_iter(snapshot.objects.iter().filter_map(|object| {
-            let replaced = folder.before_pause.get(&object.id().to_string())?;
+            let replaced = folder.before_pause.get(object.id())?;
             let fields = replaced.iter().map(|old| old.field.clone()).collect();
             Some(Edit::of(object, Some(fields)).with_old_values(replaced.clone()))
         }));
@@ -42,11 +42,9 @@ impl Cycle<'_> {
         let hidden = sources.not_from_git(&mut history, files, &Vec::from_iter(&edits))?;
 
         let marks = edits.iter().zip(hidden).flat_map(|(edit, fields)| {
-            fields.into_iter().map(|field| Leftover {
-                object: edit.id().to_string(),
-                field: field.to_string(),
-                manager: String::new(),
-            })
+            fields
+                .into_iter()
+                .map(|field| Leftover::new(edit.id(), field.to_string()))
         });
         Ok(marks.collect())
     }

@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{CommitId, ResourceId};
-use planning::compare::{Explains, explains_removal, range_explains, reduced_objects};
-use writer_state::applier::{
-    HistoryAnswers, HistoryQueries, RangeQuery, RemovalAnswer, RemovalQuery,
-};
+use model::CommitId;
+use planning::compare::{Explains, explains_removal, range_explains};
+use writer_state::applier::{HistoryAnswers, HistoryQueries, RemovalAnswer, RemovalQuery};
 
 use crate::cycle::history::History;
 use crate::cycle::{Catalogs, CycleError, policy_of};
@@ -33,10 +31,6 @@ impl<'a> Queries<'a> {
             answers
                 .removals
                 .insert(query.number, self.answer_removal(query)?);
-        }
-        for query in queries.ranges {
-            let reduced = self.reduced_in_range(&query)?;
-            answers.ranges.push((query, reduced));
         }
         for (target, objects) in queries.documents {
             let policy = policy_of(self.catalogs, &target, target.prune, &[]);
@@ -105,26 +99,5 @@ impl<'a> Queries<'a> {
         } else {
             RemovalAnswer::NotInGit
         })
-    }
-
-    /// Returns the objects that the range removed, or removed fields from. That includes what we wrote within it.
-    fn reduced_in_range(&mut self, query: &RangeQuery) -> Result<Vec<ResourceId>, CycleError> {
-        let foreign = self
-            .history
-            .foreign_commits(query.to.clone(), Some(&query.from))?
-            .unwrap_or_default();
-        let parents = foreign.iter().filter_map(|(_, parent)| parent.as_ref());
-        let ours = parents.filter(|parent| {
-            **parent != query.from && foreign.iter().all(|(commit, _)| commit != *parent)
-        });
-        let policy = policy_of(self.catalogs, &query.target, query.target.prune, &[]);
-        let mut reduced = BTreeSet::new();
-        for from in ours.chain([&query.from]) {
-            reduced.extend(
-                self.history
-                    .compare_at(&policy, from, &query.to, reduced_objects)?,
-            );
-        }
-        Ok(reduced.into_iter().collect())
     }
 }

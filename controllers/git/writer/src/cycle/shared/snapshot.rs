@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::{Intent, Policy, PruneMode};
-use model::{Edit, Files, Namespace, Snapshot};
+use model::{Edit, Files, Namespace, Snapshot, Timing};
 use planning::Doubt;
-use planning::compare::{Reduction, distrust_lists};
-use planning::conflicts::Range;
-use writer_state::applier::{Findings, SnapshotBase};
+use planning::compare::{CommittedByOthers, Reduction, distrust_lists};
+use writer_state::applier::{Findings, SnapshotBase, Writable};
 
-use crate::cycle::history::{Changed, History, MAX_COMMITS, Origin};
+use crate::cycle::history::{History, MAX_COMMITS};
 use crate::cycle::{Catalogs, CycleError};
 
 /// Reduces one snapshot to what editors changed.
@@ -44,10 +43,11 @@ impl<'a> SnapshotReducer<'a> {
     ) -> Result<Option<(Intent, Findings, Vec<Doubt>)>, CycleError> {
         let (base, policy) = (self.base, self.policy);
         let root = self.history.root().cloned();
+        let by_others = self.committed_by_others(snapshot)?;
         let compared =
             self.history
                 .compare_pending(policy, files, base.commit.as_ref(), |tip, earlier| {
-                    Reduction::of(snapshot, base, tip, earlier, root)
+                    Reduction::of(snapshot, base, tip, earlier, by_others, root)
                 });
         let Some(mut reduction) = compared? else {
             return Ok(None);
@@ -56,18 +56,7 @@ impl<'a> SnapshotReducer<'a> {
             self.limit_sweep(&mut reduction, snapshot);
         }
         self.excuse_removals(&mut reduction)?;
-        for commit in base.applied.iter().chain(&base.commit) {
-            if reduction.has_texts() {
-                self.history
-                    .read_at(commit, policy, |folder| reduction.excuse_merged(folder))?;
-            }
-        }
-        self.resolve_conflicts(&mut reduction, files)?;
         self.yield_to_reviews(&mut reduction, files)?;
-        if let Some(applied) = base.next.as_ref().filter(|_| base.finds_leftovers) {
-            self.history
-                .read_at(applied, policy, |folder| reduction.excuse_leftovers(folder))?;
-        }
         let doubts = reduction.take_doubts();
         let (mut intent, mut findings) = reduction.finish();
         if let Some(commit) = base.commit.as_ref().filter(|_| findings.was_stale) {
@@ -87,6 +76,52 @@ impl<'a> SnapshotReducer<'a> {
                 .for_each(distrust_lists);
         }
         Ok(Some((intent, findings, doubts)))
+    }
+
+    /// Reads the commits of others since the base. Returns `None` if they are not known, or if nothing may be written.
+    fn committed_by_others(
+        &mut self,
+        snapshot: &Snapshot,
+    ) -> Result<Option<CommittedByOthers>, CycleError> {
+        let (base, policy) = (self.base, self.policy);
+        if base.commit.is_none() || (base.writable == Writable::NONE && base.retried.is_empty()) {
+            return Ok(None);
+        }
+        let range = self
+            .history
+            .range_since(&Timing::late(base.commit.clone()))?;
+        if range.has_gap {
+            return Ok(None);
+        }
+
+        let mut changed = BTreeMap::<_, Vec<_>>::new();
+        for object in &snapshot.objects {
+            for step in self
+                .history
+                .steps_changing(policy, object.id(), range.steps.clone())?
+            {
+                changed
+                    .entry((step.from, step.to))
+                    .or_default()
+                    .push(&**object);
+            }
+        }
+
+        let mut committed = CommittedByOthers::default();
+        for (commits, objects) in changed {
+            let (Some(from), Some(to)) = commits else {
+                return Ok(None);
+            };
+            let is_read = self
+                .history
+                .compare_at(policy, &from, &to, |before, after| {
+                    committed.read(&objects, before, after).map(|()| true)
+                })?;
+            if !is_read {
+                return Ok(None);
+            }
+        }
+        Ok(Some(committed))
     }
 
     /// Sweeps only what an applier has and the cluster still lacks, outside of namespaces that are being deleted.
@@ -111,9 +146,24 @@ impl<'a> SnapshotReducer<'a> {
         });
     }
 
-    /// Keeps the documents that any commit which may have been applied lacks.
+    /// Keeps the documents that others have changed, or that any commit which may have been applied lacks.
     fn excuse_removals(&mut self, reduction: &mut Reduction<'_>) -> Result<(), CycleError> {
         let (base, mut read) = (self.base, BTreeSet::new());
+        if base.commit.is_some()
+            && self.policy.prune == PruneMode::Always
+            && reduction.has_doubtful_removals()
+        {
+            let range = self
+                .history
+                .range_since(&Timing::late(base.commit.clone()))?;
+            reduction.excuse_changed(|id| {
+                let steps = self
+                    .history
+                    .steps_changing(self.policy, id, range.steps.clone());
+                steps.map(|steps| !steps.is_empty())
+            })?;
+        }
+
         for start in base.applied.iter().chain(&base.commit) {
             if !reduction.has_doubtful_removals() {
                 break;
@@ -164,50 +214,6 @@ impl<'a> SnapshotReducer<'a> {
                 &review.decided,
                 |proposed, decided| reduction.yield_to_review(&mut open, proposed, decided),
             )?;
-        }
-        Ok(())
-    }
-
-    /// Puts the differences to the rule for conflicts. They are late, and their base is the commit that the cluster matched.
-    fn resolve_conflicts(
-        &mut self,
-        reduction: &mut Reduction<'_>,
-        files: &Files,
-    ) -> Result<(), CycleError> {
-        let (policy, edits) = (self.policy, reduction.contested_edits(&self.base.yielded));
-        let mut removals = reduction.contested_removals(&self.base.yielded);
-        removals.retain(|_| policy.prune == PruneMode::Always);
-        let timing = &reduction.timing().clone();
-        let changes = edits.iter().map(|(_, edit)| (edit.id(), Some(edit)));
-        let changes = changes.chain(removals.iter().map(|id| (id, None)));
-        let changes = Vec::from_iter(changes.map(|(id, edit)| Changed {
-            id,
-            edit,
-            timing,
-            deleted_from: None,
-        }));
-        if changes.is_empty() {
-            return Ok(());
-        }
-
-        let range = match self.base.commit.as_ref().filter(|_| reduction.is_stale()) {
-            Some(applied) => self.history.range_since_applied(applied)?,
-            None => Range::default(),
-        };
-        let resolutions = self.history.resolve_conflicts(
-            (policy, files),
-            &changes,
-            Origin::Snapshot(&range, &self.base.yielded),
-        )?;
-
-        let mut resolutions = resolutions.iter();
-        for ((object, _), resolution) in edits.iter().zip(&mut resolutions) {
-            reduction.keep_git(object, resolution);
-        }
-        for (id, resolution) in removals.iter().zip(resolutions) {
-            if resolution.keeps_git() {
-                reduction.keep_document(id);
-            }
         }
         Ok(())
     }

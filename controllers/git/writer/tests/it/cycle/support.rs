@@ -277,6 +277,8 @@ pub(crate) fn with_change(draft: &Draft, change: Change) -> Arc<Draft> {
 
 pub(crate) fn request(targets: &[&Arc<TargetConfig>], drafts: Vec<Arc<Draft>>) -> CycleRequest {
     CycleRequest {
+        comparisons: std::collections::BTreeMap::new(),
+        only_compares: false,
         prune_limits: std::collections::BTreeMap::new(),
         history: writer::applier::HistoryQueries::default(),
         trusted: false,

@@ -114,8 +114,12 @@ fn a_field_that_an_apply_cannot_remove_is_a_leftover_and_stays_out_of_git() {
         unreachable!("not one leftover: {:?}", sim.view());
     };
     assert_eq!(
-        [&left.object, &left.field, &left.manager],
-        ["configmaps team-a/app", ".data.mine", "kubectl"]
+        (left.object.name.as_str(), &*left.field, &left.kept_by),
+        (
+            "app",
+            ".data.mine",
+            &model::applier::KeptBy::Manager("kubectl".to_owned())
+        )
     );
     sim.cluster.edit("app", "mine", Some("y".to_owned()));
     assert_settles_at(&mut sim, &one(&[("image", "1"), ("mine", "y")]));

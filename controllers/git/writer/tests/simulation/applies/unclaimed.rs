@@ -91,7 +91,7 @@ fn a_create_that_is_reverted_before_the_applier_adopts_it_is_a_leftover() {
     sim.settle();
     assert_eq!(sim.git.tip(), reverted);
     assert_eq!(
-        sim.shared_view().leftovers[0].object,
+        sim.shared_view().leftovers[0].object.to_string(),
         "configmaps team-a/mistake"
     );
 }
@@ -261,9 +261,6 @@ fn without_an_applier_the_base_moves_once_the_objects_show_a_push() {
         sim.start();
         catch_up(&mut sim);
         sim.cluster.edit("app", key, Some("2".to_owned()));
-        catch_up(&mut sim);
-        assert_eq!(sim.target_view().resync_needed.len(), 1);
-        sim.list();
         catch_up(&mut sim);
         assert_eq!(sim.target_view().uncompared.is_none(), is_applied);
         assert_eq!(sim.shared_view().base_commit != first, is_applied);
@@ -639,7 +636,7 @@ fn a_later_fence_ends_a_window_that_has_none() {
 }
 
 #[test]
-fn a_rollback_is_written_although_the_first_snapshot_has_an_old_base() {
+fn an_unseen_rollback_of_a_commit_since_the_base_is_reported() {
     let app = |image| data(&[("image", image)]);
     for is_listed_late in [false, true] {
         let objects = ["app", "other"].map(|name| (name.to_owned(), app("1")));
@@ -662,16 +659,15 @@ fn a_rollback_is_written_although_the_first_snapshot_has_an_old_base() {
         }
         sim.send(first);
         catch_up(&mut sim);
-        let is_repeated = !sim.target_view().resync_needed.is_empty();
-        assert!(is_repeated, "{is_listed_late}");
         sim.list();
         catch_up(&mut sim);
-        assert_eq!(sim.git.objects(sim.git.tip())["app"], app("1"));
+        assert_eq!(sim.git.objects(sim.git.tip())["app"], app("2"));
+        assert_eq!(reasons(&sim), ["GitMayBeAhead"], "{is_listed_late}");
     }
 }
 
 #[test]
-fn after_a_suspension_a_reverted_field_is_a_leftover_and_a_rollback_is_written() {
+fn after_a_suspension_a_reverted_field_is_a_leftover_and_a_rollback_is_reported() {
     let first = data(&[("image", "1")]);
     let mut sim = Simulation::shared(&[("app".to_owned(), first)].into(), false, false);
     sim.cluster.edit("app", "mistake", Some("x".to_owned()));
@@ -695,8 +691,9 @@ fn after_a_suspension_a_reverted_field_is_a_leftover_and_a_rollback_is_written()
     }
     assert_eq!(
         sim.git.objects(sim.git.tip())["app"],
-        data(&[("image", "1")])
+        data(&[("image", "2")])
     );
+    assert_eq!(reasons(&sim), ["GitMayBeAhead", "Leftover"]);
     assert_eq!(sim.shared_view().leftovers.len(), 1);
 }
 
@@ -720,4 +717,11 @@ fn an_edit_from_the_journal_may_replace_a_value_from_before_the_recorded_commit(
     sim.fail_pushes(false);
     sim.start();
     assert_settles_at(&mut sim, &expected);
+}
+
+fn reasons(sim: &Simulation) -> Vec<&'static str> {
+    let entries = &sim.target_view().unwritten.entries;
+    let mut reasons = Vec::from_iter(entries.iter().map(|entry| entry.refusal.code.as_str()));
+    reasons.sort_unstable();
+    reasons
 }

@@ -39,6 +39,8 @@ pub(super) struct Draw {
     has_conflicts: bool,
     /// Whether users also pause and save, behind a mutating webhook.
     is_on_call: bool,
+    /// Whether the applier skips a field, and shares the others with their editors.
+    skips: bool,
 }
 
 impl Draw {
@@ -48,6 +50,7 @@ impl Draw {
             focus: Vec::new(),
             has_conflicts,
             is_on_call: false,
+            skips: false,
         };
         let first = draw.below(FIELDS.len());
         draw.focus = vec![
@@ -65,6 +68,13 @@ impl Draw {
         }
     }
 
+    pub(super) fn skipping(seed: u64) -> Self {
+        Self {
+            skips: true,
+            ..Self::new(seed, true)
+        }
+    }
+
     pub(super) fn setup(&mut self) -> Setup {
         let layout = self.pick(&Layout::ALL);
         let has_pipeline = self.has_conflicts && layout != Layout::Helm && self.below(3) == 0;
@@ -73,12 +83,17 @@ impl Draw {
         self.focus
             .extend(hidden.iter().flat_map(|(key, _)| [(WEB, *key); 2]));
 
+        let skipped = (self.skips && layout != Layout::Helm && !has_pipeline).then_some("x");
+        self.focus
+            .extend(skipped.iter().flat_map(|key| [(APP, *key); 3]));
+
         Setup {
             layout,
             has_pipeline,
             is_claimed: false,
-            takes_over: !has_pipeline && layout != Layout::Helm && self.below(3) > 0,
+            takes_over: !has_pipeline && layout != Layout::Helm && !self.skips && self.below(3) > 0,
             hidden,
+            skipped,
             is_on_call: self.is_on_call,
         }
     }

@@ -4,6 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
 
+use testkit::oracle::{self, KnownFault};
+
 use super::run::Run;
 
 /// The result of one run.
@@ -12,6 +14,7 @@ pub(super) struct Played {
     name: String,
     history: String,
     failures: Vec<String>,
+    pub(super) known_faults: Vec<KnownFault>,
 }
 
 impl Played {
@@ -24,13 +27,14 @@ impl Played {
         let failures = catch_unwind(AssertUnwindSafe(|| play(&mut run)));
         Self {
             name,
+            known_faults: oracle::known_faults(&mut run.recorder.record),
             history: format!("{:?}\n{}", run.sim.setup, run.recorder.record),
             failures: failures.unwrap_or_else(|_| vec!["a panic".to_owned()]),
         }
     }
 }
 
-/// Prints the shortest failing history and what each run breaks. Returns the numbers of runs and of failed ones.
+/// Prints the known faults, the shortest failing history and what each run breaks. Returns the numbers of runs and of failed ones.
 pub(super) fn play_all<T>(
     cases: impl Iterator<Item = T> + Send,
     play: impl Fn(T) -> Played + Sync,
@@ -38,8 +42,14 @@ pub(super) fn play_all<T>(
     let cases = Mutex::new(cases);
     let next = || cases.lock().unwrap().next();
     let work = || {
-        let results = std::iter::from_fn(next).map(&play);
-        Vec::from_iter(results.map(|played| (!played.failures.is_empty()).then_some(played)))
+        let mut results = Vec::new();
+        for mut played in std::iter::from_fn(next).map(&play) {
+            if played.failures.is_empty() {
+                played.history = String::new();
+            }
+            results.push(played);
+        }
+        results
     };
 
     let results: Vec<_> = thread::scope(|scope| {
@@ -51,7 +61,23 @@ pub(super) fn play_all<T>(
             .collect()
     });
 
-    let mut failed = Vec::from_iter(results.iter().flatten());
+    for fault in KnownFault::ALL {
+        let runs = Vec::from_iter(
+            results
+                .iter()
+                .filter(|played| played.known_faults.contains(&fault)),
+        );
+        if let Some(first) = runs.first() {
+            eprintln!(
+                "{fault:?} is excused in {} of {} runs, such as {}",
+                runs.len(),
+                results.len(),
+                first.name
+            );
+        }
+    }
+
+    let mut failed = Vec::from_iter(results.iter().filter(|played| !played.failures.is_empty()));
     failed.sort_by_key(|played| (played.history.len(), &played.name));
     if let Some(shortest) = failed.first() {
         eprintln!("{}: {}", shortest.name, shortest.history);

@@ -35,6 +35,11 @@ fn pauses_saves_and_a_webhook_keep_the_rules() {
 }
 
 #[test]
+fn skipped_and_shared_fields_keep_the_rules() {
+    check(seeds(60), Draw::skipping);
+}
+
+#[test]
 fn a_seed_repeats_exactly() {
     for seed in 0..4 {
         assert_eq!(

@@ -10,10 +10,11 @@ use testkit::oracle::record::{
     Action, Commit, EXISTS, Fields, Key, Receipt, Record, Report, Role, Timestamp, Timing, changes,
     fields,
 };
+use testkit::oracle::{Listed, Rest};
 use writer::Occurrence;
 
 use crate::layout::Layout;
-use crate::objects::Data;
+use crate::objects::{Data, Objects};
 use crate::process::News;
 use crate::simulation::Simulation;
 
@@ -72,6 +73,38 @@ impl Recorder {
             ..Action::default()
         };
         self.record.actions.push(action);
+    }
+
+    /// Returns the cluster and the status as they are now.
+    pub(super) fn rest(&self, sim: &Simulation) -> Rest {
+        let all = |objects: Objects| {
+            objects
+                .iter()
+                .flat_map(|(name, data)| fields_of(name, Some(data)))
+                .collect()
+        };
+        let view = sim.target_view();
+        let listed = view.unwritten.entries.iter().map(|entry| Listed {
+            object: entry
+                .refusal
+                .object
+                .iter()
+                .map(|id| id.name.as_str())
+                .collect(),
+            reason: entry.refusal.code.to_string(),
+            fields: entry.fields.clone(),
+        });
+        let listed = Vec::from_iter(listed);
+        Rest {
+            live: all(sim.cluster.state()),
+            deployed: all(sim.deployed_by(sim.git.tip())),
+            applied: sim.artifact,
+            in_sync: match listed.is_empty() {
+                true => view.uncompared.is_none().then_some(true),
+                false => Some(false),
+            },
+            listed,
+        }
     }
 
     /// Adds a line to the history that the oracle does not read.

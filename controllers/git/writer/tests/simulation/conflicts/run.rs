@@ -50,6 +50,12 @@ impl Run {
             recorder.record.supplied.insert(key(WEB, field));
         }
 
+        if setup.layout == Layout::Helm {
+            recorder
+                .record
+                .charted
+                .extend([APP, WEB].map(str::to_owned));
+        }
         if setup.is_on_call {
             recorder
                 .record
@@ -149,20 +155,39 @@ impl Run {
         );
     }
 
-    /// Drains, applies the branch, and returns what breaks a rule.
+    /// Drains, applies the branch, restarts, and returns what breaks a rule.
     pub(super) fn finish(&mut self) -> Vec<String> {
         self.drain();
+        let mut failures = self.judge_status("before the apply");
+
         // An apply can lead to a snapshot that writes a refused edit. Applying that commit must lead to nothing.
         let mut tip = self.apply_branch();
         if tip != self.sim.git.tip() {
             tip = self.apply_branch();
         }
 
+        failures.extend(self.judge_status("after the apply"));
+
+        let before = self.recorder.rest(&self.sim);
+        self.take(&Step::Kill { after_push: false });
+        self.drain();
+        failures.extend(self.judge_status("after a restart"));
+        failures.extend(oracle::restarted(&before, &self.recorder.rest(&self.sim)));
+
         let record = &self.recorder.record;
-        let mut failures = oracle::check(record);
+        failures.extend(oracle::check(record));
         failures.extend(oracle::quiet(record, tip, ["", ""]));
         failures.extend(self.saves.check(&self.sim));
         failures
+    }
+
+    fn judge_status(&mut self, when: &str) -> Vec<String> {
+        self.take(&Step::Flush);
+        let rest = self.recorder.rest(&self.sim);
+        self.recorder.note(self.sim.now, format!("{when}: {rest}"));
+        let failures = oracle::compared(&self.recorder.record, &rest).into_iter();
+        self.recorder.record.rests.push(rest);
+        failures.map(|what| format!("{what}, {when}")).collect()
     }
 
     /// Applies the commits so far, drains, and returns the applied one.
@@ -237,6 +262,9 @@ impl Run {
                 .accept(self.sim.now, &version.to_string(), base, timing);
             self.sim.deliver(delivery);
             self.observe();
+        }
+        if since.is_none() {
+            self.sim.send_state(&self.history[&version].0);
         }
     }
 
@@ -352,6 +380,7 @@ impl Run {
         self.checkpoint = Some(self.known_tip().unwrap_or_else(|| self.recorded_base()));
         if after_push {
             let first = self.sim.git.tip() + 1;
+            self.sim.end_comparison();
             self.sim.run_cycle();
             self.recorder
                 .record
@@ -414,6 +443,9 @@ impl Run {
     }
 
     fn cycle(&mut self) {
+        if self.checkpoint.is_none() {
+            self.sim.end_comparison();
+        }
         let Some(request) = self
             .sim
             .process

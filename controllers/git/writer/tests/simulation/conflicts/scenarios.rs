@@ -1,5 +1,8 @@
 //! Single histories that neither the table nor a seed plays.
 
+use std::collections::BTreeMap;
+
+use model::{Leftover, ResourceId};
 use writer::BranchMessage;
 use writer::message::RecordRequest;
 
@@ -83,8 +86,17 @@ fn earlier_old_values_and_pause_marks_keep_their_effect() {
     let mut run = play(Setup::default(), &steps);
 
     run.sim.disk = Disk::with_file(include_bytes!("old-values.journal"));
-    run.sim.status.refused_fields = serde_json::from_str(include_str!("pause-marks.json")).unwrap();
-    assert!(run.sim.status.refused_fields[0].is_from_pause());
+    let marks: Vec<BTreeMap<String, String>> =
+        serde_json::from_str(include_str!("pause-marks.json")).unwrap();
+    let mark = |stored: &BTreeMap<String, String>| {
+        assert_eq!(stored["manager"], model::pause::FIELD_MANAGER);
+        Leftover::from_pause(
+            &ResourceId::parse(&stored["object"]).unwrap(),
+            stored["field"].clone(),
+        )
+    };
+    run.sim.status.refused_fields = marks.iter().map(mark).collect();
+
     for step in [
         Step::End(Fault::Outage),
         Start(Recovery::Journal),
@@ -123,7 +135,7 @@ fn a_hidden_item_that_is_removed_and_added_after_a_restart_stays_out_of_git() {
     for step in &steps {
         run.take(step);
     }
-    assert_eq!(run.sim.git.tip(), 0);
+    assert_eq!(run.sim.git.tip(), 0, "{}", run.recorder.record);
     assert_eq!(run.sim.shared_view().refused_fields.len(), 1);
 
     // An edit that removes the item makes the applier write it again.
@@ -314,7 +326,7 @@ fn a_commit_that_the_applier_skips_outlasts_a_password_that_was_withheld_beside_
             .iter()
             .map(|entry| entry.refusal.code.as_str()),
     );
-    assert_eq!(reasons, ["PasswordWithheld"]);
+    assert_eq!(reasons, ["PasswordWithheld", "GitMayBeAhead"]);
 }
 
 #[test]
@@ -360,14 +372,14 @@ fn a_commit_that_the_applier_skips_outlasts_a_restart() {
     run.drain();
     assert_eq!(run.sim.git.tip(), release);
 
-    // A user who asks for a resync gets the live value.
+    // Nor does a resync decide the conflict.
     run.sim.send(BranchMessage::Record(
         target::key(),
         RecordRequest::WriteSnapshots,
     ));
     run.sim.list_with_history(true);
     run.drain();
-    assert_eq!(run.sim.git.objects(run.sim.git.tip())[APP]["x"], "hotfix");
+    assert_eq!(run.sim.git.tip(), release);
 }
 
 #[test]

@@ -65,6 +65,8 @@ struct Row {
     fresh: Expected,
     /// `None` if it is the same.
     late: Option<Expected>,
+    /// What differs if only a snapshot shows the edit of a document. It writes no field that others have changed since its base.
+    unseen: Option<Expected>,
     /// The ways on which this cannot happen.
     not_on: &'static [Way],
     /// A text that the edit adds, for the host to refuse.
@@ -89,7 +91,7 @@ fn rows() -> Vec<Row> {
         before: Vec::new(),
         edit: vec![edit(object, edited)],
         meanwhile: pushed.iter().map(|text| push(object, text)).collect(),
-        not_on: &[],
+        unseen: None, not_on: &[],
         adds: "mine",
         setup: Setup::default(),
     };
@@ -127,9 +129,9 @@ fn rows() -> Vec<Row> {
             not_on: &[Way::RefusedFolder],
             ..row("reverted", APP, "z=mine", &["z=mine", "z=one"], (Some("z=mine"), NoRefusal), Some((Some("z=one"), Yielded)))
         },
-        row("the tip has old again", APP, "z=mine", &["z=theirs", "z=one"], (Some("z=mine"), NoRefusal), None),
-        Row { before: vec![push(APP, "z=theirs"), Apply], ..row("old is newly deployed", APP, "z=mine", &[], (Some("z=mine"), Nothing), None) },
-        Row { before: vec![push(APP, "z=theirs"), Apply], adds: "z: one", ..row("a rollback", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
+        Row { unseen: Some((Some("z=one"), Yielded)), ..row("the tip has old again", APP, "z=mine", &["z=theirs", "z=one"], (Some("z=mine"), NoRefusal), None) },
+        Row { before: vec![push(APP, "z=theirs"), Apply], unseen: Some((Some("z=theirs"), Yielded)), ..row("old is newly deployed", APP, "z=mine", &[], (Some("z=mine"), Nothing), None) },
+        Row { before: vec![push(APP, "z=theirs"), Apply], adds: "z: one", unseen: Some((Some("z=theirs"), Yielded)), ..row("a rollback", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
         Row { before: vec![push(APP, "z"), Apply], adds: "z: one", not_on: &[Way::Snapshot], ..row("a rollback of a removal", APP, "z=one", &[], (Some("z=one"), Nothing), None) },
         Row {
             // Where a cycle runs before the revert, the tip has the new value.
@@ -158,7 +160,7 @@ fn rows() -> Vec<Row> {
             before: vec![push(APP, "z=theirs"), Notice, Flush], not_on: &[Way::Snapshot],
             ..row("a commit before the base", APP, "z=mine", &[], (Some("z=mine"), Overwritten), None)
         },
-        row("other lines", APP, "text#a=mine", &["text#g=theirs"], (Some("text#a=mine; text#g=theirs"), Nothing), None),
+        Row { unseen: Some((Some("text#g=theirs"), Yielded)), ..row("other lines", APP, "text#a=mine", &["text#g=theirs"], (Some("text#a=mine; text#g=theirs"), Nothing), None) },
         row("the same line", APP, "text#a=mine", &["text#a=theirs"], (Some("text#a=mine"), Overwritten), Some((Some("text#a=theirs"), Yielded))),
         row("the same field", APP, "x=mine; z=mine", &["x=theirs"], (Some("x=mine; z=mine"), Overwritten), Some((Some("x=theirs; z=mine"), Yielded))),
         row("the same image", WEB, "image=web:mine", &["image=web:theirs"], (Some("image=web:mine"), Overwritten), Some((Some("image=web:theirs"), Yielded))),
@@ -255,7 +257,10 @@ fn play(run: &mut Run, row: &Row, way: Way) -> Vec<String> {
     run.drain();
 
     let is_late = !matches!(way, Way::Window | Way::LostRace);
-    let (git, report) = row.late.filter(|_| is_late).unwrap_or(row.fresh);
+    let is_unseen = way == Way::Snapshot && run.sim.setup.layout != Layout::Helm;
+    let (git, report) = (row.unseen.filter(|_| is_unseen))
+        .or(row.late.filter(|_| is_late))
+        .unwrap_or(row.fresh);
     let first = first_objects().remove(row.object).unwrap_or_default();
     let expected = git.map(|text| changed(first, &changes(text)));
     let found = run.sim.git.objects(run.sim.git.tip()).remove(row.object);

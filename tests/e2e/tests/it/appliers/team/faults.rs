@@ -73,6 +73,17 @@ pub(super) fn inject(
     injector.log
 }
 
+/// Replaces the Pod while nobody edits.
+pub(super) fn restart_at_rest(env: &Mutex<TestEnv>, step: Duration) {
+    let mut injector = Injector {
+        env: &mut env.lock().unwrap(),
+        rng: Rng(0),
+        step,
+        log: Vec::new(),
+    };
+    injector.restart(Ending::Stopped, Journal::Lost);
+}
+
 struct Injector<'a> {
     env: &'a mut TestEnv,
     rng: Rng,

@@ -18,7 +18,7 @@ use anyhow::{Result, ensure};
 use e2e::env::TestEnv;
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use testkit::oracle::{self, record::Record};
+use testkit::oracle::{self, Rest, record::Record};
 use testkit::wait;
 
 pub(super) use self::site::{Layout, Site, Users};
@@ -59,6 +59,8 @@ pub(super) struct Team<'a> {
     capture: Capture,
     rng: Rng,
     record: Record,
+    /// The cluster and the status when the folder last settled.
+    rest: Rest,
     is_calm: bool,
     /// The oldest commit that a rollback or selective sync keeps deployed, and since when.
     held_at: Option<(usize, Timestamp)>,
@@ -95,8 +97,9 @@ pub(super) fn run(env: &Mutex<TestEnv>, mut teams: Vec<Team>, pace: Pace) {
             .map(|(at, what)| (*at, (*what).to_owned()))
             .collect();
         team.settle(pace.settled);
-        team.finish(fifth);
     });
+    faults::restart_at_rest(env, pace.step);
+    each(&mut teams, |team| team.finish(fifth));
     let failed = || teams.iter().filter(|team| !team.failures.is_empty());
     for team in failed() {
         let status = serde_yaml::to_string(&team.site.target()["status"]).unwrap();
@@ -128,6 +131,7 @@ impl<'a> Team<'a> {
     /// Starts the record at the tip. The operator must not have written yet.
     pub(super) fn new(site: Site<'a>, seed: u64, capture: Capture) -> Self {
         let mut record = Record::default();
+        record.charted.insert(shop::PANEL.to_owned());
         site.read_commits(&mut record);
         Self {
             site,
@@ -135,6 +139,7 @@ impl<'a> Team<'a> {
             capture,
             rng: Rng(seed),
             record,
+            rest: Rest::default(),
             is_calm: true,
             held_at: None,
             announced: 0,
@@ -219,31 +224,40 @@ impl<'a> Team<'a> {
         }
         let (target, branch) = (self.site.target(), self.site.client.get(&self.site.branch)?);
         let in_sync = condition(&target, "InSync");
-        self.record.in_sync = in_sync["status"].as_str().map(str::to_owned);
         for found in [condition(&target, "Ready"), condition(&branch, "Published")] {
             ensure!(found["status"] == "True", "{found}");
         }
+
         // The status may lag behind the views.
+        self.rest = self.site.rest(&self.record, &in_sync["status"]);
+        let failures = oracle::compared(&self.record, &self.rest);
         ensure!(
-            in_sync.is_null() || oracle::status(&self.record).is_none(),
-            "{in_sync}"
+            failures.is_empty(),
+            "{failures:?}; {}; {in_sync}",
+            self.rest
         );
         Ok(())
     }
 
+    /// The quiet time begins with a restart.
     fn finish(&mut self, quiet: Duration) {
         let (tip, before) = (self.record.tip(), self.site.revisions());
+        let before_restart = std::mem::take(&mut self.rest);
         thread::sleep(quiet);
+        self.settle(Duration::ZERO);
+        self.failures
+            .extend(oracle::restarted(&before_restart, &self.rest));
         self.site.read_commits(&mut self.record);
         self.site.read_overwritten(&mut self.record);
         faults::note_lost_events(&mut self.record);
 
         let (record, after) = (&self.record, self.site.revisions());
         self.failures.extend(oracle::check(record));
-        self.failures
-            .extend(oracle::status(record).map(|what| format!("rule 2: {what}")));
+
         self.failures
             .extend(oracle::quiet(record, tip, [&before, &after]));
+        let excused = oracle::known_faults(&mut self.record);
+        eprintln!("{}: excused {excused:?}", self.title());
         self.check_layout();
     }
 

@@ -1,12 +1,13 @@
 //! A team's namespace and repository: writing to them, and reading them into the record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use testkit::oracle::{Listed, Rest};
 
 use anyhow::Result;
 use e2e::api::Api;
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use testkit::oracle::record::{Commit, FILE, Fields, Key, Record, Report, fields};
+use testkit::oracle::record::{Commit, EXISTS, FILE, Fields, Key, Record, Report, fields};
 use testkit::{ControlPlane, GitClone, Repository, wait};
 
 use super::{overlay, secret, shop};
@@ -227,6 +228,48 @@ impl Site<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Reads the cluster, and takes the reports of the record as the status.
+    pub(super) fn rest(&self, record: &Record, in_sync: &Value) -> Rest {
+        let in_git = record
+            .commits
+            .iter()
+            .flat_map(|commit| commit.fields.keys());
+        let known = BTreeSet::from_iter(
+            in_git.chain(
+                record
+                    .actions
+                    .iter()
+                    .flat_map(|action| action.writes.keys()),
+            ),
+        );
+        let objects = known.iter().filter(|key| key.field == EXISTS);
+        let mut live = Fields::from_iter(objects.flat_map(|key| fields(&self.live(&key.object))));
+        // The API server adds defaults and a status.
+        live.retain(|key, _| known.contains(key));
+
+        let is_listed = |report: &&Report| {
+            report.is_current && !(report.object.is_empty() && report.period.is_some())
+        };
+        let listed = record
+            .reports
+            .iter()
+            .filter(is_listed)
+            .map(|report| Listed {
+                object: report.object.clone(),
+                reason: report.reason.clone(),
+                fields: report.fields.clone(),
+            });
+        Rest {
+            live,
+            deployed: record.git().clone(),
+            applied: record.tip(),
+            listed: listed.collect(),
+            in_sync: in_sync
+                .as_str()
+                .and_then(|status| status.to_lowercase().parse().ok()),
+        }
     }
 
     /// Returns what an applier would make of a commit's files, each document with its path.

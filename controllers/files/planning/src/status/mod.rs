@@ -1,0 +1,200 @@
+//! Compares live objects with what a folder deploys. The status of a folder that people own is the result.
+//!
+//! A comparison writes nothing and searches no history. [`Comparison::with_tip`] finds the differences. The caller then
+//! shows it the few other commits that it asks for, and takes the findings. `docs/reference/outcomes.md` has the table
+//! that [`verdict`] follows.
+
+mod charts;
+mod notes;
+mod reports;
+mod sides;
+#[cfg(test)]
+mod tests;
+mod trial;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use manifests::plan::{EncryptionContext, RenderedFolder};
+use manifests::{Folder, Policy};
+use model::observation::Inventory;
+use model::{
+    ApplierOwner, CommitId, DesiredObject, FileTree, Leftover, ReadError, Refusal, RefusalCode,
+    ResourceId, Selector,
+};
+use serde::{Deserialize, Serialize};
+
+pub use self::charts::{has_unreleased_edit, is_edited_output};
+use self::sides::Sides;
+pub(crate) use self::sides::is_comparable;
+
+/// How many fields a note or a report names. One that names so many may stand for more.
+pub const NAMED_FIELDS: usize = 10;
+
+/// One object to compare.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Subject {
+    pub id: ResourceId,
+    /// With its field managers. `None` if the watch does not have it.
+    pub live: Option<Arc<DesiredObject>>,
+    /// The selector of its watch. A document that it does not match has no object to compare with.
+    pub selector: Selector,
+    pub notes: Vec<Note>,
+    /// The state of the object when each field got its note, if this process saw that. The empty name is the object.
+    pub noted_states: BTreeMap<String, Arc<DesiredObject>>,
+    /// What the last comparison found that Git has removed.
+    pub leftovers: Vec<Leftover>,
+    /// Whether the last comparison found a document. `None` before the first.
+    pub had_document: Option<bool>,
+    /// Whether the object was written after the last commit of others that changed it.
+    pub is_newer_than_git: bool,
+    /// Whether a commit that may have changed it was not applied at the last comparison, or has come since.
+    pub was_waiting: bool,
+}
+
+/// What an unwritten edit has left.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Note {
+    pub code: RefusalCode,
+    pub is_deletion: bool,
+    /// In their display form. Empty for the whole object.
+    pub fields: Vec<String>,
+}
+
+/// What is known to be applied to the cluster.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Applied {
+    /// The last commit that every object was compared with. It also stands for an applier that names no commit.
+    pub base: Option<CommitId>,
+    pub appliers: Vec<AppliedBy>,
+}
+
+/// What one applier of the folder has applied.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AppliedBy {
+    pub owner: ApplierOwner,
+    /// `None` unless it is known to apply every field of a commit of the branch.
+    pub commit: Option<CommitId>,
+    pub inventory: Option<Arc<Inventory>>,
+}
+
+/// The result for one object. It replaces the last one, and has no value of the object.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Finding {
+    pub id: ResourceId,
+    /// One for each of its notes, in their order.
+    pub notes: Vec<NoteResult>,
+    /// The differences without a note, each with the names of its fields.
+    pub reports: Vec<(Refusal, Vec<String>)>,
+    /// Those of them that Git has removed.
+    pub leftovers: Vec<Leftover>,
+    pub unknown: Option<Unknown>,
+    /// Whether it has a document, or is still the object of one that Git has removed.
+    pub has_document: bool,
+    /// Whether only a plan can tell if its notes still hold, as for the output of a chart that has changed.
+    pub needs_plan: bool,
+}
+
+/// What has become of a note. An empty list of fields stands for the whole object.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct NoteResult {
+    /// `None` if the note has ended.
+    pub differing: Option<Vec<String>>,
+    /// The fields that somebody other than an editor has changed again.
+    pub reverted: Option<Vec<String>>,
+}
+
+/// Why an object is neither known to agree nor reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Unknown {
+    /// Git has changed it since its applier's commit.
+    NotApplied,
+    /// Git has removed it or a field since then, and an apply may leave that.
+    NotRemoved,
+    /// It differs, and tells its applier to skip it.
+    Skipped,
+    /// It lacks a field, and the commit that its applier has applied is not known.
+    ApplierUnknown,
+}
+
+/// The folder with all of our commits, pushed or not.
+pub struct Tip<'a> {
+    /// The parsed folder, which is brought up to date with `tree`.
+    pub folder: &'a mut Folder,
+    pub tree: FileTree<'a>,
+    /// `None` if it has unpushed commits.
+    pub commit: Option<&'a CommitId>,
+    /// Without them, encrypted values cannot be compared.
+    pub keys: Option<EncryptionContext<'a>>,
+}
+
+/// The comparison of some objects of one folder.
+pub struct Comparison<'a> {
+    objects: Vec<Sides<'a>>,
+    policy: &'a Policy,
+}
+
+impl<'a> Comparison<'a> {
+    /// Compares the objects with the tip. Returns `None` if the folder is refused.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn with_tip(
+        subjects: &'a [Subject],
+        applied: &'a Applied,
+        mut tip: Tip<'_>,
+        policy: &'a Policy,
+    ) -> Result<Option<Self>, ReadError> {
+        let Some(mut folder) = RenderedFolder::read(tip.folder, tip.tree, policy)? else {
+            return Ok(None);
+        };
+        let mut objects = Vec::new();
+        for subject in subjects {
+            objects.push(Sides::of(subject, applied, &mut folder, tip.commit)?);
+        }
+        drop(folder);
+        trial::confirm(&mut objects, &mut tip, policy)?;
+        Ok(Some(Self { objects, policy }))
+    }
+
+    /// Returns whether anything differs from the tip.
+    pub fn has_differences(&self) -> bool {
+        self.objects.iter().any(Sides::differs)
+    }
+
+    /// Takes the base of a pull request. The cluster may follow either branch, so agreeing with that one is enough.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn read_parent(&mut self, parent: &mut RenderedFolder<'_>) -> Result<(), ReadError> {
+        let mut differing = self.objects.iter_mut().filter(|object| object.differs());
+        differing.try_for_each(|object| object.read_parent(parent))
+    }
+
+    /// Returns the earlier commits that decide about a difference. There are none if all objects agree.
+    pub fn wanted_commits(&self) -> BTreeSet<CommitId> {
+        let wanted = self.objects.iter().flat_map(Sides::wanted_commits);
+        wanted.cloned().collect()
+    }
+
+    /// Takes one of those commits. One that cannot be read is left out.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn read_commit(
+        &mut self,
+        commit: &CommitId,
+        folder: &mut RenderedFolder<'_>,
+    ) -> Result<(), ReadError> {
+        let mut objects = self.objects.iter_mut();
+        objects.try_for_each(|object| object.read_commit(commit, folder))
+    }
+
+    pub fn finish(self) -> Vec<Finding> {
+        let objects = self.objects.iter();
+        objects
+            .map(|sides| verdict::finding(sides, self.policy))
+            .collect()
+    }
+}

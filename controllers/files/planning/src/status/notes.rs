@@ -1,0 +1,170 @@
+//! What is left of a note. It ends when its field agrees or changes again.
+
+use model::fields::{Ownership, diff};
+use model::{DesiredObject, FieldPath, RefusalCode};
+
+use super::sides::{Case, Fields, Sides};
+use super::{NAMED_FIELDS, Note, NoteResult};
+use crate::compare::evidence::{Evidence, users_fields};
+
+/// Weighs the notes of one object, and collects the fields that they explain.
+pub(super) struct Notes<'a> {
+    sides: &'a Sides<'a>,
+    explained: Vec<FieldPath>,
+    pub(super) needs_plan: bool,
+}
+
+impl<'a> Notes<'a> {
+    pub(super) fn of(sides: &'a Sides<'a>) -> Self {
+        Self {
+            sides,
+            explained: Vec::new(),
+            needs_plan: false,
+        }
+    }
+
+    pub(super) fn explain(&self, field: &FieldPath) -> bool {
+        self.explained.contains(field)
+    }
+
+    /// `name` gives the display form of a field for a note that names none yet.
+    pub(super) fn weigh_all(&mut self, name: impl Fn(&FieldPath) -> String) -> Vec<NoteResult> {
+        let notes = &self.sides.subject.notes;
+        let mut results = vec![NoteResult::default(); notes.len()];
+        // A note about the whole object gets what the others do not explain.
+        let (whole, named): (Vec<_>, Vec<_>) =
+            (0..notes.len()).partition(|at| notes[*at].fields.is_empty());
+        for at in named.into_iter().chain(whole) {
+            results[at] = self.weigh(&notes[at], &name);
+        }
+        results
+    }
+
+    fn weigh(&mut self, note: &Note, name: impl Fn(&FieldPath) -> String) -> NoteResult {
+        let sides = self.sides;
+        match (&sides.case, sides.subject.live.as_deref()) {
+            (Case::Settled, _) => NoteResult::default(),
+            (_, Some(_)) if note.is_deletion => NoteResult {
+                differing: None,
+                reverted: Some(Vec::new()),
+            },
+            (case, None) => NoteResult {
+                differing: (note.is_deletion && keeps_deletion(case, note)).then(Vec::new),
+                reverted: None,
+            },
+            (Case::Both(fields), Some(live)) if note.fields.is_empty() => {
+                self.weigh_whole(note, fields, live, name)
+            }
+            (_, Some(live)) if note.fields.is_empty() => self.weigh_undocumented(live),
+            (_, Some(live)) => self.weigh_named(note, live),
+        }
+    }
+
+    fn weigh_named(&mut self, note: &Note, live: &DesiredObject) -> NoteResult {
+        let owners = live.ownership();
+        let (reverted, mut differing): (Vec<_>, Vec<_>) = (note.fields.iter().cloned())
+            .partition(|name| self.has_changed_again(name, live, &owners));
+
+        if let Case::Both(fields) = &self.sides.case {
+            let open = open_fields(fields, note, &owners);
+            differing.retain(|name| open.iter().any(|field| field.may_be_named(name)));
+
+            let names_only_some = note.fields.len() >= NAMED_FIELDS && !differing.is_empty();
+            let is_named = |field: &&FieldPath| {
+                names_only_some || differing.iter().any(|name| field.may_be_named(name))
+            };
+            self.explained
+                .extend(open.into_iter().filter(is_named).cloned());
+        } else {
+            // The applier owns a value once its own source has it.
+            differing.retain(|name| {
+                note.code == RefusalCode::NotApplied
+                    || !(owners.applier_lists_text(name)
+                        || self.is_applied_without(name, live, &owners))
+            });
+        }
+
+        let unless_empty = |names: Vec<String>| Some(names).filter(|names| !names.is_empty());
+        NoteResult {
+            differing: unless_empty(differing),
+            reverted: unless_empty(reverted),
+        }
+    }
+
+    /// Such a note is about whatever an editor may have changed, and gets the names of those fields.
+    fn weigh_whole(
+        &mut self,
+        note: &Note,
+        fields: &Fields,
+        live: &DesiredObject,
+        name: impl Fn(&FieldPath) -> String,
+    ) -> NoteResult {
+        let owners = live.ownership();
+        let is_automatic = |field: &FieldPath| {
+            let mut known = fields.differing.iter().chain(&fields.encrypted);
+            match known.find(|(known, _)| known == field) {
+                Some((_, evidence)) => *evidence == Evidence::Automatic,
+                None => owners.other_owner(field).is_none(),
+            }
+        };
+        let mut open = open_fields(fields, note, &owners);
+        open.retain(|field| {
+            !self.explain(field) && (note.code == RefusalCode::NotApplied || !is_automatic(field))
+        });
+
+        self.explained.extend(open.iter().copied().cloned());
+        NoteResult {
+            differing: (!open.is_empty()).then(|| super::reports::names(open, name)),
+            reverted: None,
+        }
+    }
+
+    fn weigh_undocumented(&mut self, live: &DesiredObject) -> NoteResult {
+        let noted = self.sides.subject.noted_states.get("");
+        self.needs_plan |=
+            live.applier().is_some() && noted.is_some_and(|noted| noted.digest() != live.digest());
+        NoteResult {
+            differing: Some(Vec::new()),
+            reverted: None,
+        }
+    }
+
+    /// Returns whether the applier has written the object since the note, and the field is still gone.
+    fn is_applied_without(&self, name: &str, live: &DesiredObject, owners: &Ownership) -> bool {
+        let noted = self.sides.subject.noted_states.get(name);
+        noted.is_some_and(|noted| noted.applied_at() != live.applied_at())
+            && !users_fields(live, owners)
+                .iter()
+                .any(|field| field.overlaps_text(name))
+    }
+
+    fn has_changed_again(&self, name: &str, live: &DesiredObject, owners: &Ownership) -> bool {
+        let Some(noted) = self.sides.subject.noted_states.get(name) else {
+            return false;
+        };
+        let [then, now] = [noted, live].map(DesiredObject::value_with_withheld);
+        let changed = diff(&then, &now, &[owners]);
+        // A new order of a list replaces no value of its items.
+        changed.fields.iter().any(|field| field.overlaps_text(name))
+            || changed.reordered.iter().any(|it| it.to_string() == name)
+    }
+}
+
+/// Returns whether Git still has what a deletion was meant to remove.
+fn keeps_deletion(case: &Case, note: &Note) -> bool {
+    match case {
+        Case::OnlyInGit { is_kept, .. } => !is_kept,
+        Case::Uncomparable => true,
+        // The output of a chart has no document.
+        _ => note.code == RefusalCode::HelmValues,
+    }
+}
+
+/// Returns the fields that are not known to agree. One that cannot be compared agrees once the applier owns it.
+fn open_fields<'f>(fields: &'f Fields, note: &Note, owners: &Ownership) -> Vec<&'f FieldPath> {
+    let encrypted = fields.encrypted.iter().map(|(field, _)| field);
+    let encrypted = encrypted
+        .filter(|field| note.code == RefusalCode::NotApplied || !owners.applier_owns(field));
+    let differing = fields.differing.iter().map(|(field, _)| field);
+    differing.chain(encrypted).chain(&fields.hidden).collect()
+}

@@ -1,0 +1,283 @@
+//! One object as the cluster, the tip and the earlier commits have it, and the fields in which the first two differ.
+
+use manifests::PruneMode;
+use manifests::plan::{Document, RenderedFolder, as_stored, wanted_whole};
+use model::fields::diff;
+use model::observation::Inventory;
+use model::{ApplierOwner, CommitId, DesiredObject, FieldPath, ReadError};
+use serde_json::Value;
+
+use super::{Applied, AppliedBy, Subject};
+use crate::compare::evidence::{Differences, Evidence, expires};
+
+pub(super) struct Sides<'a> {
+    pub(super) subject: &'a Subject,
+    pub(super) case: Case,
+    pub(super) applier: Option<&'a AppliedBy>,
+    /// The commit of its own applier.
+    pub(super) applied: Earlier<'a>,
+    pub(super) base: Earlier<'a>,
+}
+
+/// Which sides have the object.
+pub(super) enum Case {
+    Both(Fields),
+    /// The document has no object.
+    OnlyInGit {
+        kind: String,
+        /// Whether `prune.mode` would keep it after a deletion.
+        is_kept: bool,
+    },
+    OnlyLive,
+    Neither,
+    /// The object is excluded, or agrees with the base of the pull request.
+    Settled,
+    /// Only its notes say anything: its build cannot be read, it has several documents, or it is another applier's.
+    Uncomparable,
+}
+
+/// The comparison of an object with its document.
+pub(super) struct Fields {
+    /// As the API server would store it.
+    pub(super) document: Value,
+    pub(super) differing: Vec<(FieldPath, Evidence)>,
+    /// The encrypted values, until a plan has compared them.
+    pub(super) encrypted: Vec<(FieldPath, Evidence)>,
+    /// The fields that no comparison shows, such as substituted values, and that the applier does not own.
+    pub(super) hidden: Vec<FieldPath>,
+    /// Whether all that the applier does to the object is known.
+    pub(super) is_modelled: bool,
+    /// Whether the document has another content hash in its name.
+    pub(super) is_superseded: bool,
+}
+
+/// The object in an earlier commit.
+pub(super) struct Earlier<'a> {
+    commit: Option<&'a CommitId>,
+    /// `None` if no such commit is known, or if it is the tip.
+    pub(super) document: Option<Document>,
+    /// Whether that commit has the object with another content hash in its name.
+    pub(super) is_superseded: bool,
+}
+
+impl<'a> Earlier<'a> {
+    fn at(commit: Option<&'a CommitId>, tip: Option<&CommitId>) -> Self {
+        let commit = commit.filter(|commit| Some(*commit) != tip);
+        Self {
+            commit,
+            document: commit.map(|_| Document::Unknown),
+            is_superseded: false,
+        }
+    }
+}
+
+/// Returns whether one document says how a live object has to be.
+pub(crate) fn is_comparable(
+    folder: &RenderedFolder<'_>,
+    document: &Value,
+    object: &DesiredObject,
+) -> bool {
+    // Another API version has other fields.
+    document["apiVersion"] == *object.served().api_version()
+        && !folder.has_environments(object.id())
+        && object.other_applier().is_none()
+}
+
+impl<'a> Sides<'a> {
+    pub(super) fn of(
+        subject: &'a Subject,
+        applied: &'a Applied,
+        folder: &mut RenderedFolder<'_>,
+        tip: Option<&CommitId>,
+    ) -> Result<Self, ReadError> {
+        let case = Case::of(subject, folder)?;
+
+        let mark = subject.live.as_ref().and_then(|live| live.applier());
+        let owner = mark
+            .filter(|mark| !matches!(mark, ApplierOwner::Manager { .. }))
+            .or_else(|| folder.applier_of(&subject.id));
+        let mut appliers = applied.appliers.iter();
+        let applier = match (owner, &case) {
+            (Some(ApplierOwner::HelmRelease { namespace, name }), _) => {
+                let release =
+                    Inventory::entry("helm.toolkit.fluxcd.io", "HelmRelease", namespace, name);
+                appliers.find(|applier| {
+                    let mut inventory = applier.inventory.iter();
+                    inventory.any(|inventory| inventory.has_entry(&release))
+                })
+            }
+            (Some(owner), _) => appliers.find(|applier| applier.owner == *owner),
+            (None, Case::OnlyInGit { kind, .. }) => appliers.find(|applier| {
+                let mut inventory = applier.inventory.iter();
+                inventory.any(|inventory| inventory.contains(&subject.id, kind))
+            }),
+            (None, _) => None,
+        };
+
+        let commit = applier.and_then(|applier| applier.commit.as_ref());
+        Ok(Self {
+            subject,
+            case,
+            applier,
+            applied: Earlier::at(commit.or(applied.base.as_ref()), tip),
+            base: Earlier::at(applied.base.as_ref(), tip),
+        })
+    }
+
+    /// Returns whether the tip alone does not show that the object is in sync.
+    pub(super) fn differs(&self) -> bool {
+        match &self.case {
+            Case::Both(fields) => !(fields.differing.is_empty() && fields.encrypted.is_empty()),
+            Case::OnlyInGit { .. } => true,
+            // Most objects without a document never had one.
+            Case::OnlyLive => self.subject.had_document != Some(false),
+            Case::Neither | Case::Settled | Case::Uncomparable => false,
+        }
+    }
+
+    /// The base commit only shows what Git has removed.
+    fn has_surplus(&self) -> bool {
+        match &self.case {
+            Case::Both(fields) => fields.differing.iter().any(|(field, evidence)| {
+                matches!(evidence, Evidence::Doubt(_)) && field.get(&fields.document).is_none()
+            }),
+            Case::OnlyLive => self.subject.had_document.is_none(),
+            _ => false,
+        }
+    }
+
+    pub(super) fn wanted_commits(&self) -> impl Iterator<Item = &'a CommitId> + use<'a> {
+        let applied = self.applied.commit.filter(|_| self.differs());
+        let base = self.base.commit.filter(|_| self.has_surplus());
+        applied.into_iter().chain(base)
+    }
+
+    pub(super) fn read_commit(
+        &mut self,
+        commit: &CommitId,
+        folder: &mut RenderedFolder<'_>,
+    ) -> Result<(), ReadError> {
+        if self.wanted_commits().all(|wanted| wanted != commit) {
+            return Ok(());
+        }
+        let (id, live) = (&self.subject.id, self.subject.live.as_deref());
+        let document = match (folder.document(id, live.and_then(|it| it.applier()))?, live) {
+            (Document::Present(value), Some(live)) => {
+                Document::Present(as_stored(&value, live.served()))
+            }
+            (document, _) => document,
+        };
+        for earlier in [&mut self.applied, &mut self.base] {
+            if earlier.commit == Some(commit) {
+                earlier.document = Some(document.clone());
+                earlier.is_superseded = folder.supersedes(id);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn read_parent(&mut self, parent: &mut RenderedFolder<'_>) -> Result<(), ReadError> {
+        match (&mut self.case, Case::of(self.subject, parent)?) {
+            (Case::Both(fields), Case::Both(at_parent)) => {
+                let others = [at_parent.differing, at_parent.encrypted].concat();
+                let differs_too = |field: &FieldPath| others.iter().any(|it| it.0.overlaps(field));
+                fields.differing.retain(|(field, _)| differs_too(field));
+            }
+            (Case::OnlyLive, Case::Both(_)) | (Case::OnlyInGit { .. }, Case::Neither) => {
+                self.case = Case::Settled;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+impl Case {
+    fn of(subject: &Subject, folder: &mut RenderedFolder<'_>) -> Result<Self, ReadError> {
+        let (id, live, policy) = (&subject.id, subject.live.as_deref(), folder.policy());
+        if policy.capture.exclude.excludes_object(id) {
+            return Ok(Self::Settled);
+        }
+
+        let document = folder.document(id, live.and_then(DesiredObject::applier))?;
+        Ok(match (document, live) {
+            (Document::Unknown, _) => Self::Uncomparable,
+            (Document::Absent, None) => Self::Neither,
+            (Document::Absent, Some(live)) if live.other_applier().is_some() => Self::Uncomparable,
+            (Document::Absent, Some(_)) => Self::OnlyLive,
+            (Document::Present(document), Some(live)) => {
+                match is_comparable(folder, &document, live) {
+                    true => Self::Both(Fields::of(folder, &document, live, subject)),
+                    false => Self::Uncomparable,
+                }
+            }
+            (Document::Present(document), None) => {
+                let labels = &document["metadata"]["labels"];
+                let is_selected = subject.selector.matches(|key| labels[key].as_str());
+                if !is_selected || folder.supersedes(id) || expires(folder, id)? {
+                    return Ok(Self::Uncomparable);
+                }
+                Self::OnlyInGit {
+                    kind: document["kind"].as_str().unwrap_or_default().to_owned(),
+                    is_kept: policy.prune == PruneMode::Never || folder.is_kept_as_unmarked(id),
+                }
+            }
+        })
+    }
+}
+
+impl Fields {
+    fn of(
+        folder: &RenderedFolder<'_>,
+        rendered: &Value,
+        object: &DesiredObject,
+        subject: &Subject,
+    ) -> Self {
+        let mut differences = Differences::of(folder, rendered, object);
+        differences.add_overridden(folder, object);
+        let mut differing = differences.fields.clone();
+        let mut hidden = match subject.notes.is_empty() {
+            true => Vec::new(),
+            false => masked_fields(folder, rendered, &differences, object),
+        };
+
+        // What the applier's settings give is deployed, although the files have another value.
+        let has_any = !(differing.is_empty() && hidden.is_empty());
+        if let Some(deployed) = has_any.then(|| folder.deployed(object)).flatten() {
+            differing.retain(|(field, _)| !deployed.is_supplied(field));
+            hidden.retain(|field| !deployed.is_supplied(field));
+        }
+
+        let is_encrypted = |(field, _): &mut (FieldPath, Evidence)| {
+            let in_git = field.get(&differences.document);
+            field.get(&differences.live).is_some()
+                && in_git.is_some_and(|value| value.to_string().contains("\"ENC["))
+        };
+        Self {
+            encrypted: differing.extract_if(.., is_encrypted).collect(),
+            differing,
+            hidden,
+            is_modelled: folder.unmodelled(object).is_none(),
+            is_superseded: folder.supersedes(object.id()),
+            document: differences.document,
+        }
+    }
+}
+
+/// Returns the fields in which the live object differs literally, and that a comparison takes for equal.
+fn masked_fields(
+    folder: &RenderedFolder<'_>,
+    rendered: &Value,
+    differences: &Differences,
+    object: &DesiredObject,
+) -> Vec<FieldPath> {
+    let owners = object.ownership();
+    // A count without a field manager is left out, because it may be an autoscaler's.
+    let counted = object.scaled_by_hand();
+    let literal = wanted_whole(&differences.document, &counted, &folder.policy().defaults);
+
+    let mut fields = diff(&differences.live, &literal, &[&owners]).fields;
+    fields.extend(folder.hidden_edits(rendered, object, &owners));
+    fields.retain(|field| !owners.applier_owns(field));
+    fields
+}

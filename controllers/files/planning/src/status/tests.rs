@@ -1,0 +1,306 @@
+use model::capture::FolderKind;
+use model::{
+    Capture, FilesInMemory, LiveObject, Namespace, ObjectName, RepoPath, ServedType, Sharing,
+    TypeId,
+};
+use serde_json::{Value, json};
+
+use super::*;
+
+const FLUX: &str = "kustomize-controller";
+const KUBECTL: &str = "kubectl-edit";
+
+/// The ConfigMap `web`, which Flux applies. Its only key is `a`, unless a test adds one.
+#[derive(Default)]
+struct Case {
+    /// The key, the value and a field manager. Empty if the object does not exist.
+    live: Vec<(&'static str, &'static str, &'static str)>,
+    /// The document's data at the tip, or null without a document.
+    tip: Value,
+    /// The same at the applied commit, if that is not the tip.
+    applied: Option<Value>,
+    notes: Vec<Note>,
+    /// The live entries when the notes were left, if they have changed.
+    noted: Vec<(&'static str, &'static str, &'static str)>,
+    is_skipped: bool,
+}
+
+fn served() -> Arc<ServedType> {
+    Arc::new(ServedType {
+        type_id: TypeId::new("", "configmaps"),
+        version: "v1".to_owned(),
+        kind: "ConfigMap".to_owned(),
+        namespaced: true,
+        sensitive: false,
+    })
+}
+
+fn config_map(data: &Value) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web", "namespace": "shop"}, "data": data})
+}
+
+fn path() -> RepoPath {
+    RepoPath::new("apps/web.yaml").unwrap()
+}
+
+fn commit(data: &Value) -> FilesInMemory {
+    let mut files = FilesInMemory::default();
+    if !data.is_null() {
+        files.put(
+            &path(),
+            manifests::yaml::canonical(config_map(data).as_object().unwrap()).into_bytes(),
+        );
+    }
+    files
+}
+
+fn note(code: RefusalCode, key: &str) -> Note {
+    Note {
+        code,
+        is_deletion: false,
+        fields: vec![format!(".data.{key}")],
+    }
+}
+
+impl Case {
+    fn object(
+        &self,
+        entries: &[(&str, &str, &str)],
+        capture: &Capture,
+    ) -> Option<Arc<DesiredObject>> {
+        let mut value = config_map(
+            &entries
+                .iter()
+                .map(|(key, value, _)| (*key, *value))
+                .collect(),
+        );
+        let managers = entries.iter().map(|(key, _, manager)| json!({"manager": manager, "fieldsV1": {"f:data": {format!("f:{key}"): {}}}}));
+        value["metadata"]["managedFields"] = managers.collect();
+        value["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "apps", "kustomize.toolkit.fluxcd.io/namespace": "flux-system"});
+        if self.is_skipped {
+            value["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/reconcile"] =
+                json!("disabled");
+        }
+
+        let live = LiveObject {
+            served: served(),
+            value: value.as_object().unwrap().clone(),
+        };
+        let object = capture.sanitize(&live, FolderKind::Shared).unwrap();
+        (!entries.is_empty()).then(|| Arc::new(object.with_ownership(&capture.ownership(&live))))
+    }
+
+    fn finding(&self) -> Finding {
+        let mut policy = Policy::new(
+            path().parent(),
+            [&*served()].into_iter().collect::<manifests::TypeCatalog>(),
+        );
+        policy.prune = manifests::PruneMode::OnEvent;
+        policy.capture = Arc::new(Capture {
+            edits_only: true,
+            ..Capture::default()
+        });
+        policy.sharing = Some(Sharing::default());
+
+        let noted = self.object(&self.noted, &policy.capture);
+        let names = self.notes.iter().flat_map(|note| &note.fields);
+        let subjects = [Subject {
+            id: ResourceId {
+                type_id: served().type_id.clone(),
+                namespace: Namespace::new("shop").ok(),
+                name: ObjectName::new("web").unwrap(),
+            },
+            live: self.object(&self.live, &policy.capture),
+            selector: Selector::everything(),
+            notes: self.notes.clone(),
+            noted_states: names
+                .filter_map(|name| Some((name.clone(), noted.clone()?)))
+                .collect(),
+            leftovers: Vec::new(),
+            had_document: Some(true),
+            is_newer_than_git: false,
+            was_waiting: false,
+        }];
+
+        let [tip_id, earlier_id] = ["2", "1"].map(|digit| CommitId::new(digit.repeat(40)).unwrap());
+        let applied_id = if self.applied.is_some() {
+            &earlier_id
+        } else {
+            &tip_id
+        };
+        let was_deployed = !self.applied.as_ref().unwrap_or(&self.tip).is_null();
+        let entry = was_deployed.then(|| Inventory::entry("", "ConfigMap", "shop", "web"));
+        let applied = Applied {
+            base: Some(applied_id.clone()),
+            appliers: vec![AppliedBy {
+                owner: ApplierOwner::Flux {
+                    namespace: "flux-system".to_owned(),
+                    name: "apps".to_owned(),
+                },
+                commit: Some(applied_id.clone()),
+                inventory: Some(Arc::new(entry.into_iter().collect())),
+            }],
+        };
+
+        let (files, mut parsed) = (commit(&self.tip), Folder::new(policy.folder.clone()));
+        let tip = Tip {
+            folder: &mut parsed,
+            tree: files.tree(),
+            commit: Some(&tip_id),
+            keys: None,
+        };
+        let mut comparison = Comparison::with_tip(&subjects, &applied, tip, &policy)
+            .unwrap()
+            .unwrap();
+        for wanted in comparison.wanted_commits() {
+            let (files, mut parsed) = (
+                commit(self.applied.as_ref().unwrap()),
+                Folder::new(policy.folder.clone()),
+            );
+            let mut folder = RenderedFolder::read(&mut parsed, files.tree(), &policy)
+                .unwrap()
+                .unwrap();
+            comparison.read_commit(&wanted, &mut folder).unwrap();
+        }
+        comparison.finish().remove(0)
+    }
+
+    /// Returns each report with its fields, or else why the result is unknown.
+    fn verdict(&self) -> String {
+        let finding = self.finding();
+        let reports = finding
+            .reports
+            .iter()
+            .map(|(refusal, fields)| format!("{} {}", refusal.code, fields.join(" ")));
+        let all = reports.chain(finding.unknown.map(|why| format!("{why:?}")));
+        all.collect::<Vec<_>>().join(", ").trim().to_owned()
+    }
+}
+
+#[test]
+fn the_owner_of_a_differing_field_decides_its_reason() {
+    for (live, expected) in [
+        (vec![("a", "git", KUBECTL)], ""),
+        (vec![("a", "other", FLUX)], ""),
+        (vec![("a", "other", KUBECTL)], "GitMayBeAhead .data.a"),
+        (
+            vec![("a", "other", FLUX), ("a", "other", KUBECTL)],
+            "GitMayBeAhead .data.a",
+        ),
+        (vec![("a", "other", "node-fetch")], "UnknownEditor .data.a"),
+        (
+            vec![("a", "git", FLUX), ("b", "mine", KUBECTL)],
+            "Leftover .data.b",
+        ),
+        (
+            vec![
+                ("a", "git", FLUX),
+                ("b", "mine", FLUX),
+                ("b", "mine", KUBECTL),
+            ],
+            "Leftover .data.b",
+        ),
+        (vec![("a", "git", FLUX), ("b", "added", FLUX)], ""),
+        (vec![("b", "added", FLUX)], "MissingField .data.a"),
+        (vec![], "MissingField"),
+    ] {
+        let case = Case {
+            live,
+            tip: json!({"a": "git"}),
+            ..Case::default()
+        };
+        assert_eq!(case.verdict(), expected, "{:?}", case.live);
+    }
+}
+
+#[test]
+fn only_what_git_has_changed_since_the_applied_commit_is_unknown() {
+    for (live, tip, applied, expected) in [
+        (
+            vec![("a", "old", KUBECTL)],
+            json!({"a": "new"}),
+            json!({"a": "old"}),
+            "NotApplied",
+        ),
+        (
+            vec![("a", "new", KUBECTL)],
+            json!({"a": "new"}),
+            json!({"a": "old"}),
+            "",
+        ),
+        (
+            vec![("a", "mine", KUBECTL)],
+            json!({"a": "git", "b": "new"}),
+            json!({"a": "git"}),
+            "GitMayBeAhead .data.a, NotApplied",
+        ),
+        (vec![], json!({"a": "new"}), Value::Null, "NotApplied"),
+        (
+            vec![("a", "old", FLUX)],
+            Value::Null,
+            json!({"a": "old"}),
+            "NotRemoved",
+        ),
+    ] {
+        let case = Case {
+            live,
+            tip,
+            applied: Some(applied),
+            ..Case::default()
+        };
+        assert_eq!(case.verdict(), expected, "{:?} and {}", case.live, case.tip);
+    }
+}
+
+#[test]
+fn an_object_that_outlives_its_document_is_a_leftover() {
+    let case = Case {
+        live: vec![("a", "old", FLUX)],
+        ..Case::default()
+    };
+    assert_eq!(case.verdict(), "Leftover");
+}
+
+#[test]
+fn a_skipped_object_is_unknown_unless_a_person_has_set_the_value() {
+    for (manager, expected) in [(FLUX, "Skipped"), (KUBECTL, "GitMayBeAhead .data.a")] {
+        let case = Case {
+            live: vec![("a", "old", manager)],
+            tip: json!({"a": "new"}),
+            is_skipped: true,
+            ..Case::default()
+        };
+        assert_eq!(case.verdict(), expected);
+    }
+}
+
+#[test]
+fn each_note_explains_its_field_until_that_agrees_or_changes_again() {
+    let edited = vec![("a", "mine", KUBECTL), ("b", "mine", KUBECTL)];
+    let mut case = Case {
+        live: edited.clone(),
+        tip: json!({"a": "git", "b": "git"}),
+        notes: vec![
+            note(RefusalCode::PasswordWithheld, "a"),
+            note(RefusalCode::DocumentChanged, "b"),
+        ],
+        noted: edited,
+        ..Case::default()
+    };
+    let named = |key: &str| Some(vec![format!(".data.{key}")]);
+    let stays = |key| NoteResult {
+        differing: named(key),
+        reverted: None,
+    };
+    assert_eq!(case.finding().notes, [stays("a"), stays("b")]);
+    assert_eq!(case.verdict(), "");
+
+    case.tip["b"] = json!("mine");
+    case.live[0] = ("a", "git", FLUX);
+    let reverted = NoteResult {
+        differing: None,
+        reverted: named("a"),
+    };
+    assert_eq!(case.finding().notes, [reverted, NoteResult::default()]);
+    assert_eq!(case.verdict(), "");
+}

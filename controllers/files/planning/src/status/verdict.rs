@@ -1,0 +1,272 @@
+//! Decides each difference. The first row that matches a field wins, and existence is the root field.
+
+use std::collections::BTreeMap;
+
+use manifests::plan::Document;
+use manifests::{Policy, PruneMode};
+use model::capture::Origin;
+use model::fields::Ownership;
+use model::{Author, DesiredObject, FieldPath, Leftover, RefusalCode};
+
+use super::charts::Output;
+use super::notes::Notes;
+use super::reports::{self, Cause};
+use super::sides::{Case, Fields, Sides};
+use super::{Finding, Unknown};
+use crate::compare::evidence::{Evidence, MISSING, is_skipped_by_flux};
+use crate::doubts::Reason;
+
+/// The row for one field without a note.
+enum Row {
+    InSync,
+    Unknown(Unknown),
+    Differs(Cause),
+}
+
+pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
+    let (subject, live) = (sides.subject, sides.subject.live.as_deref());
+    let name = |field: &FieldPath| match (&sides.case, live) {
+        (Case::Both(fields), Some(live)) => reports::name(field, &fields.document, live, policy),
+        _ => String::new(),
+    };
+
+    let mut notes = Notes::of(sides);
+    let mut results = notes.weigh_all(name);
+    let has_note = results.iter().any(|result| result.differing.is_some());
+
+    let rows = match (&sides.case, live) {
+        (Case::Both(fields), Some(live)) => rows_of_fields(sides, fields, live, &notes, policy),
+        (Case::OnlyInGit { kind, .. }, _) if !has_note => {
+            vec![(FieldPath::default(), row_of_absent(sides, kind, policy))]
+        }
+        (Case::OnlyLive, Some(live)) => {
+            vec![(FieldPath::default(), row_of_undocumented(sides, live))]
+        }
+        _ => Vec::new(),
+    };
+
+    let has_document = match sides.case {
+        Case::Both(_) => true,
+        Case::OnlyLive => rows.iter().any(|(_, row)| !matches!(row, Row::InSync)),
+        _ => subject.had_document == Some(true),
+    };
+    let (mut unknown, mut differing) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    for (field, row) in rows {
+        match row {
+            Row::InSync => {}
+            Row::Unknown(why) => unknown.push(why),
+            Row::Differs(cause) => differing.entry(cause).or_default().push(field),
+        }
+    }
+
+    let output = match (&sides.case, live) {
+        (Case::OnlyLive, Some(live)) if !has_document => {
+            Output::of(sides, live, has_note, &policy.capture)
+        }
+        _ => Output::default(),
+    };
+    unknown.extend(output.is_waiting.then_some(Unknown::NotApplied));
+
+    // That Git has removed the object explains more than a doubt about it.
+    if matches!(sides.case, Case::OnlyLive) && differing.contains_key(&Cause::Leftover) {
+        let doubts = results
+            .iter_mut()
+            .zip(&subject.notes)
+            .filter(|(_, note)| note.code == RefusalCode::GitMayBeAhead);
+        doubts.for_each(|(result, _)| result.differing = None);
+    }
+
+    let leftover = |field: &FieldPath| {
+        let owners = live.map(DesiredObject::ownership).unwrap_or_default();
+        Leftover::new(&subject.id, name(field)).kept_by(owners.other_owner(field))
+    };
+    let left = differing.get(&Cause::Leftover).into_iter().flatten();
+    Finding {
+        id: subject.id.clone(),
+        notes: results,
+        leftovers: match sides.case {
+            // Nothing shows that they have ended.
+            Case::Uncomparable if live.is_some() => subject.leftovers.clone(),
+            _ => left.map(leftover).collect(),
+        },
+        reports: reports::of(&subject.id, differing, name),
+        unknown: unknown.into_iter().min(),
+        has_document,
+        needs_plan: notes.needs_plan || output.needs_plan,
+    }
+}
+
+fn row_of_absent(sides: &Sides<'_>, kind: &str, policy: &Policy) -> Row {
+    let inventory = sides.applier.and_then(|applier| applier.inventory.as_ref());
+    let is_deployed =
+        inventory.is_some_and(|inventory| inventory.contains(&sides.subject.id, kind));
+    match sides.applied.document {
+        Some(Document::Absent | Document::Unknown) => Row::Unknown(Unknown::NotApplied),
+        // A folder may have documents that nothing deploys here. The retention status counts those.
+        _ if !is_deployed || policy.prune == PruneMode::Never => Row::InSync,
+        _ => Row::Differs(Cause::Gone),
+    }
+}
+
+fn row_of_undocumented(sides: &Sides<'_>, live: &DesiredObject) -> Row {
+    let subject = sides.subject;
+    if matches!(sides.applied.document, Some(Document::Present(_))) {
+        return Row::Unknown(Unknown::NotRemoved);
+    }
+
+    let was_in_git = subject.had_document == Some(true)
+        || matches!(sides.base.document, Some(Document::Present(_)))
+        || subject.leftovers.iter().any(|left| left.field.is_empty());
+    let is_deployed_from_elsewhere = match (live.applier(), sides.applier) {
+        (Some(mark), None) => mark.kind().is_some(),
+        (_, Some(applier)) => (applier.inventory.iter())
+            .any(|inventory| inventory.contains(live.id(), &live.served().kind)),
+        (None, None) => false,
+    };
+    match was_in_git && !is_deployed_from_elsewhere {
+        true => Row::Differs(Cause::Leftover),
+        false => Row::InSync,
+    }
+}
+
+fn rows_of_fields(
+    sides: &Sides<'_>,
+    fields: &Fields,
+    live: &DesiredObject,
+    notes: &Notes<'_>,
+    policy: &Policy,
+) -> Vec<(FieldPath, Row)> {
+    let is_applied_generation = sides.applied.document.is_some() && !sides.applied.is_superseded;
+    if fields.is_superseded && !is_applied_generation {
+        // An old generation of a generated object stays as it was.
+        return Vec::new();
+    }
+
+    let object = Object {
+        sides,
+        fields,
+        live,
+        owners: live.ownership(),
+        policy,
+    };
+    let differing = (fields.differing.iter())
+        .filter(|(field, _)| !notes.explain(field))
+        .map(|(field, evidence)| (field.clone(), object.row(field, evidence)));
+
+    // Without an applier, only a write of the object suggests that a new encrypted value has arrived.
+    let may_be_applied = live.applier().is_none() && sides.subject.is_newer_than_git;
+    let encrypted = (fields.encrypted.iter())
+        .filter(|(field, _)| !may_be_applied && !notes.explain(field) && object.is_ahead(field))
+        .map(|(field, _)| (field.clone(), Row::Unknown(Unknown::NotApplied)));
+    differing.chain(encrypted).collect()
+}
+
+/// An object that has a document.
+struct Object<'a> {
+    sides: &'a Sides<'a>,
+    fields: &'a Fields,
+    live: &'a DesiredObject,
+    owners: Ownership,
+    policy: &'a Policy,
+}
+
+impl Object<'_> {
+    fn row(&self, field: &FieldPath, evidence: &Evidence) -> Row {
+        if self.is_ahead(field) {
+            let may_stay = field.get(&self.fields.document).is_none()
+                && !self.owners.is_applied_by_kubectl(field);
+            return Row::Unknown(if may_stay {
+                Unknown::NotRemoved
+            } else {
+                Unknown::NotApplied
+            });
+        }
+        if let Some(editor) = self.editor(field, evidence) {
+            return Row::Differs(self.cause(field, editor));
+        }
+
+        let is_in_git = field.get(&self.fields.document).is_some();
+        if is_in_git
+            && self.live.applier().is_some()
+            && is_skipped_by_flux(&self.live.value_with_withheld())
+        {
+            return Row::Unknown(Unknown::Skipped);
+        }
+        let is_applier_known = self.live.applier().is_none_or(|mark| {
+            mark.kind().is_none() || self.sides.applier.is_some_and(|it| it.commit.is_some())
+        });
+        match (*evidence == MISSING, is_applier_known) {
+            (true, true) if self.live.is_paused() => Row::Differs(Cause::Paused),
+            (true, true) => Row::Differs(Cause::Missing),
+            (true, false) => Row::Unknown(Unknown::ApplierUnknown),
+            (false, _) => Row::InSync,
+        }
+    }
+
+    /// Returns whether Git has changed a field since the commit of the object's applier.
+    fn is_ahead(&self, field: &FieldPath) -> bool {
+        match &self.sides.applied.document {
+            None => false,
+            Some(Document::Present(applied)) => {
+                field.get(applied) != field.get(&self.fields.document)
+            }
+            // A field that no commit has was not changed by one.
+            Some(Document::Absent | Document::Unknown) => {
+                field.get(&self.fields.document).is_some()
+            }
+        }
+    }
+
+    /// Returns the editor or unknown program that owns a field, even together with the applier.
+    fn editor(&self, field: &FieldPath, evidence: &Evidence) -> Option<Origin> {
+        match evidence {
+            Evidence::Doubt(Reason::Unlisted(entry)) => Some(Origin::Unlisted(entry.clone())),
+            Evidence::Doubt(Reason::Missing) => None,
+            Evidence::Doubt(_) | Evidence::Edit => Some(Origin::Editor),
+            // An applier that we cannot model may have set the value itself.
+            Evidence::Automatic if !self.fields.is_modelled => None,
+            Evidence::Automatic => self.co_owner(field),
+        }
+    }
+
+    fn co_owner(&self, field: &FieldPath) -> Option<Origin> {
+        let capture = &self.policy.capture;
+        let origin = capture.origin(&Author::Operator, self.live, &self.owners, field);
+        if origin != Origin::Applier || field.get(&self.live.value().into()).is_none() {
+            return None;
+        }
+        // The items of a list have their own owners, and its order has none.
+        let is_order = field
+            .get(&self.fields.document)
+            .is_some_and(|it| it.is_array());
+        let managers = self.owners.managers(field).into_iter();
+        managers
+            .map(|manager| capture.writer(&Author::Operator, Some(manager)))
+            .find(|origin| matches!(origin, Origin::Editor | Origin::Unlisted(_)))
+            .filter(|_| !is_order || self.owners.owns_as_one_value(field))
+    }
+
+    fn cause(&self, field: &FieldPath, editor: Origin) -> Cause {
+        let is_in_git = field.get(&self.fields.document).is_some();
+        match editor {
+            Origin::Unlisted(entry) if is_in_git || !self.was_in_git(field) => {
+                Cause::Unlisted(entry)
+            }
+            _ if self.live.is_paused() => Cause::Paused,
+            _ if is_in_git => Cause::OtherValue,
+            _ => Cause::Leftover,
+        }
+    }
+
+    /// A tool that is not a known editor may have made an edit for a person, which Git has had and removed again.
+    fn was_in_git(&self, field: &FieldPath) -> bool {
+        let at_base = match &self.sides.base.document {
+            Some(Document::Present(base)) => field.get(base),
+            _ => None,
+        };
+        let mut known = self.sides.subject.leftovers.iter();
+        at_base.is_some()
+            || self.owners.applier_lists(field)
+            || known.any(|left| field.overlaps_text(&left.field))
+    }
+}

@@ -1,0 +1,120 @@
+//! Replaces the entries of each compared object with what was found.
+
+use std::collections::BTreeMap;
+
+use model::{Now, Refusal, RefusalCode, ResourceId, TargetKey};
+use planning::status::Finding;
+use status_store::{Unwritten, UnwrittenKind};
+
+use super::{PAUSE, RETRY};
+use crate::effect::{Effect, Occurrence};
+use crate::state::unwritten::{entries, is_note};
+use crate::state::{BranchState, TargetState};
+
+/// How many new differences of one comparison get an Event. A first one may find hundreds.
+const ANNOUNCED: usize = 10;
+
+impl BranchState {
+    /// Takes the findings of a cycle, after the rest of its outcome. An object without one is compared later.
+    pub(in crate::state) fn take_findings(
+        &mut self,
+        now: Now,
+        mut compared: BTreeMap<TargetKey, Vec<Finding>>,
+        effects: &mut Vec<Effect>,
+    ) {
+        for (key, target) in self.targets.all_mut() {
+            let mut asked = std::mem::take(&mut target.comparisons.asked);
+            if asked.is_empty() {
+                continue;
+            }
+
+            let mut news = Vec::new();
+            for mut finding in compared.remove(key).unwrap_or_default() {
+                let id = finding.id.clone();
+                let has_same_notes = asked.remove(&id) == Some(target.notes_of(&id));
+                // A later state is compared next anyway, but a change that was planned since has made this one wrong.
+                if has_same_notes && !self.changes.has_news_of(key, &id) {
+                    let leftovers = std::mem::take(&mut finding.leftovers);
+                    self.applies.replace_leftovers(key, &id, leftovers);
+                    news.extend(target.take_finding(now, finding));
+                } else {
+                    target.compare(&id);
+                }
+            }
+            effects.extend(news.into_iter().take(ANNOUNCED).map(|refusal| {
+                let target = key.clone();
+                Effect::Announce(Box::new(Occurrence::Refused { target, refusal }))
+            }));
+
+            let comparisons = &mut target.comparisons;
+            let has_backlog = comparisons.due.len() >= super::BATCH;
+            comparisons.not_before = match (asked.is_empty(), has_backlog) {
+                (false, _) => now.monotonic + RETRY,
+                (true, false) => now.monotonic + PAUSE,
+                (true, true) => now.monotonic,
+            };
+            comparisons.due.extend(asked.into_keys());
+        }
+    }
+}
+
+impl TargetState {
+    /// Returns the reports that are new.
+    fn take_finding(&mut self, now: Now, finding: Finding) -> Vec<Refusal> {
+        let id = &finding.id;
+        let before = self.record.resolve(id, |entry| {
+            is_note(entry) || entry.kind == UnwrittenKind::Difference
+        });
+
+        let notes = before.iter().filter(|entry| is_note(entry));
+        for (note, result) in notes.zip(finding.notes) {
+            let with = |fields| Unwritten {
+                fields,
+                ..Unwritten::clone(note)
+            };
+            if let Some(fields) = result.reverted {
+                self.note_reverted(now, with(fields));
+            }
+            if let Some(fields) = result.differing {
+                self.record.insert(with(fields));
+            }
+        }
+        let live = self.comparisons.live.object(id);
+        let notes = self.notes_of(id);
+        self.noted_states.keep(id, &notes, live);
+        if finding.needs_plan {
+            self.request_snapshot_of(id);
+        }
+
+        let mut news = Vec::new();
+        for (refusal, fields) in finding.reports {
+            let known = before.iter().find(|it| it.refusal.code == refusal.code);
+            // A leftover gets its Event from the status.
+            if known.is_none() && refusal.code != RefusalCode::Leftover {
+                news.push(refusal.clone());
+            }
+            self.record.insert(Unwritten {
+                fields,
+                since: known.map_or(now.wall, |known| known.since),
+                ..entries::found(now, UnwrittenKind::Difference, refusal)
+            });
+        }
+
+        let comparisons = &mut self.comparisons;
+        comparisons.outdated.remove(id);
+        comparisons.live.note_document(id, finding.has_document);
+        match finding.unknown {
+            Some(why) => comparisons.unknown.insert(id.clone(), why),
+            None => comparisons.unknown.remove(id),
+        };
+        news
+    }
+
+    /// Ends what earlier comparisons have found of an object that is not compared any more.
+    pub(super) fn leave_uncompared(&mut self, id: &ResourceId) {
+        self.comparisons.outdated.remove(id);
+        self.comparisons.unknown.remove(id);
+        self.record
+            .resolve(id, |entry| entry.kind == UnwrittenKind::Difference);
+    }
+}

@@ -1,0 +1,291 @@
+//! The states of a target's live objects. They share their memory with the watches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{
+    ApplierOwner, Collection, Delivery, DesiredObject, ObjectState, RefusalCode, ResourceId,
+    Snapshot,
+};
+use planning::status::{Subject, Unknown, has_unreleased_edit, is_edited_output};
+use status_store::{CollectionProgress, UnwrittenKind};
+
+use crate::message::TargetConfig;
+use crate::state::{BranchState, TargetState};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct LiveObjects(BTreeMap<Collection, Listed>);
+
+#[derive(Debug, Clone, Default)]
+struct Listed {
+    objects: BTreeMap<ResourceId, Live>,
+    /// The objects that exist and are not captured.
+    left_out: BTreeSet<ResourceId>,
+}
+
+#[derive(Debug, Clone)]
+struct Live {
+    object: Arc<DesiredObject>,
+    had_document: Option<bool>,
+    is_newer_than_git: bool,
+}
+
+impl LiveObjects {
+    /// Returns the collections that may have an object. Those with different selectors overlap.
+    fn holding<'a>(
+        &'a self,
+        id: &'a ResourceId,
+    ) -> impl Iterator<Item = (&'a Collection, &'a Listed)> {
+        self.0.iter().filter(|(collection, _)| collection.holds(id))
+    }
+
+    fn get(&self, id: &ResourceId) -> Option<&Live> {
+        let mut collections = self.0.iter().filter(|(collection, _)| collection.holds(id));
+        collections.find_map(|(_, listed)| listed.objects.get(id))
+    }
+
+    fn each_mut<'a>(&'a mut self, id: &'a ResourceId) -> impl Iterator<Item = &'a mut Live> {
+        let collections = self.0.iter_mut().filter(|(it, _)| it.holds(id));
+        collections.filter_map(|(_, listed)| listed.objects.get_mut(id))
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = &ResourceId> {
+        self.0.values().flat_map(|listed| listed.objects.keys())
+    }
+
+    pub(super) fn object(&self, id: &ResourceId) -> Option<&Arc<DesiredObject>> {
+        self.get(id).map(|live| &live.object)
+    }
+
+    /// Returns `false` only for an object that names another Kustomization or Application.
+    pub(super) fn may_belong_to(&self, id: &ResourceId, owner: Option<&ApplierOwner>) -> bool {
+        let mark = self.object(id).and_then(|object| object.applier());
+        let mark = mark.filter(|mark| mark.kind().is_some());
+        mark.zip(owner).is_none_or(|(mark, owner)| mark == owner)
+    }
+
+    pub(super) fn note_document(&mut self, id: &ResourceId, has_document: bool) {
+        for live in self.each_mut(id) {
+            live.had_document = Some(has_document);
+        }
+    }
+}
+
+impl Live {
+    /// Returns whether it has no document, and its applier has written it since.
+    fn is_output_before(&self, later: &DesiredObject) -> bool {
+        self.had_document == Some(false) && self.object.applied_at() != later.applied_at()
+    }
+}
+
+impl Listed {
+    fn set(&mut self, object: &Arc<DesiredObject>, before: Option<Live>) {
+        let live = Live {
+            object: Arc::clone(object),
+            had_document: before.as_ref().and_then(|before| before.had_document),
+            is_newer_than_git: before.is_some_and(|before| {
+                before.is_newer_than_git || before.object.digest() != object.digest()
+            }),
+        };
+        self.objects.insert(object.id().clone(), live);
+    }
+}
+
+impl BranchState {
+    pub(in crate::state) fn take_state(&mut self, state: ObjectState) {
+        let Some(target) = self.targets.get_mut(&state.target) else {
+            return;
+        };
+        let comparisons = &mut target.comparisons;
+        comparisons.behind.remove(&state.id);
+        let Some(listed) = comparisons.live.0.get_mut(&state.collection) else {
+            return;
+        };
+
+        let before = listed.objects.remove(&state.id);
+        listed.left_out.remove(&state.id);
+        let mut is_upgraded = false;
+        if let Some(object) = &state.object {
+            is_upgraded = before
+                .as_ref()
+                .is_some_and(|before| before.is_output_before(object));
+            listed.set(object, before);
+        }
+
+        // An upgrade leaves the fields that an editor owns, also those that Git has removed.
+        let is_left =
+            |object: &Arc<DesiredObject>| has_unreleased_edit(object, &target.config.capture);
+        if is_upgraded && state.object.as_ref().is_some_and(is_left) {
+            target.request_snapshot_of(&state.id);
+        }
+        if !self.changes.is_unplanned(&state.target, &state.id) {
+            target.compare(&state.id);
+        }
+    }
+}
+
+impl TargetState {
+    /// Takes a change from a watch. The object is not compared until the state after it has arrived.
+    pub(in crate::state) fn expect_state(&mut self, delivery: &Delivery) {
+        if self.is_compared() {
+            self.comparisons.behind.insert(delivery.object_id().clone());
+        }
+    }
+
+    /// Takes the objects of an arriving snapshot. They are compared once it is planned.
+    pub(in crate::state) fn take_states(&mut self, snapshot: &Snapshot) {
+        if !self.is_compared() {
+            return;
+        }
+        let comparisons = &mut self.comparisons;
+        comparisons
+            .behind
+            .retain(|id| !snapshot.collection.holds(id));
+
+        let listed = comparisons
+            .live
+            .0
+            .entry(snapshot.collection.clone())
+            .or_default();
+        let mut before = std::mem::take(&mut listed.objects);
+        for object in &snapshot.objects {
+            listed.set(object, before.remove(object.id()));
+        }
+        listed.left_out = snapshot.protected.iter().cloned().collect();
+    }
+
+    /// Compares the objects and the documents of a snapshot that has been planned.
+    pub(in crate::state) fn compare_collection(
+        &mut self,
+        collection: &Collection,
+        absent: &[ResourceId],
+    ) {
+        let comparisons = &mut self.comparisons;
+        let live = comparisons.live.0.get(collection).into_iter();
+        let known = (self.record.objects())
+            .chain(comparisons.unknown.keys())
+            .chain(&comparisons.outdated)
+            .filter(|id| collection.holds(id));
+        let objects = live.flat_map(|listed| listed.objects.keys());
+        let objects = Vec::from_iter(objects.chain(known).chain(absent).cloned());
+        comparisons.outdate(objects);
+    }
+
+    pub(in crate::state) fn compare_changed_by_others(&mut self, objects: &BTreeSet<ResourceId>) {
+        let comparisons = &mut self.comparisons;
+        for id in objects {
+            for live in comparisons.live.each_mut(id) {
+                live.is_newer_than_git = false;
+            }
+            if comparisons.live.holding(id).next().is_some() {
+                comparisons.outdate([id.clone()]);
+            }
+        }
+
+        // Any file may have the values of a chart.
+        let all = comparisons
+            .live
+            .0
+            .values()
+            .flat_map(|listed| &listed.objects);
+        let edited = all.filter(|(_, live)| {
+            live.had_document == Some(false) && is_edited_output(&live.object, &self.config.capture)
+        });
+        for (id, _) in edited {
+            comparisons.unknown.insert(id.clone(), Unknown::NotApplied);
+            comparisons.due.insert(id.clone());
+        }
+    }
+
+    /// Compares whatever is not known to agree, as after a move of the base of a pull request.
+    pub(in crate::state) fn compare_differing(&mut self) {
+        if self.is_compared() {
+            let comparisons = &mut self.comparisons;
+            let objects = self.record.objects().chain(comparisons.unknown.keys());
+            comparisons.due.extend(objects.cloned());
+        }
+    }
+
+    /// Takes settings that are about to replace the current ones. A changed applier concerns only its own objects.
+    pub(in crate::state) fn compare_with_settings(&mut self, config: &TargetConfig) {
+        let (Some(before), Some(now)) = (&self.config.coordination, &config.coordination) else {
+            self.comparisons = super::Comparisons::default();
+            self.record
+                .resolve_all(|entry| entry.kind == UnwrittenKind::Difference);
+            return;
+        };
+        let [old, new] = [before, now].map(|it| &it.sharing.builds);
+        let is_changed = |owner: &ApplierOwner| {
+            let [old, new] = [old, new].map(|all| all.iter().filter(|it| it.owner == *owner));
+            !old.eq(new)
+        };
+        let mut changed = BTreeMap::new();
+        let concerns_all = self.config.capture != config.capture
+            || self.config.folder != config.folder
+            || self.config.encryption != config.encryption
+            || before.sharing.has_no_applier != now.sharing.has_no_applier;
+
+        let comparisons = &mut self.comparisons;
+        let all = comparisons.live.0.values_mut();
+        for (id, live) in all.flat_map(|listed| &mut listed.objects) {
+            // A document that the target does not read any more has not been removed.
+            live.had_document = live.had_document.map(|had| had && old == new);
+            let has_other_build = live.object.applier().is_some_and(|owner| {
+                *changed
+                    .entry(owner.clone())
+                    .or_insert_with(|| is_changed(owner))
+            });
+            if concerns_all || has_other_build {
+                comparisons.due.insert(id.clone());
+            }
+        }
+        self.compare_differing();
+    }
+
+    pub(in crate::state) fn forget_states(&mut self, collection: &Collection) {
+        let comparisons = &mut self.comparisons;
+        comparisons.live.0.remove(collection);
+        let is_watched = |id: &ResourceId| comparisons.live.holding(id).next().is_some();
+        let is_kept = |id: &ResourceId| !collection.holds(id) || is_watched(id);
+        comparisons.outdated.retain(is_kept);
+        comparisons.behind.retain(is_kept);
+        comparisons.unknown.retain(|id, _| is_kept(id));
+    }
+
+    /// Returns whether a snapshot is about to write an object. It is compared afterwards.
+    pub(super) fn awaits_snapshot(&self, id: &ResourceId) -> bool {
+        self.comparisons.live.holding(id).any(|(collection, _)| {
+            let progress = self.collections.get(collection);
+            progress.is_none_or(|progress| *progress == CollectionProgress::Queued)
+                || self.snapshots.will_write(collection, id)
+        })
+    }
+
+    /// Returns `None` for an object that no watch captures, or that has an entry of another part of the branch writer.
+    pub(super) fn subject(&self, id: &ResourceId) -> Option<Subject> {
+        let all = &self.comparisons.live;
+        let (collection, _) = all.holding(id).next()?;
+        let is_left_out = all
+            .holding(id)
+            .any(|(_, listed)| listed.left_out.contains(id));
+        let is_held = self.record.has(id, |entry| {
+            entry.kind == UnwrittenKind::State || entry.refusal.code == RefusalCode::PushRefused
+        });
+        if is_left_out || is_held {
+            return None;
+        }
+
+        let live = all.get(id);
+        Some(Subject {
+            id: id.clone(),
+            live: live.map(|live| Arc::clone(&live.object)),
+            selector: collection.selector.clone(),
+            notes: self.notes_of(id),
+            noted_states: self.noted_states.of(id),
+            leftovers: Vec::new(),
+            had_document: live.and_then(|live| live.had_document),
+            is_newer_than_git: live.is_some_and(|live| live.is_newer_than_git),
+            was_waiting: self.comparisons.unknown.get(id) == Some(&Unknown::NotApplied),
+        })
+    }
+}

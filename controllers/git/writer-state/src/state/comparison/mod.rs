@@ -1,0 +1,223 @@
+//! Keeps the record of a folder that people own equal to a comparison of the cluster with Git.
+//!
+//! An object is compared when it, its document, its applier or its notes change. The Git job does that at the end of
+//! a cycle, with [`planning::status`]. This file decides which objects are due, [`live`] has their states, and
+//! [`findings`] replaces their entries.
+
+mod findings;
+mod live;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Millis, ResourceId, TargetKey};
+use planning::status::{Note, Subject, Unknown};
+use status_store::{FolderState, Uncompared, UncomparedCause};
+
+use self::live::LiveObjects;
+use super::{BranchState, DraftKind, TargetState};
+use crate::cycle::ComparisonRequest;
+
+/// How many objects of a target one cycle compares. Edits wait meanwhile.
+const BATCH: usize = 250;
+/// The pause after a comparison, in which the writes of an apply or a busy controller collect.
+const PAUSE: Millis = 200;
+/// The pause after one that has failed.
+const RETRY: Millis = 5_000;
+/// How long the watches get to deliver the writes of an apply that has ended.
+const WATCH_DELAY: Millis = 2_000;
+
+/// The comparisons of one target.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Comparisons {
+    live: LiveObjects,
+    due: BTreeSet<ResourceId>,
+    /// The objects that were never compared, or not since Git or their applier has moved.
+    outdated: BTreeSet<ResourceId>,
+    /// The objects with a change whose resulting state has not arrived yet.
+    behind: BTreeSet<ResourceId>,
+    unknown: BTreeMap<ResourceId, Unknown>,
+    /// What the running cycle compares, with the notes that it was given.
+    asked: BTreeMap<ResourceId, Vec<Note>>,
+    /// The objects of an apply that has ended, and when they become outdated.
+    applied: Option<(Millis, BTreeSet<ResourceId>)>,
+    not_before: Millis,
+}
+
+impl Comparisons {
+    /// Returns whether an applier has yet to apply a commit.
+    pub(super) fn is_waiting_for_apply(&self) -> bool {
+        self.unknown.values().any(|why| *why == Unknown::NotApplied)
+    }
+
+    fn outdate(&mut self, objects: impl IntoIterator<Item = ResourceId>) {
+        for id in objects {
+            self.due.insert(id.clone());
+            self.outdated.insert(id);
+        }
+    }
+
+    fn view(&self) -> Option<Uncompared> {
+        let Some((first, why)) = self.unknown.iter().min_by_key(|(_, why)| **why) else {
+            return self.outdated.first().map(|first| Uncompared {
+                cause: UncomparedCause::Due,
+                count: self.outdated.len(),
+                first: Some(first.clone()),
+            });
+        };
+        Some(Uncompared {
+            cause: match why {
+                Unknown::NotApplied | Unknown::NotRemoved => UncomparedCause::NotApplied,
+                Unknown::Skipped => UncomparedCause::Skipped,
+                Unknown::ApplierUnknown => UncomparedCause::ApplierUnknown,
+            },
+            count: self.unknown.values().filter(|other| *other == why).count(),
+            first: Some(first.clone()),
+        })
+    }
+}
+
+impl TargetState {
+    /// Returns whether people own the folder, so that its record is a comparison.
+    pub(super) fn is_compared(&self) -> bool {
+        self.config.coordination.is_some()
+    }
+
+    pub(super) fn compare(&mut self, id: &ResourceId) {
+        if self.is_compared() {
+            self.comparisons.due.insert(id.clone());
+        }
+    }
+
+    /// Returns whether every object was compared with the last commits. Until then, the base commit has to stay: a
+    /// snapshot would write over a commit that the applier has skipped, and that is not reported yet.
+    pub(super) fn is_up_to_date(&self) -> bool {
+        self.can_compare()
+            && self.comparisons.outdated.is_empty()
+            && self.comparisons.applied.is_none()
+            && !self.collections.is_empty()
+            && !self.snapshots.will_write_all()
+    }
+
+    /// While a target is suspended, its edits would be reported, and then not be written when it resumes.
+    fn can_compare(&self) -> bool {
+        self.is_compared() && !self.config.suspended && self.folder == FolderState::Accepted
+    }
+
+    fn next_comparison_at(&self) -> Option<Millis> {
+        (self.can_compare() && !self.comparisons.due.is_empty())
+            .then_some(self.comparisons.not_before)
+    }
+
+    pub(crate) fn uncompared_view(&self) -> Option<Uncompared> {
+        if self.is_compared() {
+            return self.comparisons.view();
+        }
+        self.uncompared.first().map(|first| Uncompared {
+            cause: UncomparedCause::NotApplied,
+            count: self.uncompared.len(),
+            first: Some(first.clone()),
+        })
+    }
+
+    /// Takes the end of an apply. One that only moves on can end a wait, and any other can begin one.
+    pub(super) fn note_apply(&mut self, now: Millis, apply: &super::applies::Apply) {
+        let comparisons = &mut self.comparisons;
+        let is_its = |id: &&ResourceId| comparisons.live.may_belong_to(id, apply.owner.as_ref());
+        let reported = self.record.objects();
+        let mut objects = Vec::from_iter(comparisons.unknown.keys().chain(reported).filter(is_its));
+        if !apply.is_forward {
+            objects.extend(comparisons.live.ids().filter(is_its));
+        }
+
+        let objects = BTreeSet::from_iter(objects.into_iter().cloned());
+        if !objects.is_empty() {
+            let later = (now + WATCH_DELAY, BTreeSet::new());
+            comparisons.applied.get_or_insert(later).1.extend(objects);
+        }
+    }
+
+    pub(super) fn compare_applied_if_due(&mut self, now: Millis) {
+        let comparisons = &mut self.comparisons;
+        if let Some((_, objects)) = comparisons.applied.take_if(|(at, _)| *at <= now) {
+            comparisons.outdate(objects);
+        }
+    }
+
+    /// Takes the objects that are due. One that is `waiting` for its plan becomes due again afterwards.
+    fn take_subjects(&mut self, is_waiting: impl Fn(&ResourceId) -> bool) -> Vec<Subject> {
+        let mut subjects = Vec::new();
+        while subjects.len() < BATCH
+            && let Some(id) = self.comparisons.due.pop_first()
+        {
+            if is_waiting(&id) || self.comparisons.behind.contains(&id) || self.awaits_snapshot(&id)
+            {
+                continue;
+            }
+            match self.subject(&id) {
+                Some(subject) => {
+                    self.comparisons.asked.insert(id, subject.notes.clone());
+                    subjects.push(subject);
+                }
+                None => self.leave_uncompared(&id),
+            }
+        }
+        subjects
+    }
+}
+
+impl BranchState {
+    /// Returns when a cycle has to compare. A failing Git host shows in the status anyway, and would only delay it.
+    pub(super) fn next_comparison_at(&self) -> Option<Millis> {
+        if self.retry.is_some() || self.is_winding_down() {
+            return None;
+        }
+        let targets = self.targets.all();
+        targets
+            .filter_map(|(_, target)| target.next_comparison_at())
+            .min()
+    }
+
+    pub(super) fn next_apply_check_at(&self) -> Option<Millis> {
+        let applied = |(_, target): (_, &TargetState)| Some(target.comparisons.applied.as_ref()?.0);
+        self.targets.all().filter_map(applied).min()
+    }
+
+    /// Returns what the cycle that begins compares.
+    pub(super) fn comparison_requests(
+        &mut self,
+        now: Millis,
+    ) -> BTreeMap<TargetKey, ComparisonRequest> {
+        let mut requests = BTreeMap::new();
+        if self.next_comparison_at().is_none() {
+            return requests;
+        }
+        for (key, target) in self.targets.all_mut() {
+            // The snapshot may write what a comparison would report.
+            let has_snapshot = self.writes.drafts.iter().any(|draft| {
+                draft.target_key() == key && matches!(draft.kind, DraftKind::Resync(_))
+            });
+            if has_snapshot || target.next_comparison_at().is_none_or(|at| at > now) {
+                continue;
+            }
+
+            let mut subjects = target.take_subjects(|id| self.changes.is_unplanned(key, id));
+            for subject in &mut subjects {
+                subject.leftovers = self.applies.leftovers_of(key, &subject.id);
+            }
+            if !subjects.is_empty() {
+                let applied = self.applies.applied(key);
+                requests.insert(key.clone(), ComparisonRequest { subjects, applied });
+            }
+        }
+        requests
+    }
+
+    /// Compares the objects whose changes have been planned, or have got their outcome without a plan.
+    pub(super) fn compare_decided(&mut self) {
+        for (key, id) in self.changes.take_decided() {
+            if let Some(target) = self.targets.get_mut(&key) {
+                target.compare(&id);
+            }
+        }
+    }
+}

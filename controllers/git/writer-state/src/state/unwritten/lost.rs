@@ -1,0 +1,53 @@
+//! The list of what no comparison shows: edits that were reverted before they reached Git, and gaps in the history.
+
+use std::sync::Arc;
+
+use model::{Gap, Millis};
+use status_store::Unwritten;
+
+/// How long an entry is listed.
+const LIFETIME: Millis = 86_400_000;
+/// How many are. The oldest edits make room.
+const MAX_LISTED: usize = 20;
+
+/// Oldest first.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Lost(Arc<[Unwritten]>);
+
+impl Lost {
+    pub(crate) fn view(&self) -> Arc<[Unwritten]> {
+        Arc::clone(&self.0)
+    }
+
+    pub(in crate::state) fn has_gap(&self) -> bool {
+        self.0.iter().any(|entry| entry.period.is_some())
+    }
+
+    /// Adds an entry, in place of one about the same fields. Gaps are joined.
+    pub(in crate::state) fn add(&mut self, mut entry: Unwritten) {
+        let mut entries = self.0.to_vec();
+        let is_same = |known: &mut Unwritten| {
+            (&known.refusal.object, &known.fields) == (&entry.refusal.object, &entry.fields)
+        };
+        let earlier = Vec::from_iter(entries.extract_if(.., is_same).filter_map(|it| it.period));
+        entry.period = Gap::covering(earlier.into_iter().chain(entry.period));
+        entries.push(entry);
+
+        if entries.len() > MAX_LISTED
+            && let Some(oldest) = entries.iter().position(|entry| entry.period.is_none())
+        {
+            entries.remove(oldest);
+        }
+        self.0 = entries.into();
+    }
+
+    pub(super) fn expire(&mut self, now: Millis) {
+        let is_current = |entry: &&Unwritten| {
+            let since = entry.period.map_or(entry.since, |gap| gap.to);
+            now < since.saturating_add(LIFETIME)
+        };
+        if !self.0.iter().all(|entry| is_current(&entry)) {
+            self.0 = self.0.iter().filter(is_current).cloned().collect();
+        }
+    }
+}
