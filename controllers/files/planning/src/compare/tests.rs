@@ -225,7 +225,11 @@ fn a_snapshot_and_its_preview_write_only_editors_values() {
         let case = Case::of(&[("a", value, manager)]);
         let expected = (is_written.then(|| json!({"a": value})), reported);
         // The status reports what the operator's snapshot leaves out.
- assert_eq!(case.resync(&git, &git), (expected.0.clone(), None), "{manager}");
+        assert_eq!(
+            case.resync(&git, &git),
+            (expected.0.clone(), None),
+            "{manager}"
+        );
         assert_eq!(
             case.compare(Input::Snapshot, &git, None),
             expected,
@@ -239,10 +243,7 @@ fn a_snapshot_keeps_a_missing_field_and_a_command_removes_it() {
     let [old, new] = [json!({"a": "x"}), json!({"a": "x", "b": "x"})].map(|it| commit(&it));
     let mut case = Case::of(&[("a", "x", ARGO_CD), ("c", "x", "kubectl-edit")]);
     let written = Some(json!({"a": "x", "b": "x", "c": "x"}));
-    assert_eq!(
-        case.resync(&new, &new),
-        (written.clone(), None)
-    );
+    assert_eq!(case.resync(&new, &new), (written.clone(), None));
     assert_eq!(case.resync(&old, &new), (written.clone(), None));
     case.base.verified.clear();
     assert_eq!(case.resync(&new, &new), (written, None));
@@ -256,7 +257,8 @@ fn a_snapshot_keeps_a_missing_field_and_a_command_removes_it() {
 fn a_snapshot_brings_back_no_removed_document() {
     let base = commit(&json!({"a": "x"}));
     for (value, manager) in [("y", "kubectl-edit"), ("x", "kubectl-edit"), ("y", "robot")] {
-        let (written, _) = Case::of(&[("a", value, manager)]).resync(&base, &FilesInMemory::default());
+        let (written, _) =
+            Case::of(&[("a", value, manager)]).resync(&base, &FilesInMemory::default());
         assert_eq!(written, None, "{manager}");
     }
 }

@@ -120,10 +120,15 @@ fn an_earlier_status_reaches_the_branch_writer_whole_before_its_first_snapshot()
     let status = serde_json::from_str(include_str!("status-f52f06ea.json")).unwrap();
     Arc::make_mut(&mut observed.subject.object).status = Some(status);
 
-    let Some(RecordRequest::Restore { entries, unnamed, .. }) = crate::git_target::unwritten::restore_first(&observed) else {
+    let Some(RecordRequest::Restore {
+        entries, unnamed, ..
+    }) = crate::git_target::unwritten::restore_first(&observed)
+    else {
         unreachable!("nothing is restored");
     };
-    let entries = entries.iter().map(|it| format!("{:?} {} {}", it.kind, it.refusal.code, it.fields.concat()));
+    let entries = entries
+        .iter()
+        .map(|it| format!("{:?} {} {}", it.kind, it.refusal.code, it.fields.concat()));
     let expected = [
         "Period HistoryUnavailable ",
         "Deletion RemovalWithheld ",
@@ -154,6 +159,13 @@ fn a_lost_edit_is_stored_and_leaves_the_target_in_sync() {
 
     let mut restarted = running();
     Arc::make_mut(&mut restarted.subject.object).status = Some(decision(&observed).status);
-    let restore = RecordRequest::Restore { entries: Vec::new(), lost: vec![deletion(1)], unnamed: 0 };
-    assert_eq!(crate::git_target::unwritten::restore(&restarted), Some(restore));
+    let restore = RecordRequest::Restore {
+        entries: Vec::new(),
+        lost: vec![deletion(1)],
+        unnamed: 0,
+    };
+    assert_eq!(
+        crate::git_target::unwritten::restore(&restarted),
+        Some(restore)
+    );
 }
