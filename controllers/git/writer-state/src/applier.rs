@@ -8,7 +8,7 @@
 //!    means that the attempt was declined and nothing may be sent.
 //! 3. The dispatcher records and starts the operation, follows it, and always ends with `Completed`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{
@@ -34,6 +34,9 @@ pub struct Coordination {
     /// Set with `capture: Edits`.
     #[serde(default)]
     pub coverage: Option<crate::coverage::Coverage>,
+    /// The appliers that other targets cover in its place, as those of another repository.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub covered_by_others: BTreeSet<model::ApplierOwner>,
     /// Read only when the branch writer first learns of the claim or target.
     pub recorded: RecordedState,
 }
@@ -45,6 +48,7 @@ impl PartialEq for Coordination {
         self.claim == other.claim
             && self.sharing == other.sharing
             && self.coverage == other.coverage
+            && self.covered_by_others == other.covered_by_others
             && settings(self) == settings(other)
     }
 }

@@ -296,6 +296,9 @@ pub struct Details {
     /// The fields that a commit window has edited, without secrets, if their names may have any.
     #[serde(default, with = "crate::record::as_pairs")]
     pub edited: BTreeMap<ResourceId, Vec<String>>,
+    /// The edited fields of chart output that the values render now.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub in_values: BTreeMap<ResourceId, Vec<String>>,
     /// The fields that differ.
     #[serde(with = "crate::record::as_pairs")]
     pub fields: BTreeMap<ResourceId, Vec<String>>,

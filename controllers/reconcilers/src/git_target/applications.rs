@@ -98,6 +98,60 @@ pub(super) fn held_folders(stores: &Stores, own: &Candidate) -> Vec<(FolderPath,
     held
 }
 
+/// Returns the other targets of a target's source cluster, if it has `spec.appliers`.
+pub(super) fn neighbours(stores: &Stores, own: &Candidate) -> Vec<Arc<GitTarget>> {
+    if own.object.spec.appliers.is_none() {
+        return Vec::new();
+    }
+    let is_neighbour = |target: &Arc<GitTarget>| {
+        let key = NamespacedName::of(target.as_ref()).filter(|key| *key != own.object_key);
+        key.is_some_and(|key| {
+            candidate(stores, &key, Arc::clone(target)).provider_key == own.provider_key
+        })
+    };
+    stores
+        .git_targets
+        .state()
+        .into_iter()
+        .filter(is_neighbour)
+        .collect()
+}
+
+/// Returns the appliers that a target's status lists as covered.
+pub(super) fn covered_in(target: &GitTarget) -> impl Iterator<Item = &FolderApplier> {
+    let sharing = target.status.iter().flat_map(|status| &status.sharing);
+    let appliers = sharing.flat_map(|sharing| &sharing.appliers);
+    appliers.filter(|applier| applier.state == ApplierState::Applying)
+}
+
+/// Returns the appliers that a target does not cover, and a neighbour does. Their edits are not its own to refuse.
+pub(super) fn covered_by_others(observed: &Observed) -> BTreeSet<ApplierOwner> {
+    let covered = observed
+        .neighbours
+        .iter()
+        .flat_map(|target| covered_in(target));
+    let covered = BTreeSet::from_iter(
+        covered
+            .filter_map(|it| Some((it.kind.as_str(), it.namespace.as_deref()?, it.name.as_str()))),
+    );
+    let is_covered = |row: &&Row| {
+        let applier = &row.applier;
+        covered.contains(&(
+            applier.kind.applier_kind(),
+            &applier.namespace,
+            &applier.name,
+        ))
+    };
+
+    let rows = observed
+        .findings
+        .coverage
+        .iter()
+        .flat_map(|coverage| &coverage.rows);
+    let others = rows.filter(|row| !row.is_covered).filter(is_covered);
+    others.map(|row| row.owner.clone()).collect()
+}
+
 fn folder_of(target: &Candidate) -> Option<(FolderPath, String)> {
     Some((
         FolderPath::new(&target.object.spec.path).ok()?,

@@ -26,6 +26,7 @@ pub(super) fn config(
         reapply_on_refusal: observed.subject.object.spec.on_refusal == Some(OnRefusal::Reapply),
         catch_up_after: claim.and_then(Claim::catch_up_after),
         coverage: coverage(observed, rules),
+        covered_by_others: super::applications::covered_by_others(observed),
         recorded: sharing::complete(observed, recorded.unwrap_or_default()),
     })
 }

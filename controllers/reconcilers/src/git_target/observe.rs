@@ -36,6 +36,8 @@ pub(super) struct Observed {
     pub(super) providers: Vec<Arc<KubeProvider>>,
     /// With `spec.appliers`, the folders of other targets.
     pub(super) held: Vec<(FolderPath, String)>,
+    /// With `spec.appliers`, the other targets of its KubeProvider.
+    pub(super) neighbours: Vec<Arc<GitTarget>>,
     pub(super) rules: Vec<Rule>,
     /// The applier claim that the target names, if it exists and the GitBranch has no pull requests.
     pub(super) claim: Option<Claim>,
@@ -121,6 +123,7 @@ pub(super) fn observe(
         siblings: siblings.collect(),
         providers: stores.kube_providers.state(),
         held: applications::held_folders(stores, &subject),
+        neighbours: applications::neighbours(stores, &subject),
         rules: stores.rules_of(object_key),
         claim: stores
             .usable_claim(&subject.object)

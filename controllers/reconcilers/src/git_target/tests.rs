@@ -153,6 +153,7 @@ fn new() -> Observed {
     let subject = candidate(target("team-a/apps", "apps", json!({})));
     Observed {
         held: Vec::new(),
+        neighbours: Vec::new(),
         key: key(),
         namespace_terminating: false,
         siblings: vec![subject.clone()],

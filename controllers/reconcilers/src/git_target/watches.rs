@@ -11,9 +11,13 @@ use crate::follow::Change;
 use crate::object_key::NamespacedName;
 use crate::routes::owner_changed;
 
-/// A target that comes or goes may free or take a folder of the others on its branch.
+/// A target that comes or goes may free or take a folder of the others on its branch, or an applier.
 pub(crate) fn on_git_target(change: &Change<GitTarget>, stores: &Stores) -> Vec<NamespacedName> {
-    if !owner_changed(change) {
+    let covers_others = change.differs(|target| {
+        let covered = super::applications::covered_in(target);
+        Vec::from_iter(covered.map(|applier| (applier.namespace.clone(), applier.name.clone())))
+    });
+    if !owner_changed(change) && !covers_others {
         return Vec::new();
     }
     let Some(object) = change.object() else {

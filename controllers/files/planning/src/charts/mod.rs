@@ -70,6 +70,8 @@ pub struct HelmReport {
     pub output: Option<String>,
     /// The outcome has the first refusal of each object, and these are the others.
     pub more_refusals: Vec<Refusal>,
+    /// The edited fields that the values render now.
+    pub rendered_fields: Vec<(ResourceId, model::FieldPath)>,
 }
 
 /// The work on one release.
@@ -283,6 +285,7 @@ impl<'a> Work<'a> {
             notes: Vec::new(),
             output: None,
             more_refusals: Vec::new(),
+            rendered_fields: Vec::new(),
         };
         Self {
             group,
@@ -426,7 +429,7 @@ impl<'a> Work<'a> {
 
         for FieldOutcome { id, field, verdict } in found.fields {
             match (verdict, &result) {
-                (Verdict::InGit, _) => {}
+                (Verdict::InGit, _) => self.report.rendered_fields.push((id, field)),
                 (Verdict::Refused(refusal), _) => {
                     self.refusals.push(self.located(refusal, Some(&field)));
                 }
@@ -444,7 +447,10 @@ impl<'a> Work<'a> {
                         Some(&field),
                     ));
                 }
-                (Verdict::Written, _) => self.landed.push(id),
+                (Verdict::Written, _) => {
+                    self.report.rendered_fields.push((id.clone(), field));
+                    self.landed.push(id);
+                }
             }
         }
 

@@ -49,7 +49,7 @@ pub struct Subject {
     pub had_document: Option<bool>,
     /// Whether the object was written after the last commit of others that changed it.
     pub is_newer_than_git: bool,
-    /// Whether a commit that may have changed it was not applied at the last comparison, or has come since.
+    /// Whether a commit that may have changed its values was not applied at the last comparison, or has come since.
     pub was_waiting: bool,
 }
 
@@ -87,7 +87,9 @@ pub struct Finding {
     pub notes: Vec<NoteResult>,
     /// The differences without a note, each with the names of its fields.
     pub reports: Vec<(Refusal, Vec<String>)>,
-    /// Those of them that Git has removed.
+    /// Whether the last reports stand, because its build cannot be read. They keep snapshots from undoing a commit.
+    pub keeps_reports: bool,
+    /// The differences that Git has removed.
     pub leftovers: Vec<Leftover>,
     pub unknown: Option<Unknown>,
     /// Whether it has a document, or is still the object of one that Git has removed.
@@ -112,6 +114,8 @@ pub enum Unknown {
     NotApplied,
     /// Git has removed it or a field since then, and an apply may leave that.
     NotRemoved,
+    /// It may be the output of a chart whose values Git has changed since then.
+    ValuesChanged,
     /// It differs, and tells its applier to skip it.
     Skipped,
     /// It lacks a field, and the commit that its applier has applied is not known.

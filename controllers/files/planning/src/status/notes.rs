@@ -154,7 +154,7 @@ impl<'a> Notes<'a> {
 fn keeps_deletion(case: &Case, note: &Note) -> bool {
     match case {
         Case::OnlyInGit { is_kept, .. } => !is_kept,
-        Case::Uncomparable => true,
+        Case::Uncomparable | Case::Unreadable => true,
         // The output of a chart has no document.
         _ => note.code == RefusalCode::HelmValues,
     }

@@ -32,8 +32,10 @@ pub(super) enum Case {
     Neither,
     /// The object is excluded, or agrees with the base of the pull request.
     Settled,
-    /// Only its notes say anything: its build cannot be read, it has several documents, or it is another applier's.
+    /// Only its notes say anything: it has several documents, or it is another applier's.
     Uncomparable,
+    /// Its build cannot be read, so what was found before stands.
+    Unreadable,
 }
 
 /// The comparison of an object with its document.
@@ -131,7 +133,7 @@ impl<'a> Sides<'a> {
             Case::OnlyInGit { .. } => true,
             // Most objects without a document never had one.
             Case::OnlyLive => self.subject.had_document != Some(false),
-            Case::Neither | Case::Settled | Case::Uncomparable => false,
+            Case::Neither | Case::Settled | Case::Uncomparable | Case::Unreadable => false,
         }
     }
 
@@ -201,7 +203,7 @@ impl Case {
 
         let document = folder.document(id, live.and_then(DesiredObject::applier))?;
         Ok(match (document, live) {
-            (Document::Unknown, _) => Self::Uncomparable,
+            (Document::Unknown, _) => Self::Unreadable,
             (Document::Absent, None) => Self::Neither,
             (Document::Absent, Some(live)) if live.other_applier().is_some() => Self::Uncomparable,
             (Document::Absent, Some(_)) => Self::OnlyLive,

@@ -65,7 +65,7 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         }
         _ => Output::default(),
     };
-    unknown.extend(output.is_waiting.then_some(Unknown::NotApplied));
+    unknown.extend(output.is_waiting.then_some(Unknown::ValuesChanged));
 
     // That Git has removed the object explains more than a doubt about it.
     if matches!(sides.case, Case::OnlyLive) && differing.contains_key(&Cause::Leftover) {
@@ -86,11 +86,12 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         notes: results,
         leftovers: match sides.case {
             // Nothing shows that they have ended.
-            Case::Uncomparable if live.is_some() => subject.leftovers.clone(),
+            Case::Uncomparable | Case::Unreadable if live.is_some() => subject.leftovers.clone(),
             _ => left.map(leftover).collect(),
         },
         reports: reports::of(&subject.id, differing, name),
         unknown: unknown.into_iter().min(),
+        keeps_reports: matches!(sides.case, Case::Unreadable) && live.is_some(),
         has_document,
         needs_plan: notes.needs_plan || output.needs_plan,
     }

@@ -24,12 +24,16 @@ impl BranchState {
             return false;
         }
 
-        let is_held = other.is_some_and(|owner| applications.is_held(owner));
+        let coordination = target.and_then(|target| target.config.coordination.as_ref());
+        let is_anothers = other.is_some_and(|owner| {
+            applications.is_held(owner)
+                || coordination.is_some_and(|it| it.covered_by_others.contains(owner))
+        });
         let mut outcome = Outcome::NotAnEdit;
         if let Some(owner) = other {
             // A snapshot finds the edit if its applier is covered later.
             self.applies.note_other_applier(delivery, owner);
-            if !is_held && delivery.writer.is_user() && delivery.author.is_person() {
+            if !is_anothers && delivery.writer.is_user() && delivery.author.is_person() {
                 outcome = Outcome::Refused(Arc::new(Cause {
                     reason: RefusalCode::AppliedElsewhere.to_string(),
                     message: format!("{owner} applies the object, and is not covered"),

@@ -142,6 +142,13 @@ impl Cycle<'_> {
         details
             .values_files
             .extend(values.iter().flat_map(|it| it.objects.iter().cloned()));
+        for (id, field) in values.iter().flat_map(|it| &it.rendered_fields) {
+            details
+                .in_values
+                .entry(id.clone())
+                .or_default()
+                .push(field.to_string());
+        }
         withheld.report(&mut details, &mut retained);
         retained.extend(conflicts.kept);
         retained.extend(findings.unswept.iter().cloned());

@@ -103,6 +103,7 @@ pub(super) fn mask(
         .map(|entry| &mut entry.field);
     recorded
         .chain(details.edited.values_mut().flatten())
+        .chain(details.in_values.values_mut().flatten())
         .for_each(|name| secrets.mask(name));
     verdict
         .refused

@@ -301,6 +301,7 @@ impl Simulation {
     pub(crate) fn configure(&mut self) {
         let applier = Applier::parse("Kustomization/flux-system/apps").unwrap();
         let coordination = Coordination {
+            covered_by_others: BTreeSet::new(),
             coverage: None,
             claim: self.setup.is_claimed.then(|| (claim(), applier)),
             sharing: self.sharing.clone(),

@@ -218,7 +218,7 @@ fn without_the_stored_release_no_later_edit_commits_a_hidden_value() -> Result<(
     env.stop_operator()?;
     env.start_operator()?;
     env.wait_synced(TARGET)?;
-    wait_refusal(&env.admin, "web-1", &["GitMayBeAhead"])?;
+    wait_refusal(&env.admin, "web-1", &["HelmValues"])?;
     is_refused(&env, "5")
 }
 

@@ -118,7 +118,9 @@ impl Comparison<'_> {
 
     fn write_of_waiting(&self, object: &DesiredObject, at_base: Option<&Value>) -> Write {
         let differences = at_base.map(|at_base| Differences::of(&self.tip, at_base, object));
-        Write::Fields(differences.map(|it| it.edits()).unwrap_or_default())
+        let mut edits = differences.map(|it| it.edits()).unwrap_or_default();
+        edits.retain(|field| !self.base.is_reported(object.id(), field));
+        Write::Fields(edits)
     }
 
     /// Takes an object that its applier does not get from a document of the folder.

@@ -63,7 +63,7 @@ impl TargetState {
     fn take_finding(&mut self, now: Now, finding: Finding) -> Vec<Refusal> {
         let id = &finding.id;
         let before = self.record.resolve(id, |entry| {
-            is_note(entry) || entry.kind == UnwrittenKind::Difference
+            is_note(entry) || (entry.kind == UnwrittenKind::Difference && !finding.keeps_reports)
         });
 
         let notes = before.iter().filter(|entry| is_note(entry));

@@ -192,7 +192,9 @@ impl TargetState {
             live.had_document == Some(false) && is_edited_output(&live.object, &self.config.capture)
         });
         for (id, _) in edited {
-            comparisons.unknown.insert(id.clone(), Unknown::NotApplied);
+            comparisons
+                .unknown
+                .insert(id.clone(), Unknown::ValuesChanged);
             comparisons.due.insert(id.clone());
         }
     }
@@ -285,7 +287,7 @@ impl TargetState {
             leftovers: Vec::new(),
             had_document: live.and_then(|live| live.had_document),
             is_newer_than_git: live.is_some_and(|live| live.is_newer_than_git),
-            was_waiting: self.comparisons.unknown.get(id) == Some(&Unknown::NotApplied),
+            was_waiting: self.comparisons.unknown.get(id) == Some(&Unknown::ValuesChanged),
         })
     }
 }

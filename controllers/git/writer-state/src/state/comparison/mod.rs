@@ -44,7 +44,7 @@ pub(crate) struct Comparisons {
 }
 
 impl Comparisons {
-    /// Returns whether an applier has yet to apply a commit.
+    /// Returns whether a commit is not applied yet, and the objects will show when it is.
     pub(super) fn is_waiting_for_apply(&self) -> bool {
         self.unknown.values().any(|why| *why == Unknown::NotApplied)
     }
@@ -66,7 +66,9 @@ impl Comparisons {
         };
         Some(Uncompared {
             cause: match why {
-                Unknown::NotApplied | Unknown::NotRemoved => UncomparedCause::NotApplied,
+                Unknown::NotApplied | Unknown::NotRemoved | Unknown::ValuesChanged => {
+                    UncomparedCause::NotApplied
+                }
                 Unknown::Skipped => UncomparedCause::Skipped,
                 Unknown::ApplierUnknown => UncomparedCause::ApplierUnknown,
             },

@@ -136,8 +136,17 @@ impl TargetState {
         let is_news = match (planned.change, &mut note) {
             (Some(change), note) => {
                 // The plan may name other fields too, and an earlier edit of those has its own reason.
-                let edited = planned.verdict.details.edited.get(planned.id).cloned();
-                let edited = edited.unwrap_or_else(|| entries::field_names(&change.change));
+                let details = &planned.verdict.details;
+                let edited = details.edited.get(planned.id).cloned();
+                let mut edited = edited.unwrap_or_else(|| entries::field_names(&change.change));
+                // No comparison would find that these agree.
+                let written = details
+                    .in_values
+                    .get(planned.id)
+                    .map_or(&[][..], Vec::as_slice);
+                if !edited.iter().all(|name| written.contains(name)) {
+                    edited.retain(|name| !written.contains(name));
+                }
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;
                 }

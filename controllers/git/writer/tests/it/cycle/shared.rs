@@ -26,6 +26,7 @@ fn shared() -> Arc<TargetConfig> {
     Arc::new(TargetConfig {
         prune: manifests::PruneMode::Always,
         coordination: Some(Coordination {
+            covered_by_others: std::collections::BTreeSet::new(),
             coverage: None,
             claim: Some((
                 claim,
