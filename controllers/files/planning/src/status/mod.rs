@@ -38,6 +38,7 @@ pub struct Subject {
     pub id: ResourceId,
     /// With its field managers. `None` if the watch does not have it.
     pub live: Option<Arc<DesiredObject>>,
+    pub kind: String,
     /// The selector of its watch. A document that it does not match has no object to compare with.
     pub selector: Selector,
     pub notes: Vec<Note>,

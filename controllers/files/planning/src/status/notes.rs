@@ -44,6 +44,8 @@ impl<'a> Notes<'a> {
         let sides = self.sides;
         match (&sides.case, sides.subject.live.as_deref()) {
             (Case::Settled, _) => NoteResult::default(),
+            // The build has been repaired.
+            (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => NoteResult::default(),
             (_, Some(_)) if note.is_deletion => NoteResult {
                 differing: None,
                 reverted: Some(Vec::new()),

@@ -24,7 +24,6 @@ pub(super) enum Case {
     Both(Fields),
     /// The document has no object.
     OnlyInGit {
-        kind: String,
         /// Whether `prune.mode` would keep it after a deletion.
         is_kept: bool,
     },
@@ -109,9 +108,9 @@ impl<'a> Sides<'a> {
                 })
             }
             (Some(owner), _) => appliers.find(|applier| applier.owner == *owner),
-            (None, Case::OnlyInGit { kind, .. }) => appliers.find(|applier| {
+            (None, Case::OnlyInGit { .. } | Case::Neither) => appliers.find(|applier| {
                 let mut inventory = applier.inventory.iter();
-                inventory.any(|inventory| inventory.contains(&subject.id, kind))
+                inventory.any(|inventory| inventory.contains(&subject.id, &subject.kind))
             }),
             (None, _) => None,
         };
@@ -220,7 +219,6 @@ impl Case {
                     return Ok(Self::Uncomparable);
                 }
                 Self::OnlyInGit {
-                    kind: document["kind"].as_str().unwrap_or_default().to_owned(),
                     is_kept: policy.prune == PruneMode::Never || folder.is_kept_as_unmarked(id),
                 }
             }

@@ -111,6 +111,7 @@ impl Case {
                 name: ObjectName::new("web").unwrap(),
             },
             live: self.object(&self.live, &policy.capture),
+            kind: "ConfigMap".to_owned(),
             selector: Selector::everything(),
             notes: self.notes.clone(),
             noted_states: names

@@ -6,13 +6,13 @@ use manifests::plan::Document;
 use manifests::{Policy, PruneMode};
 use model::capture::Origin;
 use model::fields::Ownership;
-use model::{Author, DesiredObject, FieldPath, Leftover, RefusalCode};
+use model::{ApplierOwner, Author, DesiredObject, FieldPath, Leftover, RefusalCode, Selector};
 
 use super::charts::Output;
 use super::notes::Notes;
 use super::reports::{self, Cause};
 use super::sides::{Case, Fields, Sides};
-use super::{Finding, Unknown};
+use super::{AppliedBy, Finding, Unknown};
 use crate::compare::evidence::{Evidence, MISSING, is_skipped_by_flux};
 use crate::doubts::Reason;
 
@@ -36,8 +36,11 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
 
     let rows = match (&sides.case, live) {
         (Case::Both(fields), Some(live)) => rows_of_fields(sides, fields, live, &notes, policy),
-        (Case::OnlyInGit { kind, .. }, _) if !has_note => {
-            vec![(FieldPath::default(), row_of_absent(sides, kind, policy))]
+        (Case::OnlyInGit { .. }, _) if !has_note => {
+            vec![(FieldPath::default(), row_of_absent(sides, policy))]
+        }
+        (Case::Neither, _) if !has_note && is_deployed_without_document(sides) => {
+            vec![(FieldPath::default(), row_of_absent(sides, policy))]
         }
         (Case::OnlyLive, Some(live)) => {
             vec![(FieldPath::default(), row_of_undocumented(sides, live))]
@@ -97,10 +100,23 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
     }
 }
 
-fn row_of_absent(sides: &Sides<'_>, kind: &str, policy: &Policy) -> Row {
+/// Returns whether Flux has applied the tip with an object that we find no document for, as in a folder that is deployed twice.
+fn is_deployed_without_document(sides: &Sides<'_>) -> bool {
+    let (id, is_at_tip) = (&sides.subject.id, sides.applied.document.is_none());
+    let is_flux = |applier: &AppliedBy| {
+        matches!(applier.owner, ApplierOwner::Flux { .. }) && applier.commit.is_some()
+    };
+    // A Job may have expired.
+    is_at_tip
+        && &*id.type_id.group != "batch"
+        && sides.subject.selector == Selector::everything()
+        && sides.applier.is_some_and(is_flux)
+}
+
+fn row_of_absent(sides: &Sides<'_>, policy: &Policy) -> Row {
     let inventory = sides.applier.and_then(|applier| applier.inventory.as_ref());
-    let is_deployed =
-        inventory.is_some_and(|inventory| inventory.contains(&sides.subject.id, kind));
+    let is_deployed = inventory
+        .is_some_and(|inventory| inventory.contains(&sides.subject.id, &sides.subject.kind));
     match sides.applied.document {
         Some(Document::Absent | Document::Unknown) => Row::Unknown(Unknown::NotApplied),
         // A folder may have documents that nothing deploys here. The retention status counts those.

@@ -451,7 +451,9 @@ impl BranchState {
             BranchMessage::Record(key, mut request) => {
                 self.take_held_request(&key, &mut request);
                 match (self.targets.get_mut(&key), request) {
-                    (Some(target), RecordRequest::Acknowledge) => target.acknowledge(),
+                    (Some(target), RecordRequest::Acknowledge) => {
+                        self.applies.forget_marks(&key, &target.acknowledge())
+                    }
                     (Some(target), RecordRequest::WriteSnapshots) => target.allow_snapshot_writes(),
                     (
                         Some(target),

@@ -278,6 +278,7 @@ impl BranchState {
             // The target has left, but the outcome of its last changes is still reported.
             None => Additions::unrecorded(&verdict),
         };
+        self.applies.forget_marks(&key, &additions.undone);
         self.targets.revisit_new_objects(&verdict);
         self.changes.note_verdict(draft, &verdict, &additions);
         let omitted = verdict

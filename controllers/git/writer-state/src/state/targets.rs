@@ -37,6 +37,7 @@ pub struct TargetState {
     pub(super) uncompared: BTreeSet<ResourceId>,
     pub(super) comparisons: super::comparison::Comparisons,
     pub(super) noted_states: super::unwritten::NotedStates,
+    pub(super) first_values: super::unwritten::FirstValues,
     pub(crate) lost: super::unwritten::Lost,
     /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
     pub(super) replayed: BTreeSet<ResourceId>,
@@ -353,6 +354,7 @@ impl TargetState {
             uncompared: BTreeSet::new(),
             comparisons: super::comparison::Comparisons::default(),
             noted_states: super::unwritten::NotedStates::default(),
+            first_values: super::unwritten::FirstValues::new(),
             lost: super::unwritten::Lost::default(),
             replayed: BTreeSet::new(),
             watched: Arc::default(),

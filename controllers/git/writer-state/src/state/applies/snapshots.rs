@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Millis, Snapshot, TargetKey};
+use model::{Millis, ResourceId, Snapshot, TargetKey};
 use status_store::FollowedCommit;
 
 use super::{Applier, Applies, Observed, Reasons};
@@ -101,6 +101,16 @@ impl Applies {
             folders.insert(key.clone(), folder);
         }
         folders
+    }
+
+    /// Forgets the refused fields of objects that another applier deploys, so that no snapshot reports them again.
+    pub(in crate::state) fn forget_marks(&mut self, target: &TargetKey, objects: &[ResourceId]) {
+        let applier = self.of_target(target).filter(|_| !objects.is_empty());
+        if let Some(observed) = applier.and_then(|applier| applier.observed.get_mut(target)) {
+            observed
+                .refused_fields
+                .retain(|mark| !objects.contains(&mark.object));
+        }
     }
 
     /// Takes what planning a draft found out. Called before its refusals are recorded.

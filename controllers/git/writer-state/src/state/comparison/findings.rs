@@ -82,6 +82,9 @@ impl TargetState {
         let live = self.comparisons.live.object(id);
         let notes = self.notes_of(id);
         self.noted_states.keep(id, &notes, live);
+        if notes.is_empty() {
+            self.first_values.remove(id);
+        }
         if finding.needs_plan {
             self.request_snapshot_of(id);
         }

@@ -18,6 +18,7 @@ pub(super) struct LiveObjects(BTreeMap<Collection, Listed>);
 
 #[derive(Debug, Clone, Default)]
 struct Listed {
+    kind: String,
     objects: BTreeMap<ResourceId, Live>,
     /// The objects that exist and are not captured.
     left_out: BTreeSet<ResourceId>,
@@ -147,6 +148,7 @@ impl TargetState {
             .0
             .entry(snapshot.collection.clone())
             .or_default();
+        listed.kind.clone_from(&snapshot.served.kind);
         let mut before = std::mem::take(&mut listed.objects);
         for object in &snapshot.objects {
             listed.set(object, before.remove(object.id()));
@@ -266,7 +268,7 @@ impl TargetState {
     /// Returns `None` for an object that no watch captures, or that has an entry of another part of the branch writer.
     pub(super) fn subject(&self, id: &ResourceId) -> Option<Subject> {
         let all = &self.comparisons.live;
-        let (collection, _) = all.holding(id).next()?;
+        let (collection, listed) = all.holding(id).next()?;
         let is_left_out = all
             .holding(id)
             .any(|(_, listed)| listed.left_out.contains(id));
@@ -281,6 +283,7 @@ impl TargetState {
         Some(Subject {
             id: id.clone(),
             live: live.map(|live| Arc::clone(&live.object)),
+            kind: listed.kind.clone(),
             selector: collection.selector.clone(),
             notes: self.notes_of(id),
             noted_states: self.noted_states.of(id),

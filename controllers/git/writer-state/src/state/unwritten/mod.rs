@@ -10,6 +10,7 @@ mod notes;
 mod opaque;
 mod planned;
 mod record;
+mod undone;
 
 use std::collections::BTreeSet;
 
@@ -24,6 +25,7 @@ pub(super) use notes::{NotedStates, is_note};
 pub(super) use opaque::Baselines;
 pub(super) use planned::Additions;
 pub(super) use record::Record;
+pub(super) use undone::{FirstValues, is_applied_elsewhere};
 
 /// Returns whether each plan of the whole object decides about the entry again.
 pub(super) fn is_planned(entry: &Unwritten) -> bool {
@@ -219,8 +221,14 @@ impl TargetState {
         }
     }
 
-    /// Ends the entries that no comparison can end, because a user has seen them.
-    pub(super) fn acknowledge(&mut self) {
+    /// Ends the entries that no comparison can end, because a user has seen them. Returns the objects of other appliers among them.
+    pub(super) fn acknowledge(&mut self) -> Vec<ResourceId> {
+        let is_compared = self.is_compared();
+        let elsewhere = self
+            .record
+            .resolve_all(|it| is_compared && is_applied_elsewhere(it));
+        self.first_values.clear();
+
         // Without its entry, the next sweep would carry a withheld removal out.
         let sweeps = self.config.prune == PruneMode::Always;
         let is_needed =
@@ -240,6 +248,10 @@ impl TargetState {
             self.record.unnamed = 0;
         }
         self.baselines.accept();
+        elsewhere
+            .iter()
+            .filter_map(|it| it.refusal.object.clone())
+            .collect()
     }
 
     /// Adds the entries that the status has kept, unless a snapshot has outdated them. Returns whether there are any.

@@ -17,6 +17,8 @@ pub(in crate::state) struct Additions {
     pub(in crate::state) news: Vec<Refusal>,
     /// The edits of values that the planner cannot compare.
     pub(in crate::state) opaque_edits: BTreeMap<ResourceId, Unwritten>,
+    /// The objects of other appliers whose edits are all undone.
+    pub(in crate::state) undone: Vec<ResourceId>,
     /// The objects whose change is written, and whose omission is an earlier change's.
     standing: BTreeSet<ResourceId>,
 }
@@ -150,7 +152,12 @@ impl TargetState {
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;
                 }
-                self.note_change(change, note.take())
+                let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
+                let is_news = self.note_change(change, note.take());
+                if is_elsewhere && self.end_undone(change) {
+                    additions.undone.push(planned.id.clone());
+                }
+                is_news
             }
             (None, note) => note.take().is_some_and(|note| self.note_found(note)),
         };
