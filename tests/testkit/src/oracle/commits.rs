@@ -19,7 +19,6 @@ pub fn traced(record: &Record) -> Vec<String> {
         let commit = &record.commits[index];
         let is_traced = |key: &Key| {
             is_applied_again(record, index, &key.object)
-                || is_held_item(record, index, key)
                 || causes.iter().any(|(edited, numbers)| {
                     let travels =
                         |number: &usize| travels_with(record, index, key, edited, *number);
@@ -99,26 +98,11 @@ pub fn authors(record: &Record) -> Vec<String> {
                     .writes
                     .keys()
                     .all(|key| undoes_own_edit(record, *number, key));
-            // A held edit is reported as replaced by the next one of its text, which has its lines.
-            let is_replaced = record.excuses(KnownFault::HeldEditIsReplaced)
-                && action.writes.keys().any(|key| key.field.contains('#'))
-                && is_reported(record, *number, "PushRefused")
-                && record.actions[*number..]
-                    .iter()
-                    .any(|later| later.author == commit.author && edits_same_text(action, later));
-            action.author == commit.author || (is_anonymous && may_be_snapshot) || is_replaced
+            action.author == commit.author || (is_anonymous && may_be_snapshot)
         };
 
         for (key, numbers) in own_changes(record, index, &causes) {
-            // A restored document has the name of whoever edited it last.
-            let of_object = causes
-                .iter()
-                .filter(|(edited, _)| edited.object == key.object);
-            let is_restored = record.excuses(KnownFault::RestoredDocumentNamesLastEditor)
-                && key.field == EXISTS
-                && adds(commit, &key.object)
-                && of_object.flat_map(|(_, numbers)| numbers).any(fits);
-            if commit.changes.contains_key(key) && !numbers.iter().any(fits) && !is_restored {
+            if commit.changes.contains_key(key) && !numbers.iter().any(fits) {
                 failures.push(format!(
                     "rule 6: {:.7} names {} for {}:{} of the actions {numbers:?}",
                     commit.id, commit.author, key.object, key.field
@@ -230,46 +214,6 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     let is_snapshot =
         record.commits[index].author != action.author && may_be_snapshot(record, index, number);
     let base = if is_snapshot { action.tip } else { action.base };
-    // Without an applier, that commit is only assumed, so a tip with any earlier value counts as unchanged.
-    let at_tip = record.commits[index - 1].fields.get(key);
-    let is_earlier = record.commits[..base]
-        .iter()
-        .any(|commit| commit.fields.get(key) == at_tip);
-    if is_snapshot
-        && record.has_pipeline
-        && is_earlier
-        && record.excuses(KnownFault::SnapshotUndoesReturn)
-    {
-        return None;
-    }
-
-    // A snapshot knows no creation, so a document that is as it was counts as unchanged.
-    let document = |commit: usize| {
-        record.commits[commit]
-            .fields
-            .iter()
-            .filter(|(field, _)| field.object == key.object)
-    };
-    let is_creation = action.writes.contains_key(&Key::new(&key.object, EXISTS));
-    if is_snapshot
-        && is_creation
-        && record.excuses(KnownFault::SnapshotWritesCreation)
-        && document(base).next().is_some()
-        && document(base).eq(document(index - 1))
-        && key.field != EXISTS
-    {
-        return None;
-    }
-
-    // A snapshot writes the lines that are left of a text whose edit has yielded.
-    let mut later = record.commits[..index].iter().skip(base + 1);
-    if is_snapshot
-        && record.excuses(KnownFault::SnapshotWritesYieldedLines)
-        && key.field.contains('#')
-        && !later.any(|commit| !commit.is_ours && commit.changes.contains_key(key))
-    {
-        return None;
-    }
 
     // A later edit of the same commit window may take the conflicting line back.
     let is_joined = |later: &Action| {
@@ -334,12 +278,6 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
     ))
 }
 
-fn edits_same_text(one: &Action, other: &Action) -> bool {
-    one.writes
-        .keys()
-        .any(|key| other.writes.keys().any(|line| whole(line) == whole(key)))
-}
-
 fn is_reported(record: &Record, number: usize, reason: &str) -> bool {
     let mut reports = record.reports.iter();
     reports.any(|report| report.action == Some(number) && report.reason == reason)
@@ -373,21 +311,6 @@ fn is_applied_again(record: &Record, index: usize, object: &str) -> bool {
         && adds(commit, object)
         && (commit.author == OPERATOR || record.actions.iter().any(is_apply))
         && last.is_some_and(|commit| commit.is_ours)
-}
-
-/// Returns whether a held edit adds a list item without its value, which a later editor's commit then sets.
-fn is_held_item(record: &Record, index: usize, key: &Key) -> bool {
-    let mut refused = record.refused.iter().map(|number| &record.actions[*number]);
-    let mut same_push = record.commits[index + 1..]
-        .iter()
-        .take_while(|commit| commit.is_ours);
-    record.commits[index]
-        .fields
-        .get(key)
-        .is_some_and(|value| value == "{}")
-        && record.excuses(KnownFault::HeldItemLacksValue)
-        && refused.any(|action| action.writes.contains_key(key))
-        && same_push.any(|commit| commit.changes.contains_key(key))
 }
 
 /// Returns whether a commit's author has added a list item again that an editor had removed. The record has no order.

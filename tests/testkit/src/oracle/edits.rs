@@ -64,7 +64,7 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
 
     let is_hidden = action.writes[key]
         .as_ref()
-        .is_some_and(|value| is_hidden(record, key, value));
+        .is_some_and(|value| is_hidden(record, value));
 
     if is_in_git(record, action, key) {
         Outcome::InGit
@@ -83,14 +83,9 @@ pub fn outcome(record: &Record, number: usize, key: &Key) -> Outcome {
     }
 }
 
-/// Returns whether a value has a secret, or is one that a colleague may have moved out of Git.
-fn is_hidden(record: &Record, key: &Key, value: &String) -> bool {
-    let mut commits = record.commits.iter();
-    let is_moved = record.excuses(KnownFault::RemovedValueIsRefused)
-        && record.supplied.contains(key)
-        && commits.any(|commit| commit.fields.get(key) == Some(value))
-        && commits.any(|commit| !commit.is_ours && commit.changes.get(key) == Some(&None));
-    is_moved || record.secrets.iter().any(|secret| value.contains(secret))
+/// Returns whether a value has a secret.
+fn is_hidden(record: &Record, value: &str) -> bool {
+    record.secrets.iter().any(|secret| value.contains(secret))
 }
 
 /// Returns whether a late edit may have yielded in a cycle whose process was killed before it reported anything.
@@ -170,15 +165,9 @@ pub(super) fn undoes_own_edit(record: &Record, number: usize, key: &Key) -> bool
         let own_commit = first
             .receipt
             .map(|receipt| &record.commits[receipt.earliest]);
-        // The commit may be that of the same edit in an earlier window, which the applier has undone.
-        let is_repeated = record.excuses(KnownFault::RepeatedEditAndUndoAreLost)
-            && joined(record, number)
-                .take_while(|earlier| !std::ptr::eq(*earlier, first))
-                .any(|earlier| earlier.writes.get(key) == first.writes.get(key));
-        let is_written = !is_repeated
-            && own_commit.is_some_and(|commit| {
-                commit.author == first.author && commit.changes.get(key) == first.writes.get(key)
-            });
+        let is_written = own_commit.is_some_and(|commit| {
+            commit.author == first.author && commit.changes.get(key) == first.writes.get(key)
+        });
         first.author == action.author
             && !is_written
             && ending(first).is_some_and(|first| Some(first) == ending(action))
@@ -208,26 +197,9 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
                 && record.commits[..=tip]
                     .iter()
                     .any(|commit| commit.changes.get(key) == Some(&None));
-            // A change has one cause, so another field's conflict may stand for a hidden value's refusal.
-            let mut keys = action.writes.keys().filter(|other| {
-                *other == key
-                    || (record.supplied.contains(key)
-                        && record.excuses(KnownFault::ConflictHidesRefusal))
-            });
-            // A pipeline's apply replaces an edit that the host has refused.
-            let is_replaced = record.has_pipeline
-                && record.refused.contains(&number)
-                && report.reason == "GitMayBeAhead"
-                && record.excuses(KnownFault::HeldEditIsReplaced)
-                && record.actions[number + 1..].iter().any(|apply| {
-                    apply.role == Role::Other
-                        && apply.writes.keys().any(|other| other.overlaps(key))
-                });
             is_held
-                || is_replaced
                 || may_be_upgrade
-                || (action.timing != Timing::Fresh
-                    && keys.any(|key| may_conflict(record, number, key, tip)))
+                || (action.timing != Timing::Fresh && may_conflict(record, number, key, tip))
         }
         // Only a list, a text or a new document can carry a value from a pause.
         "Paused" => record.actions.iter().enumerate().any(|(other, paused)| {
@@ -273,15 +245,6 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
             };
             let is_item =
                 |key: &Key| key.field.contains("env.") && (lacks(key) || is_removed_unpushed(key));
-            // Beside a Secret, a value that Git has removed and that is still deployed may have moved there.
-            let may_have_moved = |key: &Key| {
-                !record.secrets.is_empty()
-                    && record.charted.contains(&key.object)
-                    && record.excuses(KnownFault::RemovedValueIsRefused)
-                    && record.commits[..=tip]
-                        .iter()
-                        .any(|commit| commit.changes.get(key) == Some(&None))
-            };
             // After an upgrade, a release is compared with another deployed state than the edit replaced.
             let is_upgraded = |key: &Key| {
                 let mut later = record.actions[number..until].iter();
@@ -299,10 +262,7 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
             };
             keys.any(|other| {
                 other.object == key.object
-                    && (record.supplied.contains(other)
-                        || is_item(other)
-                        || may_have_moved(other)
-                        || is_upgraded(other))
+                    && (record.supplied.contains(other) || is_item(other) || is_upgraded(other))
             })
         }
         _ => false,

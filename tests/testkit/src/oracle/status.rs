@@ -138,16 +138,21 @@ fn is_true(record: &Record, rest: &Rest, listed: &Listed) -> bool {
             || (may_name_more && listed.fields.iter().any(differs)))
 }
 
-/// A name may be masked, and that of a list item ends with `.name` or `.value`.
+/// A name may be masked with as many asterisks, and that of a list item ends with `.name` or `.value`.
 fn is_about(field: &str, key: &Key) -> bool {
     let item = [".name", ".value"]
         .iter()
         .find_map(|end| field.strip_suffix(end));
-    field.contains('*')
-        || names(
-            item.filter(|item| item.ends_with(']')).unwrap_or(field),
-            key,
-        )
+    let field = item.filter(|item| item.ends_with(']')).unwrap_or(field);
+
+    let last = field.rsplit(['.', '"', ']']).find(|step| !step.is_empty());
+    let masked = last.filter(|step| step.chars().all(|it| it == '*'));
+    let has_length = |masked: &str| {
+        key.field
+            .split(['.', '#'])
+            .any(|step| step.len() == masked.len())
+    };
+    masked.is_some_and(has_length) || names(field, key)
 }
 
 impl fmt::Display for Rest {

@@ -38,6 +38,7 @@ use earlier::Earlier;
 pub use live::{Live, applier_key, release_key};
 pub(crate) use neighbours::Neighbours;
 use reduce::Reducer;
+pub(crate) use reduce::emptied;
 pub use removal::Remover;
 pub use select::is_helms;
 use select::{ChartOutput, Group};

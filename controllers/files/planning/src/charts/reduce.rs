@@ -50,7 +50,7 @@ fn has_unknown_scaler(object: &DesiredObject) -> bool {
 }
 
 /// Returns a value with nothing but the names of its list items, so that a comparison with it lists every field.
-fn emptied(value: &Value) -> Value {
+pub(crate) fn emptied(value: &Value) -> Value {
     match value {
         Value::Object(map) => map
             .iter()

@@ -1,10 +1,11 @@
 //! The output of a chart has no document. Only a plan compares it with its release, so this decides when one is needed.
 
 use model::capture::Origin;
+use model::fields::{Ownership, diff};
 use model::{ApplierOwner, Author, Capture, DesiredObject, FieldPath};
 
 use super::sides::Sides;
-use crate::compare::evidence::users_fields;
+use crate::charts::emptied;
 
 /// Returns whether an object without a document may be a chart's, and an editor is among its field managers.
 pub fn is_edited_output(object: &DesiredObject, capture: &Capture) -> bool {
@@ -26,7 +27,15 @@ pub fn has_unreleased_edit(object: &DesiredObject, capture: &Capture) -> bool {
     let is_editors = |field: &FieldPath| {
         capture.origin(&Author::Operator, object, &owners, field) == Origin::Editor
     };
-    is_edited_output(object, capture) && users_fields(object, &owners).iter().any(is_editors)
+    is_edited_output(object, capture) && unapplied_values(object, &owners).iter().any(is_editors)
+}
+
+/// Returns the single values that only others than the applier own.
+pub(super) fn unapplied_values(object: &DesiredObject, owners: &Ownership) -> Vec<FieldPath> {
+    let value = object.value().into();
+    let mut fields = diff(&emptied(&value), &value, &[owners]).fields;
+    fields.retain(|field| owners.other_owner(field).is_some());
+    fields
 }
 
 fn may_be_output(object: &DesiredObject, capture: &Capture) -> bool {

@@ -5,7 +5,7 @@ use model::{DesiredObject, FieldPath, RefusalCode};
 
 use super::sides::{Case, Fields, Sides};
 use super::{NAMED_FIELDS, Note, NoteResult};
-use crate::compare::evidence::{Evidence, users_fields};
+use crate::compare::evidence::Evidence;
 
 /// Weighs the notes of one object, and collects the fields that they explain.
 pub(super) struct Notes<'a> {
@@ -135,7 +135,7 @@ impl<'a> Notes<'a> {
     fn is_applied_without(&self, name: &str, live: &DesiredObject, owners: &Ownership) -> bool {
         let noted = self.sides.subject.noted_states.get(name);
         noted.is_some_and(|noted| noted.applied_at() != live.applied_at())
-            && !users_fields(live, owners)
+            && !super::charts::unapplied_values(live, owners)
                 .iter()
                 .any(|field| field.overlaps_text(name))
     }

@@ -324,7 +324,7 @@ fn wait_for_refusals(company: &Company, reason: &str, names: &str) -> Result<()>
     )
 }
 
-fn a_reorder_leaves_a_value_from_a_pause_unwritten(company: &mut Company) -> Result<()> {
+fn an_apply_leaves_a_value_from_a_pause_unwritten(company: &mut Company) -> Result<()> {
     // Flux would revert what kubectl's own field managers add.
     company.run_as(
         "ada",
@@ -338,11 +338,10 @@ fn a_reorder_leaves_a_value_from_a_pause_unwritten(company: &mut Company) -> Res
         "apps/worker/staging/",
     )?;
 
-    // The overlay's patch puts the base's item last.
     apply_worker(company)?;
     company.wait_for(
         "kubectl get deploy/worker -n shop -o jsonpath={..env[2].name}",
-        "LOG_LEVEL",
+        "NEXT",
     )?;
     company.edit(
         "scale deploy/worker -n shop --replicas=41",
@@ -396,7 +395,7 @@ fn what_is_not_written_stays_reported_across_applies() -> Result<()> {
         company.init("--prune")?;
         company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
 
-        a_reorder_leaves_a_value_from_a_pause_unwritten(&mut company)?;
+        an_apply_leaves_a_value_from_a_pause_unwritten(&mut company)?;
         reports_outlast_a_build_that_only_flux_reads(&mut company)?;
         company.assert_unwritten("from-the-pause")
     };

@@ -84,7 +84,10 @@ impl<'s> Reduction<'s> {
             snapshot.collection.holds(id) && !writes.contains_key(id) && !protected.contains(id)
         });
 
-        let edited = BTreeSet::from_iter(base.edited.iter().map(|(id, _)| id));
+        // It repeats a deletion that was seen, unless that has yielded to a commit.
+        let edited = base.edited.iter().map(|(id, _)| id);
+        let edited =
+            BTreeSet::from_iter(edited.filter(|id| !base.is_reported(id, &FieldPath::default())));
         let (mut absent, mut unapplied) = (Vec::new(), Vec::new());
         for id in without_object.iter().filter(|id| !edited.contains(id)) {
             match comparison.may_sweep(id)? {

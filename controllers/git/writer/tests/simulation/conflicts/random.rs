@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use testkit::oracle::KnownFault;
+
 use super::draw::Draw;
 use super::parallel::{Played, play_all};
 use super::run::Run;
@@ -37,6 +39,25 @@ fn pauses_saves_and_a_webhook_keep_the_rules() {
 #[test]
 fn skipped_and_shared_fields_keep_the_rules() {
     check(seeds(60), Draw::skipping);
+}
+
+/// A fault that no longer occurs must lose its excuse.
+#[test]
+fn each_known_fault_occurs_in_its_history() {
+    for fault in KnownFault::ALL {
+        let (seed, draw): (u64, fn(u64) -> Draw) = match fault {
+            KnownFault::KillLosesReport => (127, with_conflicts),
+            KnownFault::PipelineUndoesDeletion => (44, with_conflicts),
+            KnownFault::UpgradeRefusesEdit => (91, with_conflicts),
+            KnownFault::ChartNoteNamesAgreeingField => (55, Draw::on_call),
+            KnownFault::ChartIsComparedOnlyOnceApplied => (116, with_conflicts),
+        };
+        let occurred = play(seed, draw(seed)).known_faults;
+        assert!(
+            occurred.contains(&fault),
+            "seed {seed} has {occurred:?} instead of {fault:?}"
+        );
+    }
 }
 
 #[test]
