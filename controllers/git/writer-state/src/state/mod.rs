@@ -452,7 +452,7 @@ impl BranchState {
                 self.take_held_request(&key, &mut request);
                 match (self.targets.get_mut(&key), request) {
                     (Some(target), RecordRequest::Acknowledge) => {
-                        self.applies.forget_marks(&key, &target.acknowledge())
+                        self.applies.forget_marks(&key, &target.acknowledge());
                     }
                     (Some(target), RecordRequest::WriteSnapshots) => target.allow_snapshot_writes(),
                     (

@@ -18,7 +18,7 @@ impl Cycle<'_> {
             match self.compare_folder(&key, &request) {
                 Ok(findings) => drop(self.outcome.compared.insert(key, findings)),
                 Err(error) => {
-                    tracing::warn!(target = %key, "cannot compare the folder with the cluster: {}", error.message)
+                    tracing::warn!(target = %key, "cannot compare the folder with the cluster: {}", error.message);
                 }
             }
         }

@@ -407,7 +407,7 @@ impl Applier {
                     self.applied_base = Some(applied.commit.clone());
                 }
                 Ok(applied) => {
-                    (self.base, self.applied_base) = (Some(applied.commit.clone()), None)
+                    (self.base, self.applied_base) = (Some(applied.commit.clone()), None);
                 }
                 Err(_) => {}
             }

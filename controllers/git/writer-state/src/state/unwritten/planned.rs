@@ -153,8 +153,9 @@ impl TargetState {
                     note.fields = edited;
                 }
                 let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
+                let noted = self.noted_elsewhere(planned.id);
                 let is_news = self.note_change(change, note.take());
-                if is_elsewhere && self.end_undone(change) {
+                if is_elsewhere && self.end_undone(change, &noted) {
                     additions.undone.push(planned.id.clone());
                 }
                 is_news
