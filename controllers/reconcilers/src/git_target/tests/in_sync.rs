@@ -154,7 +154,10 @@ fn an_earlier_status_reaches_the_branch_writer_whole_before_its_first_snapshot()
 
 #[test]
 fn a_lost_edit_is_stored_and_leaves_the_target_in_sync() {
-    let observed = with(|it| it.lost = [deletion(1)].into());
+    let observed = with(|it| {
+        it.lost = [deletion(1)].into();
+        Arc::make_mut(&mut it.unwritten).is_restored = true;
+    });
     assert_eq!(shown(&observed, "InSync"), "True Succeeded");
 
     let mut restarted = running();

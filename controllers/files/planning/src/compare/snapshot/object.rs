@@ -111,6 +111,15 @@ impl Comparison<'_> {
                 // The base may move on before the object is compared.
                 let leftover = is_removed.then(|| Leftover::new(id, String::new()));
                 self.findings.leftovers.extend(leftover);
+
+                // Its applier may have filled in what was edited, and no document shows that any more.
+                if let Some(at_base) = at_base.as_ref().filter(|_| object.applier().is_some()) {
+                    let edits = Differences::of(&self.tip, at_base, object).edits();
+                    let marks = edits
+                        .iter()
+                        .map(|field| Leftover::new(id, field.to_string()));
+                    self.findings.refused_fields.extend(marks);
+                }
                 Write::Nothing
             }
         })
