@@ -73,6 +73,8 @@ pub enum UncomparedCause {
     ApplierUnknown,
     /// Their comparison has not run yet.
     Due,
+    /// Their comparison has failed, and is repeated.
+    Failed,
 }
 
 impl Unwritten {

@@ -116,6 +116,9 @@ pub struct CycleOutcome {
     /// The results of the comparisons. A folder that could not be read has none.
     #[serde(default, with = "crate::record::as_pairs")]
     pub compared: BTreeMap<TargetKey, Vec<planning::status::Finding>>,
+    /// The targets whose comparison has failed.
+    #[serde(default)]
+    pub failed_comparisons: BTreeSet<TargetKey>,
     /// Results of folder scans.
     pub folders: Vec<FolderScan>,
     /// Pending writes that were reapplied to a newer tip.

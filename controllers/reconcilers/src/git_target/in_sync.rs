@@ -150,6 +150,12 @@ fn uncompared(view: &TargetView) -> Option<(Reason, String)> {
                 "{objects} lack fields that Git has, and the applied commit is not known; see the condition AppliersObserved"
             ),
         ),
+        UncomparedCause::Failed => (
+            Reason::NotCompared,
+            format!(
+                "the comparison of {objects} with Git has failed, and is repeated; the operator's log has the cause"
+            ),
+        ),
         UncomparedCause::Due => (
             Reason::Progressing,
             "the folder has not been compared with the current objects".to_owned(),

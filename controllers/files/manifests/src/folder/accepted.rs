@@ -8,6 +8,7 @@ use super::builds::{Build, Made, join};
 use super::document::{Claim, Document, Join};
 use super::index::{AcceptedFolder, RULES, Shadow};
 use super::role::Part;
+use crate::PruneMode;
 use crate::plan::FolderFacts;
 use kustomize::fidelity::has_variable;
 use kustomize::register::governing;
@@ -37,6 +38,12 @@ impl<'a> AcceptedFolder<'a> {
         }
         made.iter()
             .find_map(|made| self.0.document(&self.0.place(made)?))
+    }
+
+    /// Returns whether `prune.mode: Created` keeps an object's document after its deletion.
+    pub fn is_kept_as_unmarked(&self, prune: PruneMode, id: &ResourceId) -> bool {
+        let mark = || self.find(id)?.removal_mark_of(id);
+        prune == PruneMode::Created && self.contains(id) && mark().is_none()
     }
 
     /// Finds a document that may be this object's, but whose namespace the applier decides. Returns its location and

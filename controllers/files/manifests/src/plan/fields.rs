@@ -150,10 +150,7 @@ impl<'a> RenderedFolder<'a> {
 
     /// Returns whether `prune.mode: Created` keeps an object's document after its deletion.
     pub fn is_kept_as_unmarked(&self, id: &ResourceId) -> bool {
-        let mark = || self.folder.find(id)?.removal_mark_of(id);
-        self.policy.prune == crate::PruneMode::Created
-            && self.folder.contains(id)
-            && mark().is_none()
+        self.folder.is_kept_as_unmarked(self.policy.prune, id)
     }
 
     /// Returns the identities of the objects.

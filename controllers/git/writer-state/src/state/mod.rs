@@ -248,6 +248,7 @@ impl BranchState {
             Event::PermitGranted => self.start_cycle(now, &mut effects),
             Event::CycleDone(mut outcome) => {
                 let compared = std::mem::take(&mut outcome.compared);
+                self.note_failed_comparisons(&outcome.failed_comparisons);
                 match std::mem::take(&mut self.only_compares) {
                     true => self.cycle = CycleState::Rests,
                     false => self.end_cycle(now, *outcome, &mut effects),

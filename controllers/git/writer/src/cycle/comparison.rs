@@ -19,6 +19,7 @@ impl Cycle<'_> {
                 Ok(findings) => drop(self.outcome.compared.insert(key, findings)),
                 Err(error) => {
                     tracing::warn!(target = %key, "cannot compare the folder with the cluster: {}", error.message);
+                    self.outcome.failed_comparisons.insert(key);
                 }
             }
         }

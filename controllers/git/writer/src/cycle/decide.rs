@@ -19,7 +19,6 @@ use super::keep::Planned;
 use super::message::Worded;
 use super::order::Cycle;
 use super::projection::CommitError;
-use super::removal_marks::is_kept_as_unmarked;
 use super::shared::{SharedEdits, SnapshotReducer};
 use super::tally::tally;
 use super::{CycleError, DraftOutcome, DraftResult, FolderScan, Verdict};
@@ -392,7 +391,7 @@ impl Cycle<'_> {
             };
             scan.removed
                 .extend(unobserved.iter().filter(is_removed).cloned());
-            let stays = |id: &&ResourceId| is_kept_as_unmarked(policy, folder, id);
+            let stays = |id: &&ResourceId| folder.is_kept_as_unmarked(policy.prune, id);
             scan.unmarked
                 .extend(unobserved.iter().filter(stays).cloned());
         }

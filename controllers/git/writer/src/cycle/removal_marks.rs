@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use manifests::folder::{AcceptedFolder, RemovalMark};
+use manifests::folder::RemovalMark;
 use manifests::{Folder, Policy, PruneMode};
 use model::{Millis, ResourceId, TargetKey};
 
@@ -70,17 +70,7 @@ impl Cycle<'_> {
         }
 
         let folder = self.git.folders.known(policy.index_key()).accept().ok();
-        let stays = |id| folder.is_some_and(|folder| is_kept_as_unmarked(policy, folder, id));
+        let stays = |id| folder.is_some_and(|folder| folder.is_kept_as_unmarked(policy.prune, id));
         deleted.iter().filter(|id| !stays(id)).cloned().collect()
     }
-}
-
-/// Whether the folder has an object that `prune.mode: Created` would never remove.
-pub(super) fn is_kept_as_unmarked(
-    policy: &Policy,
-    folder: AcceptedFolder<'_>,
-    id: &ResourceId,
-) -> bool {
-    let mark = || folder.find(id)?.removal_mark_of(id);
-    policy.prune == PruneMode::Created && folder.contains(id) && mark().is_none()
 }

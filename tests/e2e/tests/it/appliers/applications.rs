@@ -86,7 +86,12 @@ pub(super) fn an_edit_does_not_reach_another_instance_of_the_folder(suite: &'sta
     folder.observe();
 
     folder.wait_warning("SharedByClusters", &[&folder.name]);
-    folder.edit("test-web", "shape", "round");
+    folder.edit("test-web", "size", "large");
     folder.wait_warning("AppliedElsewhere", &["test-web"]);
+    folder.wait_condition(&folder.target_path(), "InSync", "False", "");
+
+    // Git has nothing to compare it with, so only the first value ends the report.
+    folder.edit("test-web", "size", "small");
+    folder.wait_condition(&folder.target_path(), "InSync", "True", "");
     folder.assert_no_commits();
 }

@@ -1,6 +1,6 @@
 //! Replaces the entries of each compared object with what was found.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Now, Refusal, RefusalCode, ResourceId, TargetKey};
 use planning::status::Finding;
@@ -15,6 +15,15 @@ use crate::state::{BranchState, TargetState};
 const ANNOUNCED: usize = 10;
 
 impl BranchState {
+    /// Takes the failures of a cycle. The last results of those targets may be outdated, so they do not count as agreement.
+    pub(in crate::state) fn note_failed_comparisons(&mut self, failed: &BTreeSet<TargetKey>) {
+        for (key, target) in self.targets.all_mut() {
+            if !target.comparisons.asked.is_empty() {
+                target.comparisons.has_failed = failed.contains(key);
+            }
+        }
+    }
+
     /// Takes the findings of a cycle, after the rest of its outcome. An object without one is compared later.
     pub(in crate::state) fn take_findings(
         &mut self,

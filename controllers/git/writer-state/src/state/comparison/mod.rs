@@ -41,6 +41,8 @@ pub(crate) struct Comparisons {
     /// The objects of an apply that has ended, and when they become outdated.
     applied: Option<(Millis, BTreeSet<ResourceId>)>,
     not_before: Millis,
+    /// Whether the last comparison could not read the folder.
+    has_failed: bool,
 }
 
 impl Comparisons {
@@ -57,6 +59,15 @@ impl Comparisons {
     }
 
     fn view(&self) -> Option<Uncompared> {
+        let mut waiting = self.due.iter().chain(self.asked.keys());
+        if let Some(first) = waiting.next().filter(|_| self.has_failed) {
+            return Some(Uncompared {
+                cause: UncomparedCause::Failed,
+                count: 1 + waiting.count(),
+                first: Some(first.clone()),
+            });
+        }
+
         let Some((first, why)) = self.unknown.iter().min_by_key(|(_, why)| **why) else {
             return self.outdated.first().map(|first| Uncompared {
                 cause: UncomparedCause::Due,
