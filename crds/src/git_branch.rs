@@ -33,6 +33,9 @@ pub(crate) const COLUMNS: &[Column] = &[
 /// The longest title of a pull request. It leaves room for a draft's prefix within the hosts' 255 characters.
 pub const MAX_TITLE_LENGTH: usize = 240;
 
+/// The one change of the branches that keeps the unpushed edits: they are proposed to the branch that they were meant for.
+const STARTS_PULL_REQUESTS: &str = "!has(oldSelf.pullRequest) && has(self.pullRequest) && has(self.parentBranch) && self.parentBranch == oldSelf.branch";
+
 /// Desired state of a GitBranch.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
@@ -47,7 +50,12 @@ pub const MAX_TITLE_LENGTH: usize = 240;
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("x-kubernetes-validations" = [
-    schema::immutable_optional("parentBranch"),
+    Rule::new(format!("self.branch == oldSelf.branch || ({STARTS_PULL_REQUESTS})"))
+        .message("branch is immutable: delete this object and create a new one")
+        .field_path(".branch"),
+    Rule::new(format!("has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch) || ({STARTS_PULL_REQUESTS})"))
+        .message("parentBranch is immutable, adding or removing it included: delete this object and create a new one")
+        .field_path(".parentBranch"),
     Rule::new("!has(self.pullRequest) || !has(self.parentBranch) || self.parentBranch != self.branch")
         .message("a pull request needs a branch other than parentBranch")
         .field_path(".pullRequest"),
@@ -57,10 +65,11 @@ pub struct GitBranchSpec {
     /// branch.
     #[schemars(extend("x-kubernetes-validations" = [schema::immutable("gitProviderRef")]))]
     pub git_provider_ref: NamespacedReference,
-    /// The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository.
+    /// The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository. It can
+    /// change only together with a new pullRequest whose parentBranch is the old value.
     #[schemars(
         length(min = 1, max = 244),
-        extend("x-kubernetes-validations" = [schema::immutable("branch"), branch_name()])
+        extend("x-kubernetes-validations" = [branch_name()])
     )]
     pub branch: String,
     /// The branch to start from if the branch does not exist yet, and the base of its pull requests. It is never
@@ -142,6 +151,9 @@ pub struct GitBranchStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub git_target_count: Option<i32>,
+    /// Whether the branch is only read, for previews: the credential cannot push, and every GitTarget is suspended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_only: Option<bool>,
     /// When a GitReceiver last received a push notification for this branch, or for the base of its pull requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::schema::Timestamp>")]

@@ -22,14 +22,14 @@ mod helm;
 mod keep_live;
 mod status;
 
-pub use appliers::Appliers;
+pub use appliers::{Appliers, InventoryWatch};
 pub use exclude::Exclusion;
 pub use helm::{Helm, HelmValues, PlainRelease, SideEffects};
 pub use keep_live::{Hold, KeepLive};
 pub use status::{
     AppliedBuild, ApplierState, DetectedApplier, FolderApplier, GitTargetStatus, LeftOut,
     Placement as PlacementStatus, PlacementMode, Retention, Sharing, StaleOverride, Streams,
-    Unlisted, UnobservedDeletions, Unwritten, UnwrittenChange,
+    UncoveredObjects, Unlisted, UnobservedDeletions, Unwritten, UnwrittenChange,
 };
 
 /// The printer columns of `kubectl get`.
@@ -102,6 +102,10 @@ pub struct GitTargetSpec {
     /// The folder to write, relative to the root of the repository; . is the root itself.
     #[schemars(length(min = 1, max = 4096), extend("x-kubernetes-validations" = path_rules()))]
     pub path: String,
+    /// The name of the source cluster in pull requests. Defaults to that of the KubeProvider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub cluster_name: Option<String>,
     /// Commit window and commit message settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<CommitSettings>,

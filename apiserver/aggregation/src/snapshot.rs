@@ -37,6 +37,8 @@ pub struct Object {
     pub body: Map<String, Value>,
     /// A fuller body that not every reader may see.
     pub restricted: Option<Box<Restricted>>,
+    /// Whether it repeats an object of another namespace, so that a list or watch of all namespaces leaves it out.
+    pub is_copy: bool,
 }
 
 impl Object {
@@ -52,6 +54,15 @@ impl Object {
             owners: Vec::new(),
             body,
             restricted: None,
+            is_copy: false,
+        }
+    }
+
+    /// Returns whether a request for one namespace, or for all, includes it.
+    pub fn is_in(&self, namespace: Option<&str>) -> bool {
+        match namespace {
+            Some(_) => self.key.namespace.as_deref() == namespace,
+            None => !self.is_copy,
         }
     }
 
@@ -147,10 +158,9 @@ impl Snapshot {
         &'a self,
         namespace: Option<&'a str>,
     ) -> impl Iterator<Item = &'a Arc<Versioned>> {
-        self.objects.values().filter(move |entry| match namespace {
-            Some(wanted) => entry.object.key.namespace.as_deref() == Some(wanted),
-            None => true,
-        })
+        self.objects
+            .values()
+            .filter(move |entry| entry.object.is_in(namespace))
     }
 
     /// Returns the changes that followed a version, or `None` if the history does not cover it.

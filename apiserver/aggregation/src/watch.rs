@@ -195,8 +195,7 @@ impl Watch {
 impl WatchRequest {
     /// Returns the entry if the watch selects what the caller may see of it.
     async fn selected<'a>(&self, entry: Option<&'a Arc<Versioned>>) -> Option<&'a Arc<Versioned>> {
-        let entry = entry
-            .filter(|it| self.namespace.is_none() || it.object.key.namespace == self.namespace)?;
+        let entry = entry.filter(|it| it.object.is_in(self.namespace.as_deref()))?;
         let mut seen = [Arc::clone(entry)];
         if selects_restricted(self.resource.as_ref(), &self.options) {
             self.caller.reveal(&mut seen).await;

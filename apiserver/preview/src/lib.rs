@@ -80,6 +80,13 @@ impl Planner for Previewer {
         mirror.is_some_and(|mirror| mirror.connection.is_own_cluster())
     }
 
+    fn has_local_editors(&self, target: &TargetKey) -> bool {
+        let mirror = self.mirror(target);
+        mirror.is_some_and(|mirror| {
+            mirror.connection.is_own_cluster() && mirror.config.capture.edits_only
+        })
+    }
+
     fn is_granted(&self, target: &TargetKey, id: &ResourceId) -> bool {
         let mirror = self.mirror(target);
         mirror.is_some_and(|mirror| mirror.grant.covers(id))

@@ -1,11 +1,13 @@
-//! Keeps the published `GitChange` objects equal to the change log, and renders only the rows that changed.
+//! Keeps the published `GitChange` objects equal to the change log and the lost edits, and renders only the rows that changed.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use aggregation::{ObjectKey, SnapshotPublisher};
 use jiff::Timestamp;
+use model::{RefusalCode, TargetKey};
 use status_store::change_log::{ChangeReader, Row};
+use status_store::{ChangeState, ChangeSubject, Unwritten};
 
 use crate::{Planner, git_change};
 
@@ -13,13 +15,23 @@ pub(crate) struct ChangeProjection {
     pub(crate) log: ChangeReader,
     publisher: SnapshotPublisher,
     shown: HashMap<(u64, u64), Shown>,
+    /// The views of the lost edits that have no row.
+    without_row: Vec<ObjectKey>,
 }
 
 struct Shown {
     row: Arc<Row>,
-    key: ObjectKey,
+    keys: Vec<ObjectKey>,
+    facts: Facts,
+}
+
+/// What a view depends on besides its row.
+#[derive(Clone, Copy, PartialEq)]
+struct Facts {
     /// Decides which permission its author needs.
     is_own_cluster: bool,
+    has_local_editors: bool,
+    is_lost: bool,
 }
 
 impl ChangeProjection {
@@ -28,35 +40,94 @@ impl ChangeProjection {
             log,
             publisher,
             shown: HashMap::new(),
+            without_row: Vec::new(),
         }
     }
 
-    pub(crate) fn project(&mut self, planner: &dyn Planner, now: Timestamp) {
+    pub(crate) fn project(
+        &mut self,
+        planner: &dyn Planner,
+        lost: &BTreeMap<&TargetKey, &[Unwritten]>,
+        now: Timestamp,
+    ) {
+        let all = self.log.now();
+        let (mut objects, mut lost_rows) = (Vec::new(), BTreeSet::new());
+        for (target, entries) in lost {
+            for entry in *entries {
+                let rows = rows_of(entry, all.get(target).map_or(&[], Vec::as_slice));
+                if rows.is_empty() {
+                    let served = entry
+                        .refusal
+                        .object
+                        .as_ref()
+                        .and_then(|id| planner.served(target, &id.type_id));
+                    let row =
+                        served.and_then(|served| Row::of_lost(target, entry, Arc::new(served)));
+                    objects.extend(
+                        row.iter()
+                            .flat_map(|row| git_change::project(planner, row, true)),
+                    );
+                }
+                lost_rows.extend(rows);
+            }
+        }
+        let without_row = objects.iter().map(|object| object.key.clone()).collect();
+        let without_row = std::mem::replace(&mut self.without_row, without_row);
+
         let mut old = std::mem::take(&mut self.shown);
-        let mut objects = Vec::new();
-        for (target, rows) in self.log.now() {
-            let is_own_cluster = planner.mirrors_own_cluster(&target);
+        for (target, rows) in all {
+            let (is_own_cluster, has_local_editors) = (
+                planner.mirrors_own_cluster(&target),
+                planner.has_local_editors(&target),
+            );
             for row in rows {
-                let is_same =
-                    |it: &Shown| Arc::ptr_eq(&it.row, &row) && it.is_own_cluster == is_own_cluster;
+                let facts = Facts {
+                    is_own_cluster,
+                    has_local_editors,
+                    is_lost: lost_rows.contains(&row.key()),
+                };
+                let is_same = |it: &Shown| Arc::ptr_eq(&it.row, &row) && it.facts == facts;
                 if old.get(&row.key()).is_some_and(is_same) {
                     self.shown.extend(old.remove_entry(&row.key()));
                     continue;
                 }
-                let object = git_change::project(planner, &row);
-                let key = object.key.clone();
-                self.shown.insert(
-                    row.key(),
-                    Shown {
-                        row,
-                        key,
-                        is_own_cluster,
-                    },
-                );
-                objects.push(object);
+                let views = git_change::project(planner, &row, facts.is_lost);
+                let keys = views.iter().map(|object| object.key.clone()).collect();
+                self.shown.insert(row.key(), Shown { row, keys, facts });
+                objects.extend(views);
             }
         }
-        self.publisher
-            .replace(old.into_values().map(|it| it.key), objects, now);
+        let replaced = old.into_values().flat_map(|it| it.keys).chain(without_row);
+        self.publisher.replace(replaced, objects, now);
+    }
+}
+
+/// Returns the rows of the edits that an entry reports as lost. If none has its fields, it is the object's last unwritten one.
+fn rows_of(lost: &Unwritten, rows: &[Arc<Row>]) -> Vec<(u64, u64)> {
+    let is_candidate = |row: &&Arc<Row>| {
+        let is_of_object = matches!(&row.report.subject, ChangeSubject::Object(id, _) if Some(id) == lost.refusal.object.as_ref());
+        is_of_object
+            && row.report.at <= lost.since
+            && matches!(row.report.state, ChangeState::NotWritten { .. })
+    };
+    let candidates = rows
+        .iter()
+        .filter(|_| lost.refusal.code != RefusalCode::NotWatched)
+        .filter(is_candidate);
+
+    let last_with = |field: &String| {
+        candidates
+            .clone()
+            .rfind(|row| row.report.fields.contains(field))
+    };
+    let found = Vec::from_iter(
+        lost.fields
+            .iter()
+            .filter_map(last_with)
+            .map(|row| row.key()),
+    );
+    match found.is_empty() {
+        true => Vec::from_iter(candidates.clone().next_back().map(|row| row.key())),
+        false => found,
     }
 }

@@ -20,7 +20,7 @@ pub(crate) enum Content {
 #[derive(Clone, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Subject {
-    /// The name of the GitTarget, which is in the same namespace.
+    /// The name of the GitTarget.
     pub(crate) git_target: String,
     /// The object in the source cluster; absent for a refusal of the whole folder.
     #[serde(skip_serializing_if = "Option::is_none")]

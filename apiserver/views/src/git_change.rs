@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 use status_store::change_log::{ProposalState, Row};
-use status_store::{ChangeState, ChangeSubject};
+use status_store::{Cause, ChangeState, ChangeSubject};
 
 use crate::fields::{Content, ObjectRef, at, column, text_at};
 use crate::time::timestamp;
@@ -55,8 +55,11 @@ struct Body {
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Spec {
-    /// The name of the GitTarget, which is in the same namespace.
+    /// The name of the GitTarget.
     git_target: String,
+    /// The namespace of the GitTarget, if this is a copy in the namespace of the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    git_target_namespace: Option<String>,
     /// Create, Update, Delete, or Snapshot for a comparison of a whole collection with Git.
     operation: &'static str,
     /// The object in the source cluster; absent for a snapshot.
@@ -84,6 +87,17 @@ struct Status {
     /// The full id of the commit that the operator pushed. With NotWritten, it has the part that could be written.
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
+    /// True once the object's Kustomization or Application has applied that commit or a later one. Absent while that
+    /// is not known, and for a new or deleted object and the output of a HelmRelease.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deployed: Option<bool>,
+    /// True if the edit was reverted before it reached Git, or its object is not watched.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lost: Option<bool>,
+    /// The lines that an unwritten edit has changed, if you may see the content of the object. Never for a sensitive
+    /// object or a withheld credential.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    diff: String,
     /// For an edit of a chart's output, the file in which the commit changes the Helm values.
     #[serde(skip_serializing_if = "Option::is_none")]
     values_file: Option<String>,
@@ -126,7 +140,8 @@ impl GitChanges {
             scope: Scope::Namespaced,
             verbs: &[Verb::Get, Verb::List, Verb::Watch],
             description: "GitChange says whether a change in the source cluster has reached Git, and in which \
-                          commit. The last 200 changes of each GitTarget are kept until the operator restarts.",
+                          commit. The last 200 changes of each GitTarget are kept until the operator restarts, and lost \
+                          edits for a day.",
             columns: COLUMNS,
             selectable_fields: &[
                 "spec.gitTarget",
@@ -187,7 +202,8 @@ impl Resource for GitChanges {
     }
 }
 
-pub(crate) fn project(planner: &dyn Planner, row: &Row) -> Object {
+/// Returns the view of a row, and its copy if it has one.
+pub(crate) fn project(planner: &dyn Planner, row: &Row, is_lost: bool) -> Vec<Object> {
     let (report, target) = (&row.report, &row.report.target);
     let (operation, id, collection) = match &report.subject {
         ChangeSubject::Object(id, Operation::Create) => ("Create", Some(id), None),
@@ -195,9 +211,10 @@ pub(crate) fn project(planner: &dyn Planner, row: &Row) -> Object {
         ChangeSubject::Object(id, Operation::Delete) => ("Delete", Some(id), None),
         ChangeSubject::Snapshot(collection) => ("Snapshot", None, Some(collection)),
     };
-    let body = |content: Content| Body {
+    let body = |content: Content, is_copy: bool| Body {
         spec: Spec {
             git_target: target.name.to_string(),
+            git_target_namespace: is_copy.then(|| target.namespace.to_string()),
             operation,
             object: id.map(|id| ObjectRef::new(id, Some(&report.served))),
             collection: collection.map(ToString::to_string),
@@ -205,17 +222,26 @@ pub(crate) fn project(planner: &dyn Planner, row: &Row) -> Object {
             author: content.author(&report.author),
             fields: content.field_names(&report.fields, Some(&report.served)),
         },
-        status: status(row),
+        status: Status {
+            lost: is_lost.then_some(true),
+            ..status(row, content, is_copy)
+        },
     };
-    let name = names::of_change(target, report.at, report.id);
-    let mut object = names::view(KIND, target, name, &body(Content::Hidden));
-    object.created = Some(timestamp(report.at));
-    let requires = access::to_content(planner, target, id);
-    names::restrict(&mut object, requires, &body(Content::Shown));
-    object
+    let view = |is_copy| {
+        let name = names::of_change(target, report.at, report.id);
+        let mut object = names::view(KIND, target, name, &body(Content::Hidden, is_copy));
+        object.created = Some(timestamp(report.at));
+        let requires = access::to_content(planner, target, id);
+        names::restrict(&mut object, requires, &body(Content::Shown, is_copy));
+        object
+    };
+
+    let namespace = names::editors_namespace(planner, target, id);
+    let copy = namespace.map(|namespace| names::into_copy(view(true), target, namespace));
+    std::iter::once(view(false)).chain(copy).collect()
 }
 
-fn status(row: &Row) -> Status {
+fn status(row: &Row, content: Content, is_copy: bool) -> Status {
     let proposal = row.proposal.as_ref();
     let (state, cause) = match &row.report.state {
         ChangeState::Pending => (State::Pending, row.report.held_by.as_ref()),
@@ -227,12 +253,24 @@ fn status(row: &Row) -> Status {
         ChangeState::Unchanged | ChangeState::Ignored => (State::Unchanged, None),
         ChangeState::NotWritten { cause, .. } => (State::NotWritten, Some(cause)),
     };
+    let cause = cause.map(|cause| match is_copy {
+        true => Cause::for_editor(&cause.reason),
+        false => Cause::clone(cause),
+    });
+    let cause = cause.as_ref();
     Status {
+        deployed: (row.is_deployed && matches!(state, State::Pushed)).then_some(true),
+        lost: None,
+        diff: match content {
+            Content::Shown => row.diff().to_owned(),
+            Content::Hidden => String::new(),
+        },
         state,
         commit: row.commit().map(ToString::to_string),
         values_file: row
             .commit()
             .and(row.report.values_file.as_ref())
+            .filter(|_| !is_copy)
             .map(ToString::to_string),
         pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
         reason: cause.map(|it| it.reason.clone()),
@@ -266,7 +304,8 @@ fn fields_cell(object: &Object) -> String {
     Vec::from_iter(first.map(abbreviated).chain(more)).join(",")
 }
 
-/// Drops the path up to the last list item, which leaves `image` of a container's image.
+/// Drops the path up to the last list item, which leaves `image` of a container's image. A variable keeps its name.
 fn abbreviated(field: &str) -> &str {
-    field.rsplit_once("].").map_or(field, |(_, rest)| rest)
+    let variable = field.rfind("env[").map(|at| &field[at..]);
+    variable.unwrap_or_else(|| field.rsplit_once("].").map_or(field, |(_, rest)| rest))
 }

@@ -103,6 +103,26 @@ pub(crate) fn view(kind: &str, target: &TargetKey, name: String, body: &impl Ser
     object
 }
 
+/// Returns the namespace that gets a copy of an object's views.
+pub(crate) fn editors_namespace<'a>(
+    planner: &dyn crate::Planner,
+    target: &TargetKey,
+    id: Option<&'a ResourceId>,
+) -> Option<&'a Namespace> {
+    let namespace = id?.namespace.as_ref();
+    namespace
+        .filter(|namespace| **namespace != target.namespace && planner.has_local_editors(target))
+}
+
+/// Moves a view into the namespace of its object.
+pub(crate) fn into_copy(mut object: Object, target: &TargetKey, namespace: &Namespace) -> Object {
+    let name = variant(&object.key.name, target.namespace.as_str());
+    object.key = ObjectKey::namespaced(namespace.as_str(), name);
+    object.uid = Uuid::new_v5(&Uuid::NAMESPACE_OID, object.uid.as_bytes()).to_string();
+    object.is_copy = true;
+    object
+}
+
 /// Adds the body for readers who hold a permission. If it says more, the other body is marked.
 pub(crate) fn restrict(object: &mut Object, requires: Permission, body: &impl Serialize) {
     let body = fields_of(body);

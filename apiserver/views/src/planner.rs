@@ -22,6 +22,9 @@ pub trait Planner: Send + Sync {
     /// Says whether a target mirrors the cluster that serves the views.
     fn mirrors_own_cluster(&self, target: &TargetKey) -> bool;
 
+    /// Says whether it does that under `capture: Edits`, so that its editors read the views in their own namespaces.
+    fn has_local_editors(&self, target: &TargetKey) -> bool;
+
     /// Says whether the KubeProvider's grants let a target mirror an object.
     fn is_granted(&self, target: &TargetKey, id: &ResourceId) -> bool;
 

@@ -208,7 +208,13 @@ impl Projector {
         self.branch_statuses.replace(old.statuses, statuses, now);
         self.refusals.replace(old.refusals, refusals, now);
         if self.views.are_changes_read.load(Ordering::SeqCst) {
-            self.changes.project(self.views.planner.as_ref(), now);
+            let targets = self
+                .branches
+                .values()
+                .flat_map(|branch| &branch.view.targets);
+            let lost = targets.map(|(key, target)| (key, &*target.lost)).collect();
+            self.changes
+                .project(self.views.planner.as_ref(), &lost, now);
         }
         self.shown_directory = directory;
     }

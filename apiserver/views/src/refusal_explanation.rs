@@ -13,7 +13,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 use status_store::{
-    Explanation, Explanations, FolderState, MAX_EXPLAINED, TargetView, Unwritten, UnwrittenKind,
+    Cause, Explanation, Explanations, FolderState, MAX_EXPLAINED, TargetView, Unwritten,
+    UnwrittenKind,
 };
 
 use crate::fields::{
@@ -51,6 +52,9 @@ struct Body {
 struct Spec {
     #[serde(flatten)]
     subject: Subject,
+    /// The namespace of the GitTarget, if this is a copy in the namespace of the object.
+    #[serde(rename = "gitTargetNamespace", skip_serializing_if = "Option::is_none")]
+    git_target_namespace: Option<String>,
     /// The username of whoever made the change, if it is known and you may see the content of the object.
     #[serde(skip_serializing_if = "Option::is_none")]
     author: Option<String>,
@@ -191,9 +195,33 @@ pub(crate) fn project(
         let explanation = explanations
             .and_then(|all| all.of(refusal))
             .unwrap_or(&bare);
-        objects.push(object_of(planner, target, name, explanation, entry));
+        if let Some(namespace) = names::editors_namespace(planner, target, subject_of(refusal)) {
+            let copy = object_of(
+                planner,
+                target,
+                name.clone(),
+                &for_editor(refusal),
+                entry,
+                true,
+            );
+            objects.push(names::into_copy(copy, target, namespace));
+        }
+        objects.push(object_of(planner, target, name, explanation, entry, false));
     }
     objects
+}
+
+/// Leaves out the files and the planner's words, which may be about other namespaces.
+fn for_editor(refusal: &Refusal) -> Explanation {
+    let Cause {
+        message, remedy, ..
+    } = Cause::for_editor(refusal.code.as_str());
+    Explanation::bare(Refusal {
+        at: None,
+        message,
+        remedy,
+        ..refusal.clone()
+    })
 }
 
 fn subject_of(refusal: &Refusal) -> Option<&ResourceId> {
@@ -225,6 +253,7 @@ fn object_of(
     name: String,
     explanation: &Explanation,
     entry: Option<&Unwritten>,
+    is_copy: bool,
 ) -> Object {
     let id = subject_of(&explanation.refusal);
     let served = id.and_then(|id| planner.served(target, &id.type_id));
@@ -236,6 +265,7 @@ fn object_of(
                 git_target: target.name.to_string(),
                 object: id.map(|id| ObjectRef::new(id, served.as_ref())),
             },
+            git_target_namespace: is_copy.then(|| target.namespace.to_string()),
             author: entry.and_then(|it| content.author(&it.author)),
         },
         status: Status {

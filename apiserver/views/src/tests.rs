@@ -62,6 +62,10 @@ impl Planner for FakePlanner {
         target.name.as_str() == "a"
     }
 
+    fn has_local_editors(&self, _: &TargetKey) -> bool {
+        false
+    }
+
     fn is_granted(&self, _: &TargetKey, _: &ResourceId) -> bool {
         true
     }

@@ -155,13 +155,11 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               branch:
-                description: The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository.
+                description: The branch to write, without refs/heads/. Only one GitBranch can own a branch of a repository. It can change only together with a new pullRequest whose parentBranch is the old value.
                 maxLength: 244
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: 'branch is immutable: delete this object and create a new one'
-                  rule: self == oldSelf
                 - message: not a name that Git accepts for a branch
                   rule: self != '@' && self != 'HEAD' && !self.startsWith('-') && !self.endsWith('.') && !self.matches('[\\x00-\\x20\\x7f~^:?*\\[\\\\]|\\.\\.|@\\{|//|^/|/$|(^|/)\\.|\\.lock(/|$)')
               gitProviderRef:
@@ -220,9 +218,12 @@ spec:
             - gitProviderRef
             type: object
             x-kubernetes-validations:
+            - fieldPath: .branch
+              message: 'branch is immutable: delete this object and create a new one'
+              rule: self.branch == oldSelf.branch || (!has(oldSelf.pullRequest) && has(self.pullRequest) && has(self.parentBranch) && self.parentBranch == oldSelf.branch)
             - fieldPath: .parentBranch
               message: 'parentBranch is immutable, adding or removing it included: delete this object and create a new one'
-              rule: has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch)
+              rule: has(self.parentBranch) == has(oldSelf.parentBranch) && (!has(self.parentBranch) || self.parentBranch == oldSelf.parentBranch) || (!has(oldSelf.pullRequest) && has(self.pullRequest) && has(self.parentBranch) && self.parentBranch == oldSelf.branch)
             - fieldPath: .pullRequest
               message: a pull request needs a branch other than parentBranch
               rule: '!has(self.pullRequest) || !has(self.parentBranch) || self.parentBranch != self.branch'
@@ -334,6 +335,9 @@ spec:
                 required:
                 - created
                 type: object
+              readOnly:
+                description: 'Whether the branch is only read, for previews: the credential cannot push, and every GitTarget is suspended.'
+                type: boolean
               remote:
                 description: The last verified state of the branch on the remote.
                 properties:

@@ -228,6 +228,9 @@ spec:
               appliers:
                 description: Covers every application that these appliers and their descendants deploy from the folder, except in the folders of other targets. No other file is read.
                 properties:
+                  allowSaves:
+                    description: Admits CommitRequests from every namespace that the KubeProvider grants. They commit only their creator's edits, and never make an empty commit.
+                    type: boolean
                   cluster:
                     description: 'How they name the source cluster: names or servers of Argo CD destinations, or Flux kubeConfig Secrets.'
                     items:
@@ -262,6 +265,25 @@ spec:
                     maxItems: 1000
                     minItems: 1
                     type: array
+                  watch:
+                    description: Also watches every namespaced kind that a covered applier deploys, except Secrets and appliers; {} is enough. Edits of the other deployed objects are reported.
+                    properties:
+                      appliers:
+                        description: Includes Kustomizations with their sources, Applications, ApplicationSets and AppProjects. Whoever may edit or create one can then change what is deployed for good.
+                        type: boolean
+                      clusterScoped:
+                        description: Includes the cluster-scoped kinds that the KubeProvider grants in clusterResources.
+                        type: boolean
+                      namespaces:
+                        description: The namespaces to watch. Defaults to all that the KubeProvider grants.
+                        items:
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                    type: object
                 required:
                 - roots
                 type: object
@@ -277,6 +299,11 @@ spec:
                 enum:
                 - Everything
                 - Edits
+                type: string
+              clusterName:
+                description: The name of the source cluster in pull requests. Defaults to that of the KubeProvider.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
               commit:
                 description: Commit window and commit message settings.
@@ -966,6 +993,11 @@ spec:
                         namespace:
                           description: Its namespace. Absent if the Application could not be found.
                           type: string
+                        objects:
+                          description: With spec.appliers, the number of objects in its inventory, if it is covered.
+                          format: int32
+                          minimum: 0.0
+                          type: integer
                         path:
                           description: The path that it applies.
                           type: string
@@ -987,6 +1019,24 @@ spec:
                         trackingName:
                           description: The name of an Application in tracking annotations.
                           type: string
+                        uncovered:
+                          description: Those of them whose edits are not written, by cause.
+                          items:
+                            description: Objects of one applier whose edits are not written.
+                            properties:
+                              count:
+                                description: The number of objects.
+                                format: int32
+                                minimum: 0.0
+                                type: integer
+                              reason:
+                                description: Secrets, ClusterScoped, Appliers, Namespace, NotWatched, HelmValues, SharedFiles or NoDocument.
+                                type: string
+                            required:
+                            - count
+                            - reason
+                            type: object
+                          type: array
                         unwatchedTypes:
                           description: With spec.appliers, the namespaced kinds that it deploys and no rule watches, as KIND.GROUP.
                           items:
@@ -1001,9 +1051,19 @@ spec:
                   baseCommit:
                     description: The last commit that the cluster matched. A resync writes only what differs from it.
                     type: string
+                  clusterInventoryTypes:
+                    description: The same for cluster-scoped types.
+                    items:
+                      type: string
+                    type: array
                   folderFound:
                     description: Whether the folder has existed in Git. If a commit removes it, it is not created again.
                     type: boolean
+                  inventoryTypes:
+                    description: The types that spec.appliers.watch has found in the inventories, as RESOURCE.GROUP.
+                    items:
+                      type: string
+                    type: array
                   leftOut:
                     description: Applied objects that are not mirrored, because the folder has no document for them or another applier applies them.
                     properties:

@@ -54,6 +54,18 @@ groups:
         annotations:
           summary: Changes in the cluster are not written to Git.
           description: Run kubectl get refusals -n {{ $labels.gittarget_namespace }} -o yaml for the objects and remedies.
+      - alert: GitOpsReverserEditsLost
+        # The second part is for a series that begins with its first loss.
+        expr: >-
+          sum by (namespace, gittarget_namespace, gittarget_name, reason) (
+          increase(gitopsreverser_git_lost_edits_total{job="gitops-reverser-metrics"}[30m]) > 0
+          or (gitopsreverser_git_lost_edits_total{job="gitops-reverser-metrics"}
+          unless gitopsreverser_git_lost_edits_total{job="gitops-reverser-metrics"} offset 30m))
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: An edit was reverted before it reached Git, or its object is not watched.
+          description: Run kubectl reverser status for the objects and remedies.
       - alert: GitOpsReverserWatchDown
         expr: >-
           max by (namespace, gittarget_namespace, gittarget_name)

@@ -15,6 +15,7 @@ mod checkout;
 mod cluster;
 pub mod commands;
 mod completion;
+mod coverage;
 mod deployments;
 mod disk;
 mod explained;

@@ -16,6 +16,16 @@ use crate::{Problem, Verdict, complain, print};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The category `all` of kubectl, without what controllers create.
+const ALL: [&str; 6] = [
+    "services",
+    "daemonsets.apps",
+    "deployments.apps",
+    "statefulsets.apps",
+    "horizontalpodautoscalers.autoscaling",
+    "cronjobs.batch",
+];
+
 const CODES: &str = "Exit codes:
   0  done
   1  failed for some object; the others are done
@@ -91,7 +101,16 @@ fn operands(words: &[String], has_selector: bool) -> Result<Vec<Operand<'_>>, St
     };
     let slashes = words.iter().filter(|word| word.contains('/')).count();
     match (words, has_selector) {
-        ([types], true) if slashes == 0 => Ok(types.split(',').map(|name| (name, None)).collect()),
+        ([types], true) if slashes == 0 => {
+            let names = types.split(',').flat_map(|name| {
+                if name == "all" {
+                    ALL.to_vec()
+                } else {
+                    vec![name]
+                }
+            });
+            Ok(names.map(|name| (name, None)).collect())
+        }
         (_, true) => {
             Err("with --selector, pass only the types, such as deploy,configmap".to_owned())
         }
@@ -112,7 +131,7 @@ fn operands(words: &[String], has_selector: bool) -> Result<Vec<Operand<'_>>, St
 }
 
 /// A built-in type wins over a custom one of the same name, as in kubectl.
-fn served_type(cluster: &Cluster, type_name: &str) -> Result<ServedType, Problem> {
+pub(crate) fn served_type(cluster: &Cluster, type_name: &str) -> Result<ServedType, Problem> {
     let named = cluster.types_named(type_name);
     let catalog = cluster.discovery.catalog.view().types;
     let mut types = Vec::from_iter(

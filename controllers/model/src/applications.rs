@@ -18,6 +18,9 @@ pub struct Applications {
     /// The covered appliers that substitute `${…}` tokens.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub substituting: BTreeSet<ApplierOwner>,
+    /// The namespaces to which a root or a descendant deploys, covered or not.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub reached_namespaces: BTreeSet<String>,
     /// The folders of other targets, which are never written.
     pub held: Vec<FolderPath>,
     /// The builds that deploy files of the branch elsewhere, or are not covered.
@@ -60,6 +63,19 @@ impl Applications {
             Some(mark) => mark == applier,
             None => id.namespace.is_none() || self.neighbours_of(id).contains(applier),
         }
+    }
+
+    /// Returns whether the editors of an object have anything to do with this target. Others are not warned.
+    pub fn concerns(&self, id: &ResourceId, applier: Option<&ApplierOwner>) -> bool {
+        let is_reached = |namespace: &str| {
+            self.reached_namespaces.contains(namespace) || self.namespaces.contains_key(namespace)
+        };
+        let has_reached_release = matches!(applier, Some(ApplierOwner::HelmRelease { namespace, .. }) if is_reached(namespace));
+        has_reached_release
+            || id
+                .namespace
+                .as_ref()
+                .is_none_or(|it| is_reached(it.as_str()))
     }
 
     /// Returns whether an object names no applier, and is in a namespace to which no covered one deploys.

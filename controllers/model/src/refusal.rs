@@ -133,6 +133,8 @@ vocabulary!(
         PasswordWithheld = "PasswordWithheld",
         /// An edit of a chart's output cannot be written to its values.
         HelmValues = "HelmValues",
+        /// An applier deploys the object, and the target does not watch it.
+        NotWatched = "NotWatched",
         /// The Git host refuses the commit of the object, and accepts others.
         PushRefused = "PushRefused",
         /// A placement leaves the folder or is no legal path.

@@ -176,7 +176,7 @@ impl BranchClaims {
         let Some(current) = self.places.get(&place.key) else {
             return true;
         };
-        let moved = current != id;
+        let (moved, has_same_repository) = (current != id, current.0 == id.0);
         let Some(contest) = self.contests.get_mut(current) else {
             return true;
         };
@@ -184,6 +184,10 @@ impl BranchClaims {
         contest
             .line
             .retain(|other| !is_own(other) || (!moved && other == place));
+        // Within a repository, the supervisor replaces the writer, which keeps the journal.
+        contest
+            .hold
+            .take_if(|hold| moved && has_same_repository && hold.by == *place && !hold.ending);
         if let Some(hold) = contest.hold.as_mut().filter(|hold| is_own(&hold.by))
             && (moved || hold.by != *place)
         {

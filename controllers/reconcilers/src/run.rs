@@ -30,7 +30,7 @@ use crate::checkpoints;
 use crate::claims::{self, ClaimRequests};
 use crate::commit_request;
 use crate::context::{Context, Stores, object_keys};
-use crate::events::{EventRecorder, EventWriter};
+use crate::events::{EditReporter, EventRecorder, EventWriter};
 use crate::fingerprint_key::FingerprintKeys;
 use crate::first_pass::FirstPass;
 use crate::follow::{self, Change};
@@ -60,6 +60,7 @@ pub struct Reconcilers {
     inboxes: Inboxes,
     questions: ClaimRequests,
     events: EventWriter,
+    edit_reporter: EditReporter,
     request_metrics: commit_request::Metrics,
     dispatcher_starts: Starts,
     observer_starts: observers::Starts,
@@ -123,11 +124,17 @@ impl Reconcilers {
         metrics::register(registrar, stores.clone())?;
         let dropped = DroppedEvents::register(registrar)?;
         let (event_recorder, queue) = EventRecorder::new(dropped.clone());
+        let edits = EventRecorder::new(dropped.clone());
+        let edit_reporter = EditReporter {
+            rows: supervisor.directory().subscribe_to_edits(),
+            stores: stores.clone(),
+            recorder: edits.0.clone(),
+        };
         let events = EventWriter {
             client: client.clone(),
             instance: settings.instance.clone(),
-            git_targets: stores.git_targets.clone(),
-            git_branches: stores.git_branches.clone(),
+            stores: stores.clone(),
+            edits,
             queue,
             occurrences,
             dropped,
@@ -179,6 +186,7 @@ impl Reconcilers {
             inboxes,
             questions,
             events,
+            edit_reporter,
             request_metrics: commit_request::Metrics::register(registrar)?,
             dispatcher_starts,
             observer_starts,
@@ -254,6 +262,7 @@ impl Reconcilers {
         }
         let mut events = JoinSet::new();
         events.spawn(self.events.run(stop.reports.clone()));
+        events.spawn(self.edit_reporter.run(stop.reports.clone()));
         events.spawn(checkpoints::run(Arc::clone(&context), stop.reports.clone()));
         events.spawn(commit_request::run(
             Arc::clone(&context),

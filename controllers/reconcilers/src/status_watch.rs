@@ -291,6 +291,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         unwritten,
         lost,
         waiting,
+        undocumented,
         read_request: _,
         is_publishing: _,
         // These two only move checkpoints.
@@ -309,6 +310,7 @@ fn is_same_but_for_counts(before: &TargetView, now: &TargetView) -> bool {
         && before.unwritten == *unwritten
         && before.lost == *lost
         && before.waiting == *waiting
+        && before.undocumented == *undocumented
         && before.collections == *collections
         && before.retention == *retention
         && before.last_commit == *last_commit

@@ -256,6 +256,8 @@ pub struct TargetView {
     pub waiting: Option<Refusal>,
     /// Set while objects are neither known to agree with Git nor reported.
     pub uncompared: Option<crate::Uncompared>,
+    /// How many live objects of each Kustomization or Application have no document.
+    pub undocumented: Arc<BTreeMap<model::ApplierOwner, usize>>,
     /// Progress of each collection's first snapshot.
     pub collections: Arc<BTreeMap<Collection, CollectionProgress>>,
     /// Documents retained by the prune mode; `None` until a snapshot has been planned.

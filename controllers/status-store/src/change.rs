@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::{Author, Collection, CommitId, Millis, Operation, ResourceId, ServedType, TargetKey};
 
-/// The state of a change. It replaces the earlier report with the same id, and contains no value of an object.
+/// The state of a change. It replaces the earlier report with the same id. Only [`EditReport::diff`] has values of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangeReport {
     /// Grows with each change and snapshot that one branch writer takes.
@@ -26,6 +26,24 @@ pub struct ChangeReport {
     pub state: ChangeState,
     /// Why a pending change waits for somebody to act.
     pub held_by: Option<Arc<Cause>>,
+    /// Set for a change of one object under `capture: Edits`.
+    pub edit: Option<EditReport>,
+}
+
+/// What an editor is told beyond the state of a change.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct EditReport {
+    pub uid: Option<model::Uid>,
+    /// Whether the object's namespace has nothing to do with the target.
+    pub is_unrelated: bool,
+    /// The lines that an unwritten edit has changed, with secrets masked.
+    pub diff: String,
+}
+
+impl std::fmt::Debug for EditReport {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("EditReport")
+    }
 }
 
 /// What was changed.

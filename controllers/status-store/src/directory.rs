@@ -109,6 +109,11 @@ impl DirectoryReader {
         self.changes.subscribe()
     }
 
+    /// Returns every later report of an edit, and each change of its pull request.
+    pub fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<Row> {
+        self.changes.subscribe_to_edits()
+    }
+
     /// Waits until an actor is added or removed. Returns `false` once the writer is dropped.
     pub async fn changed(&mut self) -> bool {
         self.revision.changed().await.is_ok()

@@ -13,6 +13,7 @@ pub mod change;
 pub mod change_log;
 pub mod directory;
 pub mod explanation;
+mod for_editor;
 pub mod metrics;
 pub mod publish;
 pub mod pull_request_view;
@@ -29,7 +30,7 @@ pub use branch_view::{
     LayoutView, ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind,
     PushView, Retention, StaleRecipients, TargetView, Unobserved, UnpublishedEdits, WindowView,
 };
-pub use change::{Cause, ChangeReport, ChangeState, ChangeSubject};
+pub use change::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport};
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use publish::{Publisher, Reader};

@@ -200,7 +200,11 @@ fn journal(
             &order.uid,
         ))),
     };
-    Journal::new(owner, key, store)
+    let parent = order
+        .pull_request
+        .as_ref()
+        .and(order.identity.parent.clone());
+    Journal::new(owner, key, store).inheriting_from(parent)
 }
 
 fn git_context(

@@ -17,5 +17,11 @@ spec:
       name: hub
       namespace: orchard
     cluster: [vineyard]
+    allowSaves: true
+    watch:
+      namespaces: [orchard]
+      clusterScoped: true
+      appliers: true
+  clusterName: vineyard
   keepLive:
     timeout: 5m

@@ -29,4 +29,32 @@ pub struct Appliers {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 2048)))]
     pub cluster: Option<Vec<String>>,
+    /// Also watches every namespaced kind that a covered applier deploys, except Secrets and appliers; {} is enough.
+    /// Edits of the other deployed objects are reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<InventoryWatch>,
+    /// Admits CommitRequests from every namespace that the KubeProvider grants. They commit only their creator's
+    /// edits, and never make an empty commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_saves: Option<bool>,
+}
+
+/// Which kinds of the appliers' inventories are watched without a rule.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct InventoryWatch {
+    /// The namespaces to watch. Defaults to all that the KubeProvider grants.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(min = 1, max = 256),
+        inner(length(max = 63), pattern(r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))
+    )]
+    pub namespaces: Option<Vec<String>>,
+    /// Includes the cluster-scoped kinds that the KubeProvider grants in clusterResources.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_scoped: Option<bool>,
+    /// Includes Kustomizations with their sources, Applications, ApplicationSets and AppProjects. Whoever may edit
+    /// or create one can then change what is deployed for good.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub appliers: Option<bool>,
 }

@@ -223,6 +223,12 @@ pub struct Sharing {
     /// Whether the folder has existed in Git. If a commit removes it, it is not created again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub folder_found: Option<bool>,
+    /// The types that spec.appliers.watch has found in the inventories, as RESOURCE.GROUP.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inventory_types: Vec<String>,
+    /// The same for cluster-scoped types.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cluster_inventory_types: Vec<String>,
 }
 
 /// The leftovers and refused fields of one watch that are only counted.
@@ -271,6 +277,23 @@ pub struct FolderApplier {
     /// With spec.appliers, the namespaced kinds that it deploys and no rule watches, as KIND.GROUP.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unwatched_types: Vec<String>,
+    /// With spec.appliers, the number of objects in its inventory, if it is covered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub objects: Option<i32>,
+    /// Those of them whose edits are not written, by cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncovered: Vec<UncoveredObjects>,
+}
+
+/// Objects of one applier whose edits are not written.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UncoveredObjects {
+    /// Secrets, ClusterScoped, Appliers, Namespace, NotWatched, HelmValues, SharedFiles or NoDocument.
+    pub reason: String,
+    /// The number of objects.
+    #[schemars(range(min = 0))]
+    pub count: i32,
 }
 
 /// How an applier builds its path.
@@ -355,5 +378,15 @@ words! {
         KustomizeRoot = "KustomizeRoot",
         /// A kustomization that renders bases outside the folder.
         KustomizeOverlay = "KustomizeOverlay",
+    }
+}
+
+impl UncoveredObjects {
+    /// A count beyond the field's range becomes the largest.
+    pub fn new(reason: &str, count: usize) -> Self {
+        Self {
+            reason: reason.to_owned(),
+            count: i32::try_from(count).unwrap_or(i32::MAX),
+        }
     }
 }

@@ -82,6 +82,7 @@ GitBranch:
   - {path: "status.conditions[].status", type: "string", required: true, enum: ["True", "False", "Unknown"], list: status}
   - {path: "status.conditions[].type", type: "string", required: true, list: status}
   - {path: "status.gitTargetCount", type: "integer", list: status}
+  - {path: "status.readOnly", type: "boolean", list: status}
   - {path: "status.lastHandledReconcileAt", type: "string", list: status}
   - {path: "status.lastPushNoticeAt", type: "string", list: status}
   - {path: "status.observedGeneration", type: "integer", list: status}
@@ -191,6 +192,12 @@ GitTarget:
   - {path: "spec.appliers.kubeProviderRef.name", type: "string", required: true, list: field table}
   - {path: "spec.appliers.kubeProviderRef.namespace", type: "string", list: field table}
   - {path: "spec.appliers.roots", type: "[]string", required: true, list: field table}
+  - {path: "spec.appliers.allowSaves", type: "boolean", list: field table}
+  - {path: "spec.appliers.watch", type: "Object", list: field table}
+  - {path: "spec.appliers.watch.appliers", type: "boolean", list: field table}
+  - {path: "spec.appliers.watch.clusterScoped", type: "boolean", list: field table}
+  - {path: "spec.appliers.watch.namespaces", type: "[]string", list: field table}
+  - {path: "spec.clusterName", type: "string", list: field table}
   - {path: "spec.branch", type: "string", list: refused by name}
   - {path: "spec.commit", type: "Object", list: field table}
   - {path: "spec.commit.message", type: "Object", list: field table}
@@ -308,6 +315,12 @@ GitTarget:
   - {path: "status.sharing.appliers[].substitutes", type: "boolean", list: status}
   - {path: "status.sharing.appliers[].trackingName", type: "string", list: status}
   - {path: "status.sharing.appliers[].unwatchedTypes", type: "[]string", list: status}
+  - {path: "status.sharing.appliers[].objects", type: "integer", list: status}
+  - {path: "status.sharing.appliers[].uncovered", type: "[]Object", list: status}
+  - {path: "status.sharing.appliers[].uncovered[].count", type: "integer", required: true, list: status}
+  - {path: "status.sharing.appliers[].uncovered[].reason", type: "string", required: true, list: status}
+  - {path: "status.sharing.clusterInventoryTypes", type: "[]string", list: status}
+  - {path: "status.sharing.inventoryTypes", type: "[]string", list: status}
   - {path: "status.sharing.baseCommit", type: "string", list: status}
   - {path: "status.sharing.folderFound", type: "boolean", list: status}
   - {path: "status.sharing.leftOut", type: "Object", list: status}

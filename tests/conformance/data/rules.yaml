@@ -40,7 +40,8 @@ objects:
     kubeProviderRef: {name: cluster}
     path: apps
     capture: Edits
-    appliers: {roots: [a/a], kubeProviderRef: {name: hub}, cluster: [a]}
+    appliers: {roots: [a/a], kubeProviderRef: {name: hub}, cluster: [a], watch: {namespaces: [a]}}
+    clusterName: a
   GitTargetWithKeepLive:
     gitBranchRef: {name: branch}
     kubeProviderRef: {name: cluster}
@@ -940,7 +941,14 @@ cases:
     accepted: main
     refused: other
     says:
-      - "PLACE: Invalid value: \"other\": branch is immutable: delete this object and create a new one"
+      - "PLACE: Invalid value: branch is immutable: delete this object and create a new one"
+  - at:
+      - GitBranch spec
+    before: {gitProviderRef: {name: provider}, branch: main}
+    accepted: {gitProviderRef: {name: provider}, branch: side, parentBranch: main, pullRequest: {}}
+    refused: {gitProviderRef: {name: provider}, branch: side, pullRequest: {}}
+    says:
+      - "PLACE.branch: Invalid value: branch is immutable: delete this object and create a new one"
   - at:
       - GitBranch spec
     before: {gitProviderRef: {name: provider, namespace: elsewhere}, branch: main, allowedGitTargets: [{consumerNamespaces: {from: Same}}]}
@@ -2007,7 +2015,31 @@ cases:
     says:
       - "PLACE: Required value"
   - at:
+      - GitTarget spec.clusterName
+      - GitTarget spec.appliers.watch.namespaces[0]
+    object: GitTargetWithAppliers
+    accepted: {text: a, times: 63}
+    refused: {text: a, times: 64}
+    says:
+      - "PLACE: Too long: may not be more than 63 bytes"
+  - at:
+      - GitTarget spec.clusterName
+      - GitTarget spec.appliers.watch.namespaces[0]
+    object: GitTargetWithAppliers
+    accepted: a-b
+    refused: A
+    says:
+      - "PLACE: Invalid value: \"A\": PLACE in body should match '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'"
+  - at:
+      - GitTarget spec.appliers.watch.namespaces
+    object: GitTargetWithAppliers
+    accepted: {list: a%, times: 256}
+    refused: {list: a%, times: 257}
+    says:
+      - "PLACE: Too many: 257: must have at most 256 items"
+  - at:
       - GitTarget spec.appliers.roots
+      - GitTarget spec.appliers.watch.namespaces
       - GitTarget spec.appliers.cluster
     object: GitTargetWithAppliers
     accepted: UNCHANGED

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use applier_api::census::{Census, Name};
-use applier_api::coverage::{ClusterNames, Coverage, Row, Rules, parentless};
+use applier_api::census::{Census, Deployed, Name};
+use applier_api::coverage::{ClusterNames, Coverage, Row, Rules, Watches, parentless};
+use crds::git_target::{InventoryWatch, UncoveredObjects};
 use deployed::{Index, Source};
 use manifests::folder::{Folder, Joining, TypeCatalog, Usage};
 use model::applications::Applications;
-use model::{FileTree, FolderPath, TypeId};
+use model::{FileTree, FolderPath, Namespace, ObjectName, ResourceId, TypeId};
 use serde_json::{Value, json};
 
 use super::folder::{Options, Target, base_spec, default_types, has_tokens, set_encryption};
@@ -15,11 +16,13 @@ use super::releases::{Releases, note_helm};
 use super::rules::{Watched, secrets};
 use super::script::Script;
 use crate::Problem;
+use crate::coverage::{Entry, listing};
 use crate::disk::unread;
 use crate::objects::is_never_mirrored;
 
 /// The types that a new application is likely to get, beyond those of an empty folder.
-const FURTHER_TYPES: [(&str, &str); 2] = [
+const FURTHER_TYPES: [(&str, &str); 3] = [
+    ("", "serviceaccounts"),
     ("autoscaling", "horizontalpodautoscalers"),
     ("policy", "poddisruptionbudgets"),
 ];
@@ -43,6 +46,10 @@ pub(super) struct Choices {
     pub(super) edits_shared_files: bool,
     /// Whether nobody reads the roots before they take effect.
     pub(super) is_applied: bool,
+    /// The value for `spec.appliers.watch`; `None` with a label selector, which that would ignore.
+    pub(super) watch: Option<InventoryWatch>,
+    /// The values of `--only-namespace`.
+    pub(super) namespaces: Vec<Namespace>,
 }
 
 impl Survey<'_> {
@@ -150,15 +157,25 @@ pub(super) fn target(
     let roots = survey.roots(choices, script)?;
     let coverage = survey.decide(&roots, choices, deployed.is_some(), tree)?;
     let folder = index(&coverage, choices, tree, &options)?;
-    list(&coverage, &folder, script);
     if coverage.covered().next().is_none() {
+        list(
+            survey,
+            &coverage,
+            &folder,
+            &Watched::new(),
+            &options.catalog,
+            script,
+        );
         return Err(Problem::Input(vec![
             script.text(),
             "no application can be covered".to_owned(),
         ]));
     }
 
-    let mut spec = json!({"path": options.path, "kustomize": {"patches": "Author"}, "appliers": {"roots": roots}});
+    let mut spec = json!({"path": options.path, "kustomize": {"patches": "Author"}, "appliers": {"roots": roots, "allowSaves": true}});
+    if let Some(watch) = &choices.watch {
+        spec["appliers"]["watch"] = json!(watch);
+    }
     base_spec(&mut spec, true, script);
     if !survey.cluster.names.is_empty() {
         spec["appliers"]["cluster"] = json!(survey.cluster.names);
@@ -169,11 +186,13 @@ pub(super) fn target(
         .map(|deployed| deployed.of(&folder, tree))
         .transpose()?
         .unwrap_or_default();
+    if deployed.is_some() {
+        spec["helm"] = json!({"values": "Edit"});
+    }
     if let Some(deployed) =
         deployed.filter(|_| !releases.is_empty() || has_chart(survey.census, &coverage))
     {
-        spec["helm"] = json!({"values": "Edit"});
-        note_helm(&releases, tree, script);
+        note_helm(&releases, tree, &options.provider_namespace, script);
         let released = deployed.collections(
             &releases,
             &options.catalog,
@@ -197,12 +216,32 @@ pub(super) fn target(
         spec["substitutions"] = Value::from("Keep");
     }
 
+    let mut namespaces = Vec::from_iter(choices.namespaces.iter().cloned().map(Some));
+    namespaces.extend(namespaces.is_empty().then_some(None));
+    let watched = namespaces.iter().flat_map(|namespace| {
+        types
+            .iter()
+            .map(|type_id| (namespace.clone(), type_id.clone()))
+    });
+    let watched = Watched::from_iter(watched);
+    // With --apply, the operator's own list follows.
+    if !choices.is_applied {
+        list(
+            survey,
+            &coverage,
+            &folder,
+            &watched,
+            &options.catalog,
+            script,
+        );
+    }
+
     script.note("Everybody who may edit an object of a covered application can change its file, and add documents beside it.");
     script.comment("Whoever may change a root can point it at any folder of the repository.");
     Ok(Target {
         namespace: options.provider_namespace,
         spec,
-        watched: Watched::from_iter(types.into_iter().map(|type_id| (None, type_id))),
+        watched,
     })
 }
 
@@ -244,58 +283,91 @@ fn index(
     Ok(folder)
 }
 
-fn list(coverage: &Coverage, folder: &Folder, script: &mut Script) {
-    let broken = folder.broken_appliers();
-    for (title, is_covered) in [
-        (
-            "Covered, with future applications below the same roots:",
-            true,
-        ),
-        ("Not covered:", false),
-    ] {
-        let mut rows = coverage
-            .rows
-            .iter()
-            .filter(|row| row.is_covered == is_covered)
-            .peekable();
-        if rows.peek().is_some() {
-            script.note(title);
-        }
+/// Says what the operator will cover, if it may render charts.
+fn list(
+    survey: &Survey<'_>,
+    coverage: &Coverage,
+    folder: &Folder,
+    watched: &Watched,
+    catalog: &TypeCatalog,
+    script: &mut Script,
+) {
+    let watches = coverage.deployed().filter_map(|deployed| {
+        let type_id = &catalog.find(&deployed.group, &deployed.kind)?.type_id;
+        let mut scopes = [None, Namespace::new(deployed.namespace.as_str()).ok()].into_iter();
+        let is_watched = scopes.any(|scope| watched.contains(&(scope, type_id.clone())));
+        is_watched.then_some((
+            deployed.group.as_str(),
+            deployed.kind.as_str(),
+            Some(deployed.namespace.as_str()),
+        ))
+    });
+    let watches = Watches(watches.collect());
 
-        for Row {
-            applier,
-            owner,
-            path,
-            problem,
-            ..
-        } in rows
-        {
-            let path = path
-                .as_ref()
-                .map(|path| format!(" ({path})"))
-                .unwrap_or_default();
-            let problem = broken
-                .get(owner)
+    let (broken, accepted) = (folder.broken_appliers(), folder.accept().ok());
+    let lacks_document = |[group, kind, namespace, name]: [&str; 4]| {
+        let id = ResourceId {
+            type_id: catalog.find(group, kind)?.type_id.clone(),
+            namespace: Namespace::new(namespace).ok(),
+            name: ObjectName::new(name).ok()?,
+        };
+        (watches.0.contains(&(group, kind, Some(namespace))) && !accepted?.contains(&id))
+            .then_some(())
+    };
+
+    let entry = |row: &Row| {
+        let listed = survey
+            .census
+            .appliers
+            .iter()
+            .find(|listed| listed.shape.applier == row.applier);
+        let inventory = listed.and_then(|listed| listed.readings.first()?.inventory.as_deref());
+        let undocumented = inventory
+            .into_iter()
+            .flat_map(|inventory| inventory.objects())
+            .filter_map(lacks_document)
+            .count();
+        let gaps = coverage
+            .gaps(row, &watches, undocumented)
+            .into_iter()
+            .filter(|_| row.is_covered);
+        Entry {
+            name: row.applier.to_string(),
+            folder: row.path.as_ref().map(ToString::to_string),
+            has_target: row.is_covered,
+            problem: broken
+                .get(&row.owner)
                 .map(|issue| format!("its edits will wait: {issue}"))
-                .or(problem.clone());
-            script.comment(&format!(
-                "  {applier}{path}{}",
-                problem
-                    .map(|problem| format!(": {problem}"))
-                    .unwrap_or_default()
-            ));
+                .or(row.problem.clone()),
+            objects: row.objects().map(|(_, count)| count).sum(),
+            uncovered: gaps
+                .map(|(gap, count)| UncoveredObjects::new(gap.as_str(), count))
+                .collect(),
+        }
+    };
+    for line in listing(&Vec::from_iter(coverage.rows.iter().map(entry))) {
+        match line.starts_with([' ', '-']) {
+            true => script.comment(&line),
+            false => script.note(&line),
         }
     }
 }
 
 fn inventory_types(coverage: &Coverage, catalog: &TypeCatalog) -> BTreeSet<TypeId> {
-    let kinds = coverage.covered().flat_map(|row| &row.kinds);
-    let known = kinds
-        .filter_map(|(group, kind)| catalog.find(group, kind))
-        .filter(|known| known.namespaced);
+    let is_default = |deployed: &&Deployed| {
+        coverage
+            .opt_in_for(
+                &deployed.group,
+                &deployed.kind,
+                !deployed.namespace.is_empty(),
+            )
+            .is_none()
+    };
+    let kinds = coverage.deployed().filter(is_default);
+    let known = kinds.filter_map(|deployed| catalog.find(&deployed.group, &deployed.kind));
 
     let mut types = BTreeSet::from_iter(known.map(|known| known.type_id.clone()));
-    types.retain(|type_id| *type_id != secrets() && !is_never_mirrored(type_id));
+    types.retain(|type_id| !is_never_mirrored(type_id));
     types.extend(
         default_types().chain(FURTHER_TYPES.map(|(group, resource)| TypeId::new(group, resource))),
     );

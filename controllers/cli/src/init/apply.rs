@@ -1,60 +1,63 @@
-//! `init --apply`: carries out the steps that `init` prints. What exists already is left as it is.
-
-use std::time::{Duration, Instant};
+//! `init --apply`: carries out the steps that `init` prints, and the changes that the flags of a later run ask for.
 
 use anyhow::anyhow;
 use crds::GitTarget;
-use crds::conditions::Reason;
-use crds::decode::Lenient;
-use crds::git_target::PruneMode;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use kube::api::{GetParams, Patch, PatchParams, PostParams, Request};
+use model::Scheme;
 use serde_json::{Value, json};
 
-use super::credential::Login;
+use super::access::{self, Denial, Login};
+use super::credential::{self, Credential};
+use super::deploy_key::DeployKey;
 use super::grants::{Grant, List};
+use super::installation::{Installation, referenced};
 use super::mirror::{Mirror, Reference};
+use super::protection::{self, Protection};
 use super::script::Script;
 use super::setup::Setup;
-use super::{existing, preview, prompt, prune};
-use crate::cluster::{Cluster, Rejection};
+use super::update::{self, Change};
+use super::{Arguments, objects, preview, prompt};
+use crate::cluster::Cluster;
 use crate::commands::own_name;
-use crate::{Problem, Verdict, complain};
+use crate::{Problem, Verdict, complain, coverage};
 
-const FIELD_MANAGER: &str = "gitops-reverser-init";
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How long a target may be stalled before that counts as its result. Its references may be new too.
-const STALL_GRACE: Duration = Duration::from_secs(10);
-/// How long the operator gets to check whether it can hold appliers.
-const KEEP_LIVE_TIMEOUT: Duration = Duration::from_secs(15);
+const REQUESTED_AT: &str = "reconcile.configbutler.ai/requestedAt";
 
 /// One run.
 pub(super) struct Run<'a> {
+    pub(super) arguments: &'a Arguments,
     pub(super) cluster: &'a Cluster,
     pub(super) mirror: &'a Mirror,
     pub(super) setup: &'a Setup,
-    /// The target, if it exists already.
-    pub(super) existing: Option<Value>,
-    /// Whether to resume without asking.
-    pub(super) is_confirmed: bool,
-    pub(super) timeout: Duration,
-    /// What it has changed, for the report of a failure.
-    pub(super) done: Vec<String>,
+    pub(super) existing: Option<&'a Installation>,
+    /// Whether it has changed anything, for the report of a failure.
+    pub(super) has_acted: bool,
+}
+
+/// The Secrets to create or to change.
+#[derive(Default)]
+struct Secrets {
+    objects: Vec<Value>,
+    /// The public half of a new deploy key.
+    public_key: Option<String>,
 }
 
 impl Run<'_> {
     /// `script` is empty, and prints the commands for what cannot be done here.
-    pub(super) fn run(mut self, script: Script) -> Result<Verdict, Problem> {
+    pub(super) fn run(mut self, mut login: Login, script: &Script) -> Result<Verdict, Problem> {
         self.check_grants(script.clone())?;
-        self.check_existing_target()?;
-        let token = self.read_token()?;
+        let secrets = self.secrets(&mut login)?;
+        let changes = self.changes(self.arguments.upgrade);
+        if !self.confirm(&changes) {
+            complain("Nothing was changed. Run the command again to be asked; --yes does not ask.");
+            return Ok(Verdict::Unconfirmed);
+        }
 
-        self.carry_out(token.as_ref(), &script).map_err(|failure| {
-            let done = match self.done.is_empty() {
-                true => "Nothing was changed".to_owned(),
-                false => format!("Done so far: {}", self.done.join("; ")),
+        self.carry_out(&secrets, &changes, script).map_err(|failure| {
+            let done = match self.has_acted {
+                false => "Nothing was changed.",
+                true => "The steps above are done.",
             };
-            Problem::Failure(anyhow!("{failure:#}\n{done}. Fix the cause and run the command again; it continues from there."))
+            Problem::Failure(anyhow!("{failure:#}\n{done} Fix the cause and run the command again; it continues from there."))
         })
     }
 
@@ -77,101 +80,314 @@ impl Run<'_> {
         .into())
     }
 
-    /// Stops before any change if the target exists, and writes to another place than the flags ask for.
-    fn check_existing_target(&self) -> Result<(), Problem> {
-        let (target, Some(existing)) = (self.target(), &self.existing) else {
-            return Ok(());
+    /// Gets the credentials that are missing or to be replaced, and tries them.
+    fn secrets(&self, login: &mut Login) -> Result<Secrets, Problem> {
+        let Self {
+            arguments, mirror, ..
+        } = self;
+        let (mut secrets, ca) = (Secrets::default(), access::ca_certificates(arguments)?);
+        let token_secret = Credential {
+            secret: Reference {
+                namespace: mirror.branch_namespace.clone(),
+                name: mirror.token_secret(),
+            },
+            login: credential::Login::Token { rights: "" },
         };
-
-        let objects = self.mirror.objects(self.setup.owner.as_ref());
-        let wanted = objects.iter().find(|object| object["kind"] == "GitTarget");
-        match wanted.and_then(|wanted| existing::conflict(wanted, existing)) {
-            None => Ok(()),
-            Some(field) => Err(format!(
-                "nothing was changed: GitTarget {target} exists with another spec.{field}. To replace it, delete it first; for a second one, pass --name"
-            ).into()),
+        let is_token = |credential: &&Credential| credential.secret == token_secret.secret;
+        let (tokens, keys): (Vec<_>, Vec<_>) = self.setup.credentials.iter().partition(is_token);
+        if let Some(name) = arguments.secret.as_ref().filter(|name| {
+            self.setup
+                .credentials
+                .iter()
+                .any(|it| it.secret.name == **name)
+        }) {
+            return Err(format!(
+                "nothing was changed: --secret: there is no Secret {}/{name}",
+                mirror.branch_namespace
+            )
+            .into());
         }
+
+        let mut entries = Value::Null;
+        if !tokens.is_empty() || arguments.replace_token {
+            let token = login.token(&mirror.url, access::rights(arguments, &mirror.url))?;
+            self.try_token(token, ca.as_deref())?;
+            entries = json!({"username": Login::username(), "password": token.expose()});
+        } else if std::env::var_os("GIT_TOKEN").is_some() {
+            complain(
+                "GIT_TOKEN is not used, because a credential is stored already; --replace-token stores it.",
+            );
+        }
+        if let Some(ca) = ca {
+            entries["ca.crt"] = ca.into();
+        }
+        secrets
+            .objects
+            .extend((!entries.is_null()).then(|| token_secret.with(&entries)));
+
+        if let Some(credential) = keys.first() {
+            let key = self.deploy_key()?;
+            secrets.objects.push(credential.with(
+                &json!({"ssh-privatekey": key.private.expose(), "known_hosts": key.known_hosts}),
+            ));
+            secrets.public_key = Some(key.public);
+        }
+        Ok(secrets)
     }
 
-    fn read_token(&self) -> Result<Option<model::Secret<String>>, Problem> {
-        match self.setup.credentials.first().map(|credential| credential.login) {
-            None => {
-                if std::env::var_os("GIT_TOKEN").is_some() {
-                    complain("GIT_TOKEN is not used, because a credential is stored already.");
-                }
-                Ok(None)
-            }
-            Some(Login::SshKey) => Err("--apply stores only a token; pass an https:// URL with --url, or create the SSH key with the commands that init prints".to_owned().into()),
-            Some(Login::Token { rights }) => prompt::token(&format!("Access token for {} that may {rights}: ", self.mirror.url.id())).map(Some),
+    fn try_token(&self, token: &model::Secret<String>, ca: Option<&str>) -> Result<(), Problem> {
+        let Mirror { url, branch, .. } = self.mirror;
+        if url.scheme() == Scheme::Ssh {
+            return Ok(());
         }
+        // A stored Secret may have the CA.
+        let may_be_trusted = self.existing.is_some() && ca.is_none();
+        let denial = access::try_git(self.arguments, url, token)?;
+        match denial {
+            None => {}
+            Some(ref denial @ Denial::Unreachable(_)) => {
+                complain(&format!("Warning: {}", denial.describe(url)))
+            }
+            Some(Denial::Certificate) if may_be_trusted => complain(&format!(
+                "Warning: the token is not tried, since this machine does not trust {url}"
+            )),
+            Some(denial) => {
+                return Err(anyhow!("nothing was changed: {}", denial.describe(url)).into());
+            }
+        }
+        if denial.is_some() || self.mirror.pull_requests.is_some() || self.arguments.trial {
+            return Ok(());
+        }
+
+        let remedy = match model::git_host::detect(url) {
+            Some(_) => "pass --pull-request",
+            None => "pass --pull-request with --git-host",
+        };
+        match protection::of(self.cluster, url, branch, token, ca) {
+            Some(Protection::Refuses) => return Err(anyhow!("nothing was changed: branch {branch} is protected, and the token may not push to it; {remedy}").into()),
+            Some(Protection::MayRefuse) => complain(&format!("Warning: branch {branch} is protected. Unless the token is exempt, {remedy}.")),
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn deploy_key(&self) -> Result<DeployKey, Problem> {
+        if !self.arguments.ssh {
+            return Err("nothing was changed: an SSH URL needs a key; pass --ssh to create one, --secret for an existing one, or an https:// URL with --url".to_owned().into());
+        }
+        let key = DeployKey::new(&self.mirror.url)?;
+        if !key.unverified.is_empty() {
+            complain(&format!(
+                "Compare these keys with those that {} publishes:\n  {}",
+                self.mirror.url.host(),
+                key.unverified.join("\n  ")
+            ));
+            if !self.is_confirmed("Do they match? [y/N] ") {
+                return Err(
+                    anyhow!("nothing was changed: the host's keys are not confirmed").into(),
+                );
+            }
+        }
+        Ok(key)
+    }
+
+    fn changes(&self, upgrades: bool) -> Vec<Change> {
+        let of = |existing| update::changes(self.arguments, upgrades, self.mirror, existing);
+        self.existing.map(of).unwrap_or_default()
+    }
+
+    /// Shows the changes, and returns whether to make them.
+    fn confirm(&self, changes: &[Change]) -> bool {
+        for change in changes {
+            complain(&change.describe().join("\n"));
+            let metadata = &change.object["metadata"];
+            let (labels, annotations) = (&metadata["labels"], &metadata["annotations"]);
+            if !labels["kustomize.toolkit.fluxcd.io/name"].is_null()
+                || !annotations["argocd.argoproj.io/tracking-id"].is_null()
+            {
+                complain(&format!(
+                    "  It is deployed from Git, so commit the output of `{} init --export` afterwards.",
+                    own_name()
+                ));
+            }
+            if change.kind() == "GitBranch"
+                && change.object["status"]["gitTargetCount"].as_i64() > Some(1)
+            {
+                complain("  The other GitTargets of this GitBranch then use pull requests too.");
+            }
+        }
+        if changes.iter().any(Change::may_write) {
+            complain(
+                "The target is suspended until you have seen its preview. Edits of that time lose their authors.",
+            );
+        }
+        changes.iter().all(Change::is_unasked) || self.is_confirmed("Make these changes? [y/N] ")
+    }
+
+    fn is_confirmed(&self, question: &str) -> bool {
+        self.arguments.yes || prompt::confirm(question)
     }
 
     fn carry_out(
         &mut self,
-        token: Option<&model::Secret<String>>,
+        secrets: &Secrets,
+        changes: &[Change],
         script: &Script,
     ) -> anyhow::Result<Verdict> {
-        for (credential, token) in self.setup.credentials.iter().zip(token.into_iter().cycle()) {
-            self.create("secrets", &credential.with_token(token))?;
-        }
+        self.store(secrets)?;
         for grant in &self.setup.grants {
             match grant.list {
                 List::Targets => self.add_grant(grant)?,
                 List::Appliers => self.offer_grant(grant, script.clone()),
             }
         }
-        self.update_keep_live()?;
-        self.update_prune_mode()?;
-        for object in self.mirror.objects(self.setup.owner.as_ref()) {
-            let plural = match object["kind"].as_str().unwrap_or_default() {
-                "GitBranch" => "gitbranches".to_owned(),
-                kind => kind.to_lowercase() + "s",
-            };
-            self.create(&plural, &object)?;
-        }
+        let was_running = self
+            .existing
+            .is_some_and(|existing| existing.target["spec"]["suspend"] != true);
+        self.update(changes, was_running)?;
+        self.create_missing()?;
 
-        let target = self.wait_until_ready()?;
+        let target = self
+            .wait_until_ready()
+            .inspect_err(|_| self.list_coverage())?;
         if let Some(roots) = self.missing_roots(&target) {
-            let Reference { namespace, name } = self.target();
             complain(&format!(
-                "Unlike listed above, the existing target does not cover {roots}. Add that to its spec.appliers.roots: kubectl edit gittarget {name} -n {namespace}"
+                "The target does not cover {roots}; --root adds a root."
             ));
             return Ok(Verdict::Unconfirmed);
         }
+        if self
+            .changes(true)
+            .iter()
+            .map(Change::patch)
+            .ne(changes.iter().map(Change::patch))
+        {
+            complain("A new target would get further settings or kinds; --upgrade shows them.");
+        }
+
+        let at = self.mirror.reference();
         if target.spec.suspend != Some(true) {
+            self.list_coverage();
             self.report_keep_live()?;
             complain(&format!(
-                "GitTarget {} is running; see {} status",
-                self.target(),
+                "GitTarget {at} is running; see {} status",
                 own_name()
             ));
             return Ok(Verdict::Fine);
         }
         if !self.awaits_preview()? {
             complain(&format!(
-                "GitTarget {} stays suspended, because somebody else has set spec.suspend.",
-                self.target()
+                "GitTarget {at} stays suspended, because somebody else has set spec.suspend."
             ));
             return Ok(Verdict::Unconfirmed);
         }
-        self.review_and_resume()
+        self.review_and_resume(&target, was_running)
+    }
+
+    fn store(&mut self, secrets: &Secrets) -> anyhow::Result<()> {
+        for secret in &secrets.objects {
+            if objects::create(self.cluster, secret)? {
+                self.note(&format!("{} created", objects::title(secret)));
+            } else {
+                objects::merge(
+                    self.cluster,
+                    "Secret",
+                    &objects::reference(secret),
+                    &json!({"stringData": secret["stringData"]}),
+                )?;
+                self.note(&format!("{} changed", objects::title(secret)));
+            }
+        }
+        if let Some(key) = &secrets.public_key {
+            complain(&format!(
+                "Give this public key write access to {} now. It is shown only once.\n  {key}",
+                self.mirror.url.id()
+            ));
+        }
+
+        // The operator would notice a new credential or right only at its next check.
+        let branch = self.existing.and_then(|existing| existing.branch.as_ref());
+        let is_failing = |branch: &&Value| {
+            objects::items(&branch["status"]["conditions"])
+                .iter()
+                .any(|it| it["type"] == "Ready" && it["status"] != "True")
+        };
+        let needs_check = |branch: &&Value| {
+            !secrets.objects.is_empty()
+                || branch["status"]["readOnly"] == true
+                || is_failing(branch)
+        };
+        if let Some(branch) = branch.filter(needs_check) {
+            let request = json!({"metadata": {"annotations": {REQUESTED_AT: jiff::Timestamp::now().to_string()}}});
+            let _not_ours = objects::merge(
+                self.cluster,
+                "GitProvider",
+                &referenced(branch, "gitProviderRef"),
+                &request,
+            );
+            let _not_ours = objects::merge(
+                self.cluster,
+                "GitBranch",
+                &objects::reference(branch),
+                &request,
+            );
+        }
+        Ok(())
+    }
+
+    /// A running target is suspended before a change that could commit old differences.
+    fn update(&mut self, changes: &[Change], was_running: bool) -> anyhow::Result<()> {
+        let suspends =
+            was_running && (self.arguments.trial || changes.iter().any(Change::may_write));
+        let (of_branch, of_target): (Vec<_>, Vec<_>) = changes
+            .iter()
+            .partition(|change| matches!(change.kind(), "GitProvider" | "GitBranch"));
+        for change in of_branch {
+            self.make(change)?;
+        }
+        if suspends {
+            self.wait_until_pushed()?;
+            self.patch_target(json!({"suspend": true}))?;
+            self.note(&format!("GitTarget {} suspended", self.mirror.reference()));
+        }
+        of_target
+            .into_iter()
+            .try_for_each(|change| self.make(change))
+    }
+
+    fn make(&mut self, change: &Change) -> anyhow::Result<()> {
+        objects::merge(
+            self.cluster,
+            change.kind(),
+            &objects::reference(&change.object),
+            &json!({"spec": change.patch()}),
+        )?;
+        self.note(&format!("{} changed", objects::title(&change.object)));
+        Ok(())
+    }
+
+    fn create_missing(&mut self) -> anyhow::Result<()> {
+        for object in self.mirror.objects(self.setup.owner.as_ref()) {
+            let exists =
+                self.existing
+                    .is_some_and(|existing| match objects::text(&object["kind"]) {
+                        "GitProvider" => existing.provider.is_some(),
+                        "GitBranch" => existing.branch.is_some(),
+                        "WatchRule" => !existing.rules.is_empty(),
+                        _ => true,
+                    });
+            if !exists && objects::create(self.cluster, &object)? {
+                self.note(&format!("{} created", objects::title(&object)));
+            }
+        }
+        Ok(())
     }
 
     fn add_grant(&mut self, grant: &Grant) -> anyhow::Result<()> {
-        let Reference { namespace, name } = &grant.holder;
-        let path = format!(
-            "{}/{name}?fieldManager={FIELD_MANAGER}",
-            collection(grant.plural(), namespace).url_path
-        );
-        let request = http::Request::patch(path)
-            .header("content-type", "application/json-patch+json")
-            .body(serde_json::to_vec(&grant.patch())?)?;
-
         let title = format!("{} {}", grant.kind, grant.holder);
-        self.cluster
-            .request(request)
-            .map_err(|error| anyhow!("cannot add a grant to {title}: {error:#}"))?;
-        self.note(match grant.list {
+        let added = objects::json_patch(self.cluster, grant.kind, &grant.holder, &grant.patch());
+        added.map_err(|error| anyhow!("cannot add a grant to {title}: {error:#}"))?;
+        self.note(&match grant.list {
             List::Targets => format!("{title} grants access"),
             List::Appliers => format!("{title} allows holds"),
         });
@@ -190,99 +406,6 @@ impl Run<'_> {
         complain(&(script.text() + "\n"));
     }
 
-    /// Adds `spec.keepLive` to an existing target, or removes it. Only a flag makes the two differ.
-    fn update_keep_live(&mut self) -> anyhow::Result<()> {
-        let wanted = &self.mirror.target.spec["keepLive"];
-        if self
-            .existing
-            .as_ref()
-            .is_some_and(|target| target["spec"]["keepLive"] != *wanted)
-        {
-            self.patch_target(json!({"keepLive": wanted}))?;
-            let verb = if wanted.is_null() {
-                "removed from"
-            } else {
-                "added to"
-            };
-            self.note(format!("spec.keepLive {verb} GitTarget {}", self.target()));
-        }
-        Ok(())
-    }
-
-    /// Returns the prune mode to go back to, if this run sets `Created`. For an existing target, only a flag does that.
-    fn replaced_prune_mode(&self) -> Option<Value> {
-        let before = self.existing.as_ref().map_or_else(
-            || prune::FALLBACK.into(),
-            |target| target["spec"]["prune"]["mode"].clone(),
-        );
-        let is_wanted = self.mirror.target.spec["prune"]["mode"] == prune::CREATED;
-        (is_wanted && before != prune::CREATED).then_some(before)
-    }
-
-    fn update_prune_mode(&mut self) -> anyhow::Result<()> {
-        if self.existing.is_some() && self.replaced_prune_mode().is_some() {
-            self.patch_target(json!({"prune": {"mode": prune::CREATED}}))?;
-            self.note(format!(
-                "spec.prune.mode of GitTarget {} set to Created",
-                self.target()
-            ));
-        }
-        Ok(())
-    }
-
-    /// Waits until the next edit is held, and otherwise says what is missing.
-    fn report_keep_live(&self) -> anyhow::Result<()> {
-        let started = Instant::now();
-        while !self.mirror.target.spec["keepLive"].is_null() {
-            let target = self.read_target()?;
-            let condition = current_condition(&target, "KeepLiveReady");
-            if condition.is_some_and(|condition| condition.status == "True") {
-                break;
-            }
-            // The operator may not have seen the grant yet.
-            let is_final = condition.is_some_and(|condition| {
-                condition.status == "False"
-                    && condition.reason != Reason::ApplierNamespaceNotAllowed.as_str()
-            });
-            if is_final || started.elapsed() > KEEP_LIVE_TIMEOUT {
-                let cause = condition.map_or(
-                    "the operator ignores spec.keepLive; upgrade it",
-                    |condition| &condition.message,
-                );
-                complain(&format!("Warning: {cause}"));
-                break;
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
-    }
-
-    fn read_target(&self) -> anyhow::Result<GitTarget> {
-        let Reference { namespace, name } = self.target();
-        let stored =
-            self.send(collection("gittargets", &namespace).get(&name, &GetParams::default()))?;
-        let Lenient(target) = serde_json::from_value(stored)?;
-        Ok(target)
-    }
-
-    /// Returns whether this command has created the target, and nobody has resumed or suspended it since.
-    fn awaits_preview(&self) -> anyhow::Result<bool> {
-        // A decoded target has no field managers.
-        let Reference { namespace, name } = self.target();
-        let target =
-            self.send(collection("gittargets", &namespace).get(&name, &GetParams::default()))?;
-
-        let mut entries = target["metadata"]["managedFields"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let is_own = |entry: &Value| {
-            entry["manager"] == FIELD_MANAGER
-                && entry["fieldsV1"]["f:spec"].get("f:suspend").is_some()
-        };
-        Ok(target["spec"]["suspend"] == true && entries.any(is_own))
-    }
-
     fn missing_roots(&self, existing: &GitTarget) -> Option<String> {
         let known = &existing.spec.appliers.as_ref()?.roots;
         let wanted = self.mirror.target.spec["appliers"]["roots"].as_array()?;
@@ -296,25 +419,62 @@ impl Run<'_> {
         (!missing.is_empty()).then(|| missing.join(", "))
     }
 
-    fn review_and_resume(&mut self) -> anyhow::Result<Verdict> {
-        let summary = preview::summary(self.cluster, &self.target())
+    /// Prints what the operator covers, which depends on its permissions too.
+    fn list_coverage(&self) {
+        let target = self
+            .read_target()
+            .ok()
+            .filter(|target| target.spec.appliers.is_some());
+        let lines = coverage::listing(
+            &target
+                .as_ref()
+                .map(crate::status::entries_of)
+                .unwrap_or_default(),
+        );
+        if !lines.is_empty() {
+            complain(&String::from_iter(lines.iter().map(|line| {
+                format!("\n{}", line.replace(char::is_control, " "))
+            })));
+        }
+    }
+
+    fn review_and_resume(
+        &mut self,
+        target: &GitTarget,
+        was_running: bool,
+    ) -> anyhow::Result<Verdict> {
+        let at = self.mirror.reference();
+        let (summary, differences) = preview::summary(self.cluster, &at)
             .map_err(|error| anyhow!("cannot read the preview: {error:#}"))?;
+        self.list_coverage();
         complain(&summary);
         if self.mirror.target.spec["appliers"].is_null() {
             complain(
                 "While this target is suspended, no other one commits the edits of its folder.",
             );
         }
-        if !self.is_confirmed && !prompt::confirm("Start committing? [y/N] ") {
+
+        if self.arguments.trial {
             complain(&format!(
-                "GitTarget {} stays suspended. Run the command again to resume it; --yes does not ask.",
-                self.target()
+                "Nothing is written during the trial. `{0} status` shows what each edit would commit, and `{0} init --apply` ends the trial.",
+                own_name()
+            ));
+            return Ok(Verdict::Fine);
+        }
+        if self.stays_read_only(target)? {
+            return Err(anyhow!(
+                "the stored credential cannot push, so GitTarget {at} stays suspended; give it that right, or pass --replace-token"
+            ));
+        }
+        if !(was_running && differences == 0) && !self.is_confirmed("Start committing? [y/N] ") {
+            complain(&format!(
+                "GitTarget {at} stays suspended. Run the command again to resume it; --yes does not ask."
             ));
             return Ok(Verdict::Unconfirmed);
         }
 
         self.patch_target(json!({"suspend": false}))?;
-        self.note(format!("GitTarget {} resumed", self.target()));
+        self.note(&format!("GitTarget {at} resumed"));
         self.wait_until_ready()?;
         self.report_keep_live()?;
         complain(&format!(
@@ -324,204 +484,17 @@ impl Run<'_> {
         Ok(Verdict::Fine)
     }
 
-    fn create(&mut self, plural: &str, object: &Value) -> anyhow::Result<()> {
-        let [namespace, name] =
-            ["namespace", "name"].map(|key| object["metadata"][key].as_str().unwrap_or_default());
-        let (objects, title) = (
-            collection(plural, namespace),
-            format!(
-                "{} {namespace}/{name}",
-                object["kind"].as_str().unwrap_or_default()
-            ),
-        );
-        let params = PostParams {
-            field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PostParams::default()
-        };
-
-        match self.send(objects.create(&params, serde_json::to_vec(object)?)) {
-            Ok(_) => self.note(format!("{title} created")),
-            Err(error) if matches!(error.downcast_ref(), Some(Rejection(status)) if status.code == 409) =>
-            {
-                let existing = self.send(objects.get(name, &GetParams::default()))?;
-                complain(&match &existing::differences(object, &existing)[..] {
-                    [] => format!("{title} exists"),
-                    missing => format!(
-                        "{title} exists, and is left as it is. Edit it to get: {}",
-                        missing.join(", ")
-                    ),
-                });
-            }
-            Err(error) => return Err(anyhow!("cannot create {title}: {error:#}")),
-        }
-        Ok(())
+    pub(super) fn patch_target(&self, spec: Value) -> anyhow::Result<()> {
+        objects::merge(
+            self.cluster,
+            "GitTarget",
+            &self.mirror.reference(),
+            &json!({"spec": spec}),
+        )
     }
 
-    fn wait_until_ready(&mut self) -> anyhow::Result<GitTarget> {
-        let (started, mut stalled_since, mut shown) = (Instant::now(), None, String::new());
-        loop {
-            let target = self.read_target()?;
-            let condition = |type_| current_condition(&target, type_);
-            let is_true = |condition: Option<&Condition>| {
-                condition.is_some_and(|condition| condition.status == "True")
-            };
-            let ready = condition("Ready");
-
-            // A suspended target is Ready before it can be previewed.
-            let is_listed = target.spec.appliers.is_none()
-                || condition("AppliersObserved").is_none_or(|observed| observed.status == "False");
-            if is_true(ready)
-                && is_listed
-                && is_true(condition("StreamsRunning"))
-                && is_true(condition("GitPathAccepted"))
-            {
-                return Ok(target);
-            }
-            if ready.is_some_and(|ready| ready.reason == Reason::HelmNotEnabled.as_str())
-                && self.awaits_preview()?
-            {
-                self.patch_target(json!({"helm": null}))?;
-                self.note("spec.helm removed, because the operator lacks helmValues.enabled; edits of a chart's output are not committed".to_owned());
-                continue;
-            }
-
-            // The CRDs are newer than the operator, which pauses a target with a value that it does not know.
-            let mode = target.spec.prune.as_ref().and_then(|prune| prune.mode);
-            if ready.is_some_and(|ready| ready.reason == Reason::Unreadable.as_str())
-                && mode == Some(PruneMode::Created)
-                && let Some(before) = self.replaced_prune_mode()
-            {
-                self.patch_target(json!({"prune": {"mode": before}}))?;
-                self.note("spec.prune.mode: Created taken back, because the operator cannot read it; upgrade the operator, then pass --prune-created".to_owned());
-                continue;
-            }
-
-            let is_stuck = is_true(condition("Stalled")) || is_login_refused(&target);
-            stalled_since = is_stuck.then(|| stalled_since.unwrap_or_else(Instant::now));
-            if let Some(ready) =
-                ready.filter(|ready| started.elapsed() > STALL_GRACE && ready.message != shown)
-            {
-                shown.clone_from(&ready.message);
-                complain(&format!("Waiting: {shown}"));
-            }
-            if started.elapsed() > self.timeout
-                || stalled_since.is_some_and(|since| since.elapsed() > STALL_GRACE)
-            {
-                return Err(self.not_ready(&target));
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
+    pub(super) fn note(&mut self, step: &str) {
+        complain(step);
+        self.has_acted = true;
     }
-
-    fn not_ready(&self, target: &GitTarget) -> anyhow::Error {
-        let conditions = target
-            .status
-            .as_ref()
-            .map_or(&[][..], |status| &status.conditions);
-        let types = [
-            "Ready",
-            "GitBranchReady",
-            "KubeProviderReady",
-            "AppliersObserved",
-            "StreamsRunning",
-            "GitPathAccepted",
-        ];
-        let unmet = types.iter().find_map(|type_| {
-            conditions
-                .iter()
-                .find(|condition| condition.type_ == *type_ && condition.status != "True")
-        });
-        let cause = unmet.map_or(
-            "the operator has not reconciled it; check that it runs",
-            |condition| &condition.message,
-        );
-
-        let mut message = format!("GitTarget {} is not ready: {cause}", self.target());
-        if self.setup.owner.is_none() && is_login_refused(target) {
-            message += &format!(
-                "\nTo enter another token, first delete Secret {}/{}.",
-                self.mirror.branch_namespace,
-                self.mirror.git_secret()
-            );
-        }
-        anyhow!(message)
-    }
-
-    fn target(&self) -> Reference {
-        Reference {
-            namespace: self.mirror.namespace().to_owned(),
-            name: self.mirror.name.clone(),
-        }
-    }
-
-    fn patch_target(&self, spec: Value) -> anyhow::Result<()> {
-        let target = self.target();
-        let request = collection("gittargets", &target.namespace).patch(
-            &target.name,
-            &patch_params(),
-            &Patch::Merge(json!({"spec": spec})),
-        );
-        self.send(request)
-            .map(drop)
-            .map_err(|error| anyhow!("cannot change GitTarget {target}: {error:#}"))
-    }
-
-    fn send(
-        &self,
-        request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
-    ) -> anyhow::Result<Value> {
-        self.cluster.request(request?)
-    }
-
-    fn note(&mut self, step: String) {
-        complain(&step);
-        self.done.push(step);
-    }
-}
-
-/// Reads the target, if it exists and may be read.
-pub(super) fn existing_target(cluster: &Cluster, mirror: &Mirror) -> anyhow::Result<Option<Value>> {
-    let request =
-        collection("gittargets", mirror.namespace()).get(&mirror.name, &GetParams::default())?;
-    match cluster.request(request) {
-        Err(error) if matches!(error.downcast_ref(), Some(Rejection(status)) if [403, 404].contains(&status.code)) => {
-            Ok(None)
-        }
-        existing => existing.map(Some),
-    }
-}
-
-fn current_condition<'a>(target: &'a GitTarget, type_: &str) -> Option<&'a Condition> {
-    let mut conditions = target.status.iter().flat_map(|status| &status.conditions);
-    conditions.find(|condition| {
-        condition.type_ == type_ && condition.observed_generation == target.metadata.generation
-    })
-}
-
-fn collection(plural: &str, namespace: &str) -> Request {
-    Request::new(match plural {
-        "secrets" => format!("/api/v1/namespaces/{namespace}/secrets"),
-        _ => format!(
-            "/apis/{}/{}/namespaces/{namespace}/{plural}",
-            crds::GROUP,
-            crds::VERSION
-        ),
-    })
-}
-
-fn patch_params() -> PatchParams {
-    PatchParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PatchParams::default()
-    }
-}
-
-fn is_login_refused(target: &GitTarget) -> bool {
-    let mut conditions = target.status.iter().flat_map(|status| &status.conditions);
-    conditions.any(|condition| {
-        condition.type_ == "GitBranchReady"
-            && ["(HTTP 401)", "(HTTP 403)"]
-                .iter()
-                .any(|code| condition.message.contains(code))
-    })
 }

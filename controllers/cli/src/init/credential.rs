@@ -10,7 +10,7 @@ use super::script::{Script, quote};
 pub(crate) const LABEL: &str = "configbutler.ai/git-credential";
 
 /// Bitbucket Cloud requires this user name, and the other hosts take any.
-const TOKEN_USER: &str = "x-token-auth";
+pub(super) const TOKEN_USER: &str = "x-token-auth";
 
 /// A Secret that the GitProvider refers to, and that does not exist yet.
 pub(super) struct Credential {
@@ -36,16 +36,13 @@ impl Credential {
         }
     }
 
-    /// Returns the Secret that those commands create for a token.
-    pub(super) fn with_token(&self, token: &model::Secret<String>) -> Value {
-        let username = std::env::var("GIT_USERNAME")
-            .ok()
-            .filter(|name| !name.is_empty());
+    /// Returns its Secret with these entries.
+    pub(super) fn with(&self, entries: &Value) -> Value {
         json!({
             "apiVersion": "v1",
             "kind": "Secret",
             "metadata": {"name": self.secret.name, "namespace": self.secret.namespace, "labels": {LABEL: "true"}},
-            "stringData": {"username": username.as_deref().unwrap_or(TOKEN_USER), "password": token.expose()},
+            "stringData": entries,
         })
     }
 

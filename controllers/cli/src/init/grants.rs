@@ -37,7 +37,7 @@ impl List {
         }
     }
 
-    fn entry(self, consumer: &Consumer, namespaces: &BTreeSet<&str>) -> Value {
+    pub(super) fn entry(self, consumer: &Consumer, namespaces: &BTreeSet<&str>) -> Value {
         match self {
             Self::Targets => {
                 json!({"sourceNamespaces": namespaces, "consumerNamespaces": only(consumer)})
@@ -69,20 +69,13 @@ impl List {
         });
     }
 
-    /// Returns the chart's value with a grant for `namespaces`, if one is needed and the chart renders the list.
-    pub(super) fn chart_value(
-        self,
-        consumer: &Consumer,
-        namespaces: &BTreeSet<&str>,
-        provider: &KubeProvider,
-    ) -> Option<String> {
-        if namespaces.is_empty() || !provider.annotations().contains_key(self.chart_annotation()) {
+    /// Returns the chart's value with a further grant, if the chart renders the list.
+    pub(super) fn chart_value(self, entry: &Value, provider: &KubeProvider) -> Option<String> {
+        if !provider.annotations().contains_key(self.chart_annotation()) {
             return None;
         }
         let mut grants = json!(provider.spec)[self.field()].take();
-        grants
-            .as_array_mut()?
-            .push(self.entry(consumer, namespaces));
+        grants.as_array_mut()?.push(entry.clone());
         Some(format!("kubeProvider.{}={grants}", self.field()))
     }
 }
@@ -125,24 +118,15 @@ impl Grant {
     pub(super) fn of_provider(
         holder: Reference,
         list: List,
-        consumer: &Consumer,
-        namespaces: &BTreeSet<&str>,
+        entry: Value,
         standing: Standing,
     ) -> Self {
         Self {
             kind: KUBE_PROVIDER,
             holder,
             list,
-            entry: list.entry(consumer, namespaces),
+            entry,
             standing,
-        }
-    }
-
-    pub(super) fn plural(&self) -> &'static str {
-        if self.kind == KUBE_PROVIDER {
-            "kubeproviders"
-        } else {
-            "gitbranches"
         }
     }
 
@@ -229,9 +213,10 @@ mod tests {
             });
             let provider = serde_json::from_value(provider).unwrap();
             List::Targets.remove_granted(&consumer, &mut sources, &provider);
-            let value = List::Targets.chart_value(&consumer, &sources, &provider);
+            let value =
+                List::Targets.chart_value(&List::Targets.entry(&consumer, &sources), &provider);
             let grants = value.map(|it| it.matches("consumerNamespaces").count());
-            assert_eq!(grants, (!missing.is_empty()).then_some(2));
+            assert_eq!(grants, Some(2));
             assert_eq!(Vec::from_iter(sources).join(" "), missing, "{consumers}");
         }
     }

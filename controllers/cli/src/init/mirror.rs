@@ -39,6 +39,13 @@ pub(super) struct Mirror {
     pub(super) branch: String,
     /// The GitProvider's `spec.pullRequests`.
     pub(super) pull_requests: Option<Value>,
+    /// Tells this cluster's commits and pull requests from those of others.
+    pub(super) cluster_name: Option<String>,
+    /// The Secret with the credential, if it has another name than `init` gives.
+    pub(super) secret: Option<String>,
+    /// The GitBranch of an existing target, and the branch of its pull requests.
+    pub(super) existing_branch: Option<Reference>,
+    pub(super) side_branch: Option<String>,
     pub(super) kube_provider: Reference,
     pub(super) hub: Option<Hub>,
     /// The namespaces in which `spec.keepLive` would hold appliers, as a grant spells them.
@@ -56,31 +63,42 @@ impl Mirror {
     }
 
     pub(super) fn written_branch(&self) -> String {
-        if self.pull_requests.is_some() {
-            format!("reverser/{}", self.name)
-        } else {
-            self.branch.clone()
+        match (&self.pull_requests, &self.side_branch, &self.cluster_name) {
+            (None, ..) => self.branch.clone(),
+            (_, Some(existing), _) => existing.clone(),
+            (_, None, Some(cluster)) => format!("reverser/{}-{cluster}", self.name),
+            (_, None, None) => format!("reverser/{}", self.name),
         }
     }
 
     /// Names the GitBranch and its GitProvider. A shared provider would lose its grant when the next is applied.
     pub(super) fn git_branch(&self) -> Reference {
-        Reference {
+        self.existing_branch.clone().unwrap_or_else(|| Reference {
             namespace: self.branch_namespace.clone(),
             name: slug(&format!("{}-{}", self.prefix, self.written_branch())),
-        }
+        })
     }
 
     pub(super) fn git_secret(&self) -> String {
-        if self.url.scheme() == Scheme::Ssh {
-            format!("{}-git-ssh", self.prefix)
-        } else {
-            self.token_secret()
+        match (&self.secret, self.url.scheme()) {
+            (Some(name), _) => name.clone(),
+            (None, Scheme::Ssh) => format!("{}-git-ssh", self.prefix),
+            (None, Scheme::Https | Scheme::Http) => format!("{}-git-token", self.prefix),
         }
     }
 
     pub(super) fn token_secret(&self) -> String {
-        format!("{}-git-token", self.prefix)
+        match self.url.scheme() {
+            Scheme::Ssh => format!("{}-git-token", self.prefix),
+            Scheme::Https | Scheme::Http => self.git_secret(),
+        }
+    }
+
+    pub(super) fn reference(&self) -> Reference {
+        Reference {
+            namespace: self.namespace().to_owned(),
+            name: self.name.clone(),
+        }
     }
 
     /// Returns the objects to apply. `owner` is another GitBranch that writes the branch already.
@@ -119,13 +137,17 @@ impl Mirror {
         objects
     }
 
-    fn provider_and_branch(&self) -> [Value; 2] {
+    pub(super) fn provider_and_branch(&self) -> [Value; 2] {
         let (name, written) = (self.git_branch().name, self.written_branch());
         let mut provider = json!({
             "url": self.url.as_str(),
             "secretRef": {"name": self.git_secret()},
             "allowedGitBranches": [{"consumerNamespaces": {"from": "Same"}, "branchPatterns": [written]}],
         });
+        if let (Some(cluster), None) = (&self.cluster_name, &self.existing_branch) {
+            provider["commit"] =
+                json!({"committer": {"email": format!("noreply+{cluster}@configbutler.ai")}});
+        }
         let mut branch = json!({"gitProviderRef": {"name": name}, "branch": written});
         if let Some(settings) = &self.pull_requests {
             provider["pullRequests"] = settings.clone();
@@ -170,12 +192,12 @@ pub(super) fn slug(text: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use model::Namespace;
 
     use super::*;
 
-    fn mirror_of_namespaces(count: usize) -> Mirror {
+    pub(in crate::init) fn mirror_of_namespaces(count: usize) -> Mirror {
         let namespace = |number: usize| Namespace::new(format!("team-{number}")).unwrap();
         let url = RepositoryUrl::new("git@git.example.com:acme/Shop.git").unwrap();
         Mirror {
@@ -184,6 +206,10 @@ mod tests {
             url,
             branch: "main".to_owned(),
             pull_requests: Some(json!({})),
+            cluster_name: None,
+            secret: None,
+            existing_branch: None,
+            side_branch: None,
             kube_provider: Reference {
                 namespace: "operator".to_owned(),
                 name: "local".to_owned(),

@@ -6,7 +6,8 @@ use crate::views::{self, Preview};
 
 const MAX_LINES: usize = 30;
 
-pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<String> {
+/// Returns the text, and how many objects differ.
+pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<(String, usize)> {
     let previews: Vec<Preview> = views::list(
         cluster,
         "placementpreviews",
@@ -19,13 +20,11 @@ pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<S
             .filter(|preview| preview.status.action == action)
             .count()
     };
-    let is_notable = |preview: &&Preview| {
-        !matches!(
-            preview.status.action.as_str(),
-            "None" | "LeftOut" | "Retained"
-        )
-    };
-    let notable = Vec::from_iter(previews.iter().filter(is_notable));
+    let notable = Vec::from_iter(
+        previews
+            .iter()
+            .filter(|preview| preview.status.is_notable()),
+    );
 
     let mut lines = vec![format!(
         "\nPreview: {} object(s) match Git, {} are left out, and {} differ.",
@@ -33,7 +32,7 @@ pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<S
         count("LeftOut") + count("Retained"),
         notable.len()
     )];
-    for Preview { spec, status } in notable.iter().take(MAX_LINES) {
+    for Preview { spec, status, .. } in notable.iter().take(MAX_LINES) {
         let object = spec
             .object
             .as_ref()
@@ -49,9 +48,10 @@ pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<S
     }
     if !notable.is_empty() {
         lines.push(format!(
-            "`kubectl get pp -n {}` lists all, and shows the diff of one by its name.",
+            "`{} status` shows their diffs, and `kubectl get pp -n {}` lists all.",
+            crate::commands::own_name(),
             target.namespace
         ));
     }
-    Ok(lines.join("\n"))
+    Ok((lines.join("\n"), notable.len()))
 }

@@ -5,7 +5,6 @@ use serde_json::Value;
 use super::Arguments;
 use super::script::Script;
 use crate::Problem;
-use crate::cluster::Cluster;
 
 pub(super) const CREATED: &str = "Created";
 /// The mode instead of `Created` in a release that lacks it.
@@ -50,21 +49,4 @@ pub(super) fn choose(
         });
     }
     Ok(())
-}
-
-/// Returns false if the cluster's CRD is known to lack the mode `Created`. Every user may read the OpenAPI document.
-pub(super) fn knows_created(cluster: &Cluster) -> bool {
-    let path = format!("/openapi/v3/apis/{}/{}", crds::GROUP, crds::VERSION);
-    let request = http::Request::get(path).body(Vec::new()).ok();
-    let document = request.and_then(|request| cluster.request(request).ok());
-
-    let modes = document.as_ref().and_then(|document| {
-        let schemas = document["components"]["schemas"].as_object()?;
-        let (_, target) = schemas
-            .iter()
-            .find(|(name, _)| name.ends_with(".GitTarget"))?;
-        let modes = target.pointer("/properties/spec/properties/prune/properties/mode/enum");
-        modes?.as_array()
-    });
-    modes.is_none_or(|modes| modes.iter().any(|mode| mode == CREATED))
 }

@@ -143,16 +143,27 @@ impl<'a> Releases<'a> {
     }
 }
 
-/// Says what the operator needs to edit the values of these releases.
-pub(super) fn note_helm(releases: &[Release], tree: FileTree<'_>, script: &mut Script) {
-    script.note("Edits of the folder's Helm releases become values. That needs the operator's chart value helmValues.enabled; without it, pass --no-helm.");
+pub(super) fn note_helm(
+    releases: &[Release],
+    tree: FileTree<'_>,
+    operator: &Namespace,
+    script: &mut Script,
+) {
+    script.note("Edits of Helm releases become values, once the operator may run their charts' templates, which have no sandbox:");
+    let mut command = format!(
+        "  helm upgrade gitops-reverser charts/gitops-reverser -n {operator} --reuse-values --set helmValues.enabled=true"
+    );
     let sources = Vec::from_iter(chart_sources(releases, tree)).join(",");
     if !sources.is_empty() {
-        script.note("Their charts are downloaded. Add these to the operator's chart values, and keep the sources that it has:");
-        script.comment(&format!(
-            "  --set helmValues.followSources=true --set 'helmValues.chartSources={{{sources}}}'"
-        ));
+        command += &format!(
+            " --set helmValues.followSources=true --set 'helmValues.chartSources={{{sources}}}'"
+        );
     }
+    script.comment(&command);
+    script.comment(match sources.is_empty() {
+        true => "--no-helm leaves their output alone.",
+        false => "Keep the chartSources that it has already. --no-helm leaves their output alone.",
+    });
 }
 
 /// Returns the repositories that the operator has to download from. Flux serves the charts of its releases.

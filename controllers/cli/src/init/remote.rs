@@ -73,6 +73,31 @@ fn without_credential(url: &str) -> Result<RepositoryUrl, &'static str> {
     RepositoryUrl::new(&url).map_err(|error| error.rule)
 }
 
+/// Returns the HTTPS URLs that hosts are known to have for an SSH URL, the likeliest first.
+pub(super) fn https_forms(ssh: &RepositoryUrl) -> Vec<RepositoryUrl> {
+    let host = ssh.host().to_lowercase();
+    let (host, path) = (
+        model::git_host::web_host(&host),
+        ssh.path().trim_matches('/'),
+    );
+    let segments = Vec::from_iter(path.split('/'));
+
+    let forms = match segments[..] {
+        ["v3", organization, project, repository] if host == "dev.azure.com" => {
+            vec![format!("{organization}/{project}/_git/{repository}")]
+        }
+        // Bitbucket Data Center.
+        [_, _] if model::git_host::detect(ssh).is_none() => {
+            vec![path.to_owned(), format!("scm/{path}")]
+        }
+        _ => vec![path.to_owned()],
+    };
+    forms
+        .iter()
+        .filter_map(|path| RepositoryUrl::new(&format!("https://{host}/{path}")).ok())
+        .collect()
+}
+
 /// Returns the GitProvider's `spec.pullRequests`.
 pub(super) fn pull_requests(
     arguments: &Arguments,
@@ -129,6 +154,30 @@ mod tests {
         ] {
             let found = without_credential(url).ok();
             assert_eq!(found.as_ref().map(RepositoryUrl::as_str), expected, "{url}");
+        }
+    }
+
+    #[test]
+    fn an_ssh_url_gives_the_https_forms_of_its_host() {
+        for (ssh, expected) in [
+            (
+                "ssh://git@ssh.github.com:443/Acme/shop.git",
+                "https://github.com/Acme/shop.git",
+            ),
+            (
+                "git@ssh.dev.azure.com:v3/acme/web/shop",
+                "https://dev.azure.com/acme/web/_git/shop",
+            ),
+            (
+                "ssh://git@git.test:7999/acme/shop.git",
+                "https://git.test/acme/shop.git https://git.test/scm/acme/shop.git",
+            ),
+        ] {
+            let forms = https_forms(&RepositoryUrl::new(ssh).unwrap());
+            assert_eq!(
+                Vec::from_iter(forms.iter().map(RepositoryUrl::as_str)).join(" "),
+                expected
+            );
         }
     }
 

@@ -2,10 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use applier_api::census::Census;
+use crate::disk::unread;
+use applier_api::census::{Census, Name, Shape};
 use applier_api::client::Api;
+use crds::git_target::InventoryWatch;
 use deployed::Source;
+use kube::api::{ListParams, Request};
+use manifests::folder::{Folder, Joining};
 use model::{FileTree, RepositoryUrl};
+use model::{Namespace, ResourceId};
 
 use super::applications::{self, Choices, Survey};
 use super::folder::{self, Options, Target};
@@ -21,6 +26,8 @@ use crate::disk::Disk;
 
 /// The name of the management cluster's KubeProvider, unless a flag has another.
 const HUB: &str = "hub";
+/// How many objects of a folder are looked for, to find its namespace.
+const MAX_LOOKUPS: usize = 5;
 
 pub(super) struct Scene<'a> {
     pub(super) arguments: &'a Arguments,
@@ -35,6 +42,7 @@ pub(super) struct Derived {
     pub(super) target: Target,
     pub(super) hub: Option<Hub>,
     pub(super) applier_namespaces: BTreeSet<String>,
+    pub(super) cluster_name: Option<String>,
 }
 
 impl Scene<'_> {
@@ -71,7 +79,11 @@ impl Scene<'_> {
             },
         };
 
-        let is_asked_for = !arguments.root.is_empty() || cluster.names.has_hub;
+        let has_flag_for_all = arguments.cluster_scoped
+            || arguments.appliers
+            || arguments.all_namespaces
+            || !arguments.only_namespace.is_empty();
+        let is_asked_for = has_flag_for_all || !arguments.root.is_empty() || cluster.names.has_hub;
         let has_applications =
             options.namespace.is_none() && (is_asked_for || survey.has_several_builds());
         // The operator reads the releases in the source cluster.
@@ -100,6 +112,7 @@ impl Scene<'_> {
                     applier_namespaces: applier_namespaces_of_folder(&survey, &target),
                     target,
                     hub: None,
+                    cluster_name: arguments.cluster_name.clone(),
                 }),
             };
         }
@@ -117,7 +130,24 @@ impl Scene<'_> {
             || BTreeSet::from(["*".to_owned()]),
             |hub| hub.namespaces.clone(),
         );
+        let is_root = |shape: &&Shape| {
+            super::objects::items(&target.spec["appliers"]["roots"])
+                .contains(&Name::from(&shape.applier).key().into())
+        };
+        let roots = census
+            .appliers
+            .iter()
+            .map(|listed| &listed.shape)
+            .filter(is_root);
+        let paths = roots
+            .flat_map(|shape| &shape.deployments)
+            .flat_map(|deployment| &deployment.build)
+            .map(|build| &build.path);
         Ok(Derived {
+            cluster_name: arguments
+                .cluster_name
+                .clone()
+                .or_else(|| super::cluster_name::derive(cluster, paths)),
             target,
             hub,
             applier_namespaces,
@@ -147,7 +177,84 @@ impl Scene<'_> {
             }
             script.note(&format!("Note: {problem}."));
         }
+        if options.applied.is_empty() && options.namespace.is_none() {
+            options.context_namespace = self.namespace_with_objects(tree, &options)?;
+        }
         folder::target(tree, options, releases, script)
+    }
+
+    /// Returns the namespace for documents without one, if no applier in this cluster gives it: the one that has their objects.
+    fn namespace_with_objects(
+        &self,
+        tree: FileTree<'_>,
+        options: &Options,
+    ) -> Result<Namespace, Problem> {
+        let own = &options.context_namespace;
+        let read = |namespace| {
+            let joining = Joining {
+                catalog: options.catalog.clone().into(),
+                namespace,
+            };
+            Folder::read(tree, options.path.clone(), &joining).map_err(unread)
+        };
+        if !read(None)?.omits_namespace() {
+            return Ok(own.clone());
+        }
+
+        let (folder, mut found) = (read(Some(own.clone()))?, BTreeSet::new());
+        let objects = folder
+            .accept()
+            .into_iter()
+            .flat_map(|folder| Vec::from_iter(folder.objects().cloned()));
+        for id in objects
+            .filter(|id| id.namespace.as_ref() == Some(own))
+            .take(MAX_LOOKUPS)
+        {
+            let holders = self.namespaces_with(&id);
+            if !holders.is_empty() {
+                found = if found.is_empty() {
+                    holders
+                } else {
+                    &found & &holders
+                };
+            }
+        }
+        match Vec::from_iter(&found)[..] {
+            _ if found.contains(own) => Ok(own.clone()),
+            [] => Ok(own.clone()),
+            [only] => Ok(only.clone()),
+            ref several => {
+                let names = Vec::from_iter(several.iter().map(|name| name.as_str())).join(", ");
+                Err(format!("the documents of {} name no namespace, and several have their objects; choose one with -n: {names}", options.path).into())
+            }
+        }
+    }
+
+    /// Returns the namespaces that have an object of this type and name, as far as they may be listed.
+    fn namespaces_with(&self, id: &ResourceId) -> BTreeSet<Namespace> {
+        let list = || {
+            let types = self.cluster.discovery.catalog.view().types;
+            let served = types.iter().find(|served| served.type_id == id.type_id)?;
+            let root = if id.type_id.group.is_empty() {
+                "api"
+            } else {
+                "apis"
+            };
+            let request = Request::new(format!(
+                "/{root}/{}/{}",
+                served.api_version(),
+                id.type_id.resource
+            ));
+            let params = ListParams::default().fields(&format!("metadata.name={}", id.name));
+            self.cluster
+                .request(request.list_metadata(&params).ok()?)
+                .ok()
+        };
+        let list = list().unwrap_or_default();
+        let names = super::objects::items(&list["items"])
+            .iter()
+            .filter_map(|item| item["metadata"]["namespace"].as_str());
+        names.filter_map(|name| Namespace::new(name).ok()).collect()
     }
 
     fn choices(&self) -> Result<Choices, Problem> {
@@ -168,6 +275,22 @@ impl Scene<'_> {
             held: cluster.block_on(held)?,
             edits_shared_files: arguments.shared,
             is_applied: arguments.apply,
+            watch: arguments
+                .cluster
+                .selector
+                .is_none()
+                .then(|| InventoryWatch {
+                    namespaces: (!arguments.only_namespace.is_empty()).then(|| {
+                        BTreeSet::from_iter(
+                            arguments.only_namespace.iter().map(ToString::to_string),
+                        )
+                        .into_iter()
+                        .collect()
+                    }),
+                    cluster_scoped: arguments.cluster_scoped.then_some(true),
+                    appliers: arguments.appliers.then_some(true),
+                }),
+            namespaces: arguments.only_namespace.clone(),
         })
     }
 

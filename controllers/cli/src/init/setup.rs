@@ -94,48 +94,10 @@ impl Setup {
             script.note(&format!("Whoever may create a GitTarget in namespace {} can then write any folder of the branch that no other target has.", mirror.namespace()));
         }
 
-        let watched = mirror.target.watched.iter();
-        let sources =
-            watched.map(|(namespace, _)| namespace.as_ref().map_or("*", model::Namespace::as_str));
-        setup.grants.extend(
-            provider_grant(
-                client,
-                &mirror.kube_provider,
-                List::Targets,
-                sources.collect(),
-                &consumer,
-            )
-            .await?,
-        );
-        if let Some(hub) = &mirror.hub {
-            let namespaces = hub.namespaces.iter().map(String::as_str);
-            setup.grants.extend(
-                provider_grant(
-                    client,
-                    &hub.provider,
-                    List::Targets,
-                    namespaces.collect(),
-                    &consumer,
-                )
-                .await?,
-            );
-        }
-        if !mirror.target.spec["keepLive"].is_null() {
-            let holder = mirror
-                .hub
-                .as_ref()
-                .map_or(&mirror.kube_provider, |hub| &hub.provider);
-            let namespaces = mirror.applier_namespaces.iter().map(String::as_str);
-            setup.grants.extend(
-                provider_grant(
-                    client,
-                    holder,
-                    List::Appliers,
-                    namespaces.collect(),
-                    &consumer,
-                )
-                .await?,
-            );
+        for need in needs(mirror) {
+            setup
+                .grants
+                .extend(provider_grant(client, need, &consumer).await?);
         }
         Ok(setup)
     }
@@ -301,11 +263,7 @@ fn reference(branch: &GitBranch) -> Reference {
     }
 }
 
-pub(super) async fn has_secret(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-) -> Result<bool, Problem> {
+async fn has_secret(client: &Client, namespace: &str, name: &str) -> Result<bool, Problem> {
     let found = Api::<Secret>::namespaced(client.clone(), namespace)
         .get_metadata(name)
         .await;
@@ -351,26 +309,100 @@ async fn missing_credentials(
     Ok(missing)
 }
 
+/// What a target needs from one list of a KubeProvider.
+struct Need<'a> {
+    holder: &'a Reference,
+    list: List,
+    namespaces: BTreeSet<&'a str>,
+    cluster_resources: bool,
+}
+
+fn needs(mirror: &Mirror) -> Vec<Need<'_>> {
+    let spec = &mirror.target.spec;
+    let need = |holder, list, namespaces| Need {
+        holder,
+        list,
+        namespaces,
+        cluster_resources: false,
+    };
+    // Appliers are listed in the granted namespaces, and a later one can be in any.
+    let watched = mirror
+        .target
+        .watched
+        .iter()
+        .map(|(namespace, _)| namespace.as_ref().filter(|_| spec["appliers"].is_null()));
+    let sources = watched.map(|namespace| namespace.map_or("*", model::Namespace::as_str));
+
+    let mut needs = vec![Need {
+        cluster_resources: spec["appliers"]["watch"]["clusterScoped"] == true,
+        ..need(&mirror.kube_provider, List::Targets, sources.collect())
+    }];
+    needs.extend(mirror.hub.iter().map(|hub| {
+        need(
+            &hub.provider,
+            List::Targets,
+            hub.namespaces.iter().map(String::as_str).collect(),
+        )
+    }));
+    if !spec["keepLive"].is_null() {
+        let holder = mirror
+            .hub
+            .as_ref()
+            .map_or(&mirror.kube_provider, |hub| &hub.provider);
+        needs.push(need(
+            holder,
+            List::Appliers,
+            mirror
+                .applier_namespaces
+                .iter()
+                .map(String::as_str)
+                .collect(),
+        ));
+    }
+    needs
+}
+
 async fn provider_grant(
     client: &Client,
-    holder: &Reference,
-    list: List,
-    mut namespaces: BTreeSet<&str>,
+    mut need: Need<'_>,
     consumer: &Consumer,
 ) -> Result<Option<Grant>, Problem> {
+    let Need { holder, list, .. } = need;
     let providers = Api::<KubeProvider>::namespaced(client.clone(), &holder.namespace);
-    let standing = match lookup(
+    let provider = lookup(
         &format!("KubeProvider {holder}"),
         providers.get(&holder.name).await,
-    )? {
-        Lookup::Found(provider) => {
-            list.remove_granted(consumer, &mut namespaces, &provider);
-            list.chart_value(consumer, &namespaces, &provider)
-                .map_or(Standing::Lacking, Standing::FromChart)
+    )?;
+    if let Lookup::Found(provider) = &provider {
+        let granted =
+            target_config::grants::granted_sources(provider, consumer).unwrap_or_default();
+        // Only a grant of every type allows one of this name.
+        need.cluster_resources &= !granted
+            .cluster_resources
+            .allows(&model::TypeId::new("*", "*"));
+        if !need.cluster_resources {
+            list.remove_granted(consumer, &mut need.namespaces, provider);
         }
+    }
+    if need.namespaces.is_empty() {
+        return Ok(None);
+    }
+
+    let mut entry = list.entry(consumer, &need.namespaces);
+    if need.cluster_resources {
+        entry["clusterResources"] = ["*"].as_slice().into();
+    }
+    let standing = match &provider {
+        Lookup::Found(provider) => list
+            .chart_value(&entry, provider)
+            .map_or(Standing::Lacking, Standing::FromChart),
         Lookup::Forbidden => Standing::Unreadable,
         Lookup::Missing => Standing::NoHolder,
     };
-    Ok((!namespaces.is_empty())
-        .then(|| Grant::of_provider(holder.clone(), list, consumer, &namespaces, standing)))
+    Ok(Some(Grant::of_provider(
+        holder.clone(),
+        list,
+        entry,
+        standing,
+    )))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crds::CommitRequest;
+use crds::references::NamespacedReference;
 use kube::api::ObjectMeta;
 use serde::Deserialize;
 
@@ -23,7 +24,11 @@ pub(super) struct Change {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Spec {
+    #[serde(default)]
+    git_target: String,
+    git_target_namespace: Option<String>,
     object: Option<Object>,
     pub(super) author: Option<String>,
 }
@@ -47,6 +52,28 @@ pub(super) struct Status {
 }
 
 impl ChangeList {
+    /// Keeps the copies for the target of that namespace, or else the changes that are no copies.
+    pub(super) fn of_target_in(mut self, namespace: Option<&str>) -> Self {
+        self.items
+            .retain(|change| change.spec.git_target_namespace.as_deref() == namespace);
+        self
+    }
+
+    /// Prefers a pending edit, since other targets list only what they leave out.
+    pub(super) fn target_of_last_edit(&self) -> Option<NamespacedReference> {
+        let last = self.items.iter().max_by_key(|it| {
+            (
+                it.status.state == "Pending",
+                !it.is_missing(),
+                created(&it.metadata),
+            )
+        })?;
+        Some(NamespacedReference {
+            name: last.spec.git_target.clone(),
+            namespace: last.spec.git_target_namespace.clone(),
+        })
+    }
+
     /// Returns each object's last recent change that may be by the request's creator, missing ones first and then the
     /// newest.
     pub(super) fn before(&self, request: &CommitRequest) -> Vec<&Change> {

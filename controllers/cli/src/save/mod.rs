@@ -36,7 +36,7 @@ Exit codes:
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CODES)]
 pub struct Arguments {
-    /// The GitTarget, as NAME or NAMESPACE/NAME. Defaults to the only one in the namespace.
+    /// The GitTarget, as NAME or NAMESPACE/NAME. Defaults to the only one in the namespace, or else to that of its last edit.
     #[arg(value_name = "TARGET", value_parser = target)]
     target: Option<NamespacedReference>,
     /// The commit message; several become paragraphs. Defaults to the target's template.

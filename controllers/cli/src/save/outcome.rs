@@ -19,6 +19,8 @@ pub(super) struct Outcome {
     pub(super) target: Option<Vec<Condition>>,
     /// `None` if the view cannot be read.
     pub(super) changes: Option<ChangeList>,
+    /// Whether those are the copies in the request's namespace, because the target's own may not be read.
+    pub(super) has_only_copies: bool,
 }
 
 impl Outcome {
@@ -111,6 +113,7 @@ impl Outcome {
         match self.in_sync() {
             Some(it) if it.status == "True" => {}
             Some(it) => lines.push(format!("GitTarget {target} has InSync={}: {}", it.status, it.message)),
+            None if self.has_only_copies => {}
             None => lines.push(format!("earlier edits may be missing from Git: cannot read the condition InSync of GitTarget {target}")),
         }
         lines

@@ -47,13 +47,34 @@ impl Session {
     pub(super) async fn only_target(&self) -> Result<NamespacedReference, Problem> {
         let namespace = &self.namespace;
         let api: Api<GitTarget> = Api::namespaced(self.client.clone(), namespace);
-        let targets = self
+        let targets = match self
             .call("list GitTargets", api.list_metadata(&ListParams::default()))
-            .await?;
+            .await
+        {
+            Ok(targets) => targets,
+            Err(problem) => return self.target_of_last_edit().await.ok_or(problem),
+        };
         match Vec::from_iter(targets.iter().map(ResourceExt::name_any)).as_slice() {
             [name] => Ok(NamespacedReference { name: name.clone(), namespace: None }),
-            [] => Err(format!("namespace {namespace} has no GitTarget; pass --namespace, or name one as NAMESPACE/NAME").into()),
+            [] => self.target_of_last_edit().await.ok_or_else(|| {
+                format!("namespace {namespace} has no GitTarget, and no edit of it is known; pass --namespace, or name a target as NAMESPACE/NAME").into()
+            }),
             names => Err(format!("namespace {namespace} has several GitTargets; name one after `save`: {}", names.join(", ")).into()),
+        }
+    }
+
+    /// Finds the target of another namespace that takes the edits of this one. An edit needs a moment to be listed.
+    async fn target_of_last_edit(&self) -> Option<NamespacedReference> {
+        let until = Instant::now() + STATUS_LAG;
+        loop {
+            let target = self
+                .changes(&self.namespace, "")
+                .await?
+                .target_of_last_edit();
+            if target.is_some() || Instant::now() >= until {
+                return target;
+            }
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -73,6 +94,7 @@ impl Session {
             request,
             target: None,
             changes: None,
+            has_only_copies: false,
         };
         let followed = timeout_at(self.deadline, self.follow(&api, &mut outcome)).await;
         followed.unwrap_or(Ok(()))?;
@@ -113,7 +135,16 @@ impl Session {
     async fn read_target(&self, outcome: &mut Outcome) {
         let target = &outcome.request.spec.git_target_ref;
         let namespace = target.namespace_or(&self.namespace);
-        outcome.changes = self.changes(namespace, &target.name).await;
+        let selector = format!("spec.gitTarget={}", target.name);
+        outcome.changes = self
+            .changes(namespace, &selector)
+            .await
+            .map(|list| list.of_target_in(None));
+        if outcome.changes.is_none() && namespace != self.namespace {
+            let copies = self.changes(&self.namespace, &selector).await;
+            outcome.changes = copies.map(|list| list.of_target_in(Some(namespace)));
+            outcome.has_only_copies = outcome.changes.is_some();
+        }
         let api: Api<GitTarget> = Api::namespaced(self.client.clone(), namespace);
         outcome.target = match api.get(&target.name).await {
             Ok(target) => Some(target.status.unwrap_or_default().conditions),
@@ -121,12 +152,12 @@ impl Session {
         };
     }
 
-    async fn changes(&self, namespace: &str, target: &str) -> Option<ChangeList> {
+    async fn changes(&self, namespace: &str, selector: &str) -> Option<ChangeList> {
         let path = format!(
             "/apis/{}/v1alpha1/namespaces/{namespace}/gitchanges",
             model::VIEWS_GROUP
         );
-        let selector = ListParams::default().fields(&format!("spec.gitTarget={target}"));
+        let selector = ListParams::default().fields(selector);
         let listing = self
             .client
             .request(Request::new(path).list(&selector).ok()?);

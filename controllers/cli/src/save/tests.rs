@@ -32,6 +32,7 @@ fn outcome(ready: &str, in_sync: &str, changes: &[&str]) -> Outcome {
         request: from_value(request).unwrap(),
         target: from_value(conditions("InSync", in_sync)).unwrap(),
         changes: from_value(json!({"items": Vec::from_iter(items)})).unwrap(),
+        has_only_copies: false,
     }
 }
 

@@ -1,6 +1,8 @@
-//! `status`: a row for each application, with what is not written or not covered.
+//! `status`: what needs attention among the targets and applications, or what became of the edits in one namespace.
 
+mod edits;
 mod report;
+mod text;
 
 use anyhow::anyhow;
 use applier_api::census::Census;
@@ -12,14 +14,19 @@ use kube::ResourceExt as _;
 use kube::api::ListParams;
 use model::{Namespace, Sensitivity};
 
-pub(crate) use self::report::StatusReport;
 use self::report::{Reading, TargetViews};
+pub(crate) use self::report::{StatusReport, entries_of};
+use self::text::Layout;
 use crate::cluster::{ApplierFlags, Cluster, ClusterFlags, KubeconfigFlags, Rejection};
+use crate::views::{Object, Preview};
 use crate::{Problem, Verdict, complain, print, views};
+
+/// How many previews of a suspended target get their diff.
+const MAX_DIFFS: usize = 30;
 
 const CODES: &str = "Exit codes:
   0  every target is Ready, and no change of a covered object is known to be missing
-  1  failed, or there is no GitTarget
+  1  failed, or there is no GitTarget and no edit
   2  invalid input or kubeconfig
   3  a target is not Ready, such a change is not written, or the operator does not answer";
 
@@ -27,11 +34,20 @@ const CODES: &str = "Exit codes:
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CODES)]
 pub struct Arguments {
+    /// Only the edits of this object.
+    #[arg(value_name = "TYPE/NAME")]
+    object: Option<String>,
+    /// List every application, or every edit.
+    #[arg(long)]
+    all: bool,
+    /// Show what each unwritten edit has changed. That is kept for a day, unless the operator restarts.
+    #[arg(long)]
+    diff: bool,
     #[command(flatten)]
     access: KubeconfigFlags,
     #[command(flatten)]
     appliers: ApplierFlags,
-    /// Only the GitTargets of this namespace. Defaults to all, or to that of the context if you may not list all.
+    /// Only the GitTargets of this namespace or, if it has none, its edits. Defaults to all, or to that of the context if you may not list all.
     #[arg(short, long, value_name = "NAME", value_parser = |name: &str| Namespace::new(name))]
     namespace: Option<Namespace>,
     /// The output format.
@@ -47,23 +63,37 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         selector: None,
     };
     let cluster = flags.connect(Sensitivity::default())?;
-    let (targets, has_all) = targets(&cluster, arguments.namespace.as_ref())?;
-    let census = cluster.block_on(Census::read(
-        &Api(Some(cluster.applier_client.clone())),
-        None,
-    ));
+    let namespace = arguments
+        .namespace
+        .as_ref()
+        .unwrap_or(&cluster.default_namespace);
 
-    let report = StatusReport::of(&Reading {
-        targets: targets
-            .into_iter()
-            .map(|target| with_views(&cluster, target))
-            .collect(),
-        census: census.map_err(anyhow::Error::msg)?,
-        cluster: has_all.then_some(&cluster.names),
-    });
+    let report = match &arguments.object {
+        Some(object) => of_object(&cluster, namespace, object)?,
+        None => match targets(&cluster, arguments.namespace.as_ref())? {
+            (targets, true) if targets.is_empty() => {
+                return Err(anyhow!(
+                    "no GitTarget was found; run init in a clone of the repository"
+                )
+                .into());
+            }
+            (targets, false) if targets.is_empty() => of_namespace(&cluster, namespace, None)?,
+            (targets, has_all) => of_targets(&cluster, targets, has_all)?,
+        },
+    };
+
+    let layout = Layout {
+        lists_all: arguments.all,
+        shows_diffs: arguments.diff,
+        width: rustix::termios::tcgetwinsize(std::io::stdout())
+            .ok()
+            .map(|size| usize::from(size.ws_col))
+            .filter(|width| *width > 0),
+        now: jiff::Timestamp::now(),
+    };
     match arguments.output.as_str() {
         "json" => print(&format!("{:#}\n", serde_json::json!(report)))?,
-        _ => print(&report.text())?,
+        _ => print(&layout.text(&report))?,
     }
     Ok(if report.is_fine() {
         Verdict::Fine
@@ -72,7 +102,124 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
     })
 }
 
-/// Returns the targets, and whether those are all of the cluster.
+fn of_targets(
+    cluster: &Cluster,
+    targets: Vec<GitTarget>,
+    has_all: bool,
+) -> Result<StatusReport, Problem> {
+    let census = cluster.block_on(Census::read(
+        &Api(Some(cluster.applier_client.clone())),
+        None,
+    ));
+    let reading = Reading {
+        targets: targets
+            .into_iter()
+            .map(|target| with_views(cluster, target))
+            .collect(),
+        census: census.map_err(anyhow::Error::msg)?,
+        cluster: has_all.then_some(&cluster.names),
+    };
+
+    let mut report = StatusReport::of(&reading);
+    for TargetViews {
+        target, changes, ..
+    } in reading
+        .targets
+        .iter()
+        .filter(|views| views.failure.is_none())
+    {
+        if target.spec.suspend == Some(true)
+            && target.spec.capture == Some(crds::git_target::Capture::Edits)
+        {
+            report
+                .edits
+                .extend(edits::of_trial(changes, &previews(cluster, target)));
+        }
+    }
+    Ok(report)
+}
+
+/// Returns what a suspended target would write or refuse, with the diffs.
+fn previews(cluster: &Cluster, target: &GitTarget) -> Vec<Preview> {
+    let (namespace, name) = (target.namespace().unwrap_or_default(), target.name_any());
+    let read = || {
+        let mut listed: Vec<Preview> =
+            views::list(cluster, "placementpreviews", &namespace, &name)?;
+        listed.retain(|preview| preview.status.is_notable());
+        for preview in listed.iter_mut().take(MAX_DIFFS) {
+            *preview = views::with_diff(cluster, preview)?;
+        }
+        anyhow::Ok(listed)
+    };
+    read().unwrap_or_else(|error| {
+        complain(&format!(
+            "cannot read the preview of GitTarget {namespace}/{name}: {error:#}"
+        ));
+        Vec::new()
+    })
+}
+
+fn of_object(
+    cluster: &Cluster,
+    namespace: &Namespace,
+    object: &str,
+) -> Result<StatusReport, Problem> {
+    let (type_name, name) = object
+        .split_once('/')
+        .ok_or_else(|| "name the object as TYPE/NAME, such as deployment/web".to_owned())?;
+    let served = crate::pause::served_type(cluster, type_name)?;
+    let wanted = Object {
+        api_version: served.api_version(),
+        kind: served.kind,
+        namespace: if served.namespaced {
+            namespace.to_string()
+        } else {
+            String::new()
+        },
+        name: name.to_owned(),
+    };
+    of_namespace(cluster, namespace, Some(&wanted))
+}
+
+/// Reads the edits of a namespace, or of one object. That needs no rights outside of the namespace.
+fn of_namespace(
+    cluster: &Cluster,
+    namespace: &Namespace,
+    object: Option<&Object>,
+) -> Result<StatusReport, Problem> {
+    let place = object.map_or(namespace.as_str(), |object| &object.namespace);
+    let read = || {
+        let changes = views::about(cluster, "gitchanges", place)?;
+        anyhow::Ok(edits::join(
+            &changes,
+            &views::about(cluster, "refusalexplanations", place)?,
+        ))
+    };
+    let mut edits = read().map_err(|error| match error.downcast_ref() {
+        Some(Rejection(status)) if status.code == 403 => {
+            anyhow!("you may not read the edits of namespace {namespace}; name yours with -n")
+        }
+        _ => anyhow!(
+            "the operator does not answer, so what became of your edits is not known: {error:#}"
+        ),
+    })?;
+
+    edits.retain(|edit| {
+        object.is_none_or(|object| {
+            (&object.kind, &object.name) == (&edit.subject.kind, &edit.subject.name)
+        })
+    });
+    if edits.is_empty() {
+        let subject = object.map_or_else(|| format!("namespace {namespace}"), ToString::to_string);
+        return Err(anyhow!("no edit of {subject} is known: there was none since the operator started, or no GitTarget covers it").into());
+    }
+    Ok(StatusReport {
+        edits,
+        ..StatusReport::default()
+    })
+}
+
+/// Returns the targets that may be listed, and whether those are all of the cluster.
 fn targets(
     cluster: &Cluster,
     namespace: Option<&Namespace>,
@@ -94,29 +241,24 @@ fn targets(
         }
         listed => (listed, namespace.is_none()),
     };
-    let targets = match listed {
-        Ok(list) => Vec::from_iter(list.items.into_iter().map(|Lenient(target)| target)),
+    match listed {
+        Ok(list) => Ok((
+            list.items
+                .into_iter()
+                .map(|Lenient(target)| target)
+                .collect(),
+            has_all,
+        )),
+        Err(kube::Error::Api(status)) if status.code == 403 => Ok((Vec::new(), false)),
         Err(kube::Error::Api(status)) if status.code == 404 => {
-            return Err(anyhow!("the cluster has no GitTarget CRD; install the operator").into());
+            Err(anyhow!("the cluster has no GitTarget CRD; install the operator").into())
         }
         Err(kube::Error::Api(status)) => {
-            return Err(anyhow!("cannot list GitTargets: {}", status.message).into());
+            Err(anyhow!("cannot list GitTargets: {}", status.message).into())
         }
-        Err(error) => {
-            return Err(anyhow::Error::new(error)
-                .context("cannot list GitTargets")
-                .into());
-        }
-    };
-    match targets.is_empty() {
-        true if !has_all && namespace.is_none() => Err(anyhow!(
-            "namespace {} has no GitTarget, and you may not list those of all namespaces; a target there may still cover it", cluster.default_namespace
-        ).into()),
-        true => Err(anyhow!(
-            "no GitTarget was found; check -n, or run init in a clone of the repository"
-        )
-        .into()),
-        false => Ok((targets, has_all)),
+        Err(error) => Err(anyhow::Error::new(error)
+            .context("cannot list GitTargets")
+            .into()),
     }
 }
 

@@ -5,12 +5,16 @@ use std::collections::BTreeMap;
 use applier_api::census::{Census, Name};
 use applier_api::coverage::ClusterNames;
 use crds::GitTarget;
-use crds::git_target::{ApplierState, FolderApplier, Hold, StaleOverride, UnwrittenChange};
+use crds::git_target::{
+    ApplierState, FolderApplier, Hold, StaleOverride, UncoveredObjects, UnwrittenChange,
+};
 use kube::ResourceExt as _;
 use model::observation::Inventory;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
+use super::edits::{ChangeStatus, Edit, RefusalStatus};
+use crate::coverage::{Entry, Extent};
 use crate::views::{Object, View};
 
 /// What was read from the cluster.
@@ -30,84 +34,77 @@ pub(super) struct TargetViews {
     pub(super) failure: Option<String>,
 }
 
-#[derive(Deserialize)]
-pub(super) struct ChangeStatus {
-    commit: Option<String>,
-    state: String,
-    #[serde(flatten)]
-    cause: Option<RefusalStatus>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct RefusalStatus {
-    reason: String,
-    message: String,
-    #[serde(default)]
-    remedy: String,
-    period: Option<serde::de::IgnoredAny>,
-}
-
 /// The output of `status -o json`.
-#[derive(Serialize, JsonSchema)]
+#[derive(Default, Serialize, JsonSchema)]
 pub(crate) struct StatusReport {
-    targets: Vec<Target>,
-    applications: Vec<Application>,
+    pub(super) targets: Vec<Target>,
+    pub(super) applications: Vec<Application>,
+    /// The edits of one object, of a namespace without a GitTarget, or of suspended targets. Oldest first.
+    pub(super) edits: Vec<Edit>,
 }
 
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-struct Target {
+pub(super) struct Target {
     /// As NAMESPACE/NAME.
-    name: String,
-    ready: bool,
+    pub(super) name: String,
+    pub(super) ready: bool,
+    pub(super) suspended: bool,
     /// Absent while that is not known.
     #[serde(skip_serializing_if = "Option::is_none")]
-    in_sync: Option<bool>,
+    pub(super) in_sync: Option<bool>,
     /// Why it is not Ready, or else not in sync.
     #[serde(skip_serializing_if = "Option::is_none")]
-    message: Option<String>,
+    pub(super) message: Option<String>,
     /// Why spec.keepLive does not work.
     #[serde(skip_serializing_if = "Option::is_none")]
-    keep_live_problem: Option<String>,
+    pub(super) keep_live_problem: Option<String>,
     /// The appliers that wait for a commit.
-    holds: Vec<Hold>,
+    pub(super) holds: Vec<Hold>,
     /// The overrides from earlier edits that keep a later change in Git from being deployed.
-    stale_overrides: Vec<StaleOverride>,
+    pub(super) stale_overrides: Vec<StaleOverride>,
     /// The edits of the last day that were reverted before they reached Git, and the periods in which some may have been.
-    lost_edits: Vec<UnwrittenChange>,
+    pub(super) lost_edits: Vec<UnwrittenChange>,
     /// What is not written and belongs to none of its applications.
-    unwritten: Vec<Unwritten>,
+    pub(super) unwritten: Vec<Unwritten>,
 }
 
 #[derive(Default, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-struct Application {
+pub(super) struct Application {
     /// As KIND NAMESPACE/NAME. Absent for a folder without one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    applier: Option<String>,
+    pub(super) applier: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    folder: Option<String>,
+    pub(super) folder: Option<String>,
     /// The GitTarget that covers it. Absent if none does.
     #[serde(skip_serializing_if = "Option::is_none")]
-    target: Option<String>,
+    pub(super) target: Option<String>,
     /// The commit of its last edit that the operator still remembers.
     #[serde(skip_serializing_if = "Option::is_none")]
-    last_commit: Option<String>,
+    pub(super) last_commit: Option<String>,
     /// Why some or all of its edits are not written.
     #[serde(skip_serializing_if = "Option::is_none")]
-    problem: Option<String>,
-    unwatched_types: Vec<String>,
-    unwritten: Vec<Unwritten>,
+    pub(super) problem: Option<String>,
+    pub(super) unwatched_types: Vec<String>,
+    /// Whether the edits of all, some or none of its objects are written.
+    pub(super) coverage: Extent,
+    /// The number of objects in its inventory, if a target with spec.appliers covers it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) objects: Option<i32>,
+    /// Those of them whose edits are not written, by cause.
+    pub(super) uncovered: Vec<UncoveredObjects>,
+    pub(super) unwritten: Vec<Unwritten>,
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Unwritten {
+pub(super) struct Unwritten {
     /// Absent for a whole folder.
     #[serde(skip_serializing_if = "Option::is_none")]
-    object: Option<String>,
-    reason: String,
-    message: String,
-    remedy: String,
+    pub(super) object: Option<String>,
+    pub(super) reason: String,
+    pub(super) message: String,
+    pub(super) remedy: String,
 }
 
 impl StatusReport {
@@ -132,10 +129,7 @@ impl StatusReport {
                 .map(ToString::to_string)
         };
 
-        let mut report = Self {
-            targets: Vec::new(),
-            applications: Vec::new(),
-        };
+        let mut report = Self::default();
         for views in &reading.targets {
             report.add_target(views, &reading.census, &owner_of);
         }
@@ -150,6 +144,9 @@ impl StatusReport {
         report
             .applications
             .dedup_by(|later, earlier| later.target.is_none() && later.applier == earlier.applier);
+        for application in &mut report.applications {
+            application.coverage = application.entry().extent();
+        }
         report
     }
 
@@ -189,7 +186,7 @@ impl StatusReport {
                 .map(|(position, _)| position)
         };
 
-        for View { spec, status } in views
+        for View { spec, status, .. } in views
             .changes
             .iter()
             .filter(|change| change.status.commit.is_some())
@@ -202,7 +199,7 @@ impl StatusReport {
         let is_difference = |refusal: &&View<RefusalStatus>| {
             refusal.spec.object.is_some() || refusal.status.period.is_none()
         };
-        for View { spec, status } in views.refusals.iter().filter(is_difference) {
+        for View { spec, status, .. } in views.refusals.iter().filter(is_difference) {
             let unwritten = Unwritten::of(spec.object.as_ref(), status);
             match row_of(&rows, spec.object.as_ref()) {
                 Some(position) => rows[position].unwritten.push(unwritten),
@@ -211,7 +208,7 @@ impl StatusReport {
         }
 
         // An edit still waits after its applier has reverted it, which ends its refusal.
-        for View { spec, status } in views
+        for View { spec, status, .. } in views
             .changes
             .iter()
             .filter(|change| change.status.state == "Pending")
@@ -238,7 +235,7 @@ impl StatusReport {
             .changes
             .iter()
             .filter_map(|change| Some((change.spec.object.as_ref()?, change)));
-        for (object, View { spec, status }) in BTreeMap::from_iter(last_changes) {
+        for (object, View { spec, status, .. }) in BTreeMap::from_iter(last_changes) {
             // An inventory shows that the applier still deploys a deleted object.
             if spec.operation.as_deref() == Some("Delete") && owner_of(object).is_none() {
                 continue;
@@ -250,7 +247,7 @@ impl StatusReport {
             if let Some(cause) = status
                 .cause
                 .as_ref()
-                .filter(|cause| cause.reason == "AppliedElsewhere" && !is_listed)
+                .filter(|cause| cause.reason == "AppliedElsewhere" && !is_listed && !status.lost)
             {
                 let (owner, unwritten) = (owner_of(object), Unwritten::of(Some(object), cause));
                 match rows.iter_mut().find(|row| row.applier == owner) {
@@ -291,89 +288,7 @@ impl StatusReport {
         self.targets
             .iter()
             .all(|target| target.ready && target.in_sync != Some(false))
-    }
-
-    pub(super) fn text(&self) -> String {
-        let mut rows =
-            vec![["APPLIER", "FOLDER", "TARGET", "LAST COMMIT", "STATUS"].map(str::to_owned)];
-        rows.extend(self.applications.iter().map(Application::cells));
-        let width = |column: usize| {
-            rows.iter()
-                .map(|row| row[column].chars().count())
-                .max()
-                .unwrap_or(0)
-        };
-        let widths = [0, 1, 2, 3].map(width);
-
-        let line = |row: &[String; 5]| {
-            String::from_iter(
-                row.iter()
-                    .zip(widths)
-                    .map(|(cell, width)| format!("{cell:width$}  ")),
-            ) + &row[4]
-        };
-        let mut lines = Vec::from_iter(rows.iter().map(line));
-
-        let of_targets = self.targets.iter().flat_map(Target::notes);
-        let unwritten = self
-            .applications
-            .iter()
-            .flat_map(|row| &row.unwritten)
-            .chain(self.targets.iter().flat_map(|target| &target.unwritten));
-        let unwritten = unwritten.map(
-            |Unwritten {
-                 object,
-                 message,
-                 remedy,
-                 ..
-             }| {
-                format!(
-                    "Not written: {}: {message}; {remedy}",
-                    object.as_deref().unwrap_or("the folder")
-                )
-            },
-        );
-        let notes = Vec::from_iter(of_targets.chain(unwritten));
-        lines.extend((!notes.is_empty()).then(String::new));
-        lines.extend(notes);
-
-        lines
-            .iter()
-            .map(|line| line.replace(char::is_control, " ") + "\n")
-            .collect()
-    }
-}
-
-fn describe_hold(hold: &Hold) -> String {
-    let Hold {
-        applier, object, ..
-    } = hold;
-    match (&hold.deadline, hold.expired) {
-        (_, Some(true)) => format!(
-            "Hold expired: {applier} no longer waits for the commit of {object}, and may revert edits for a while"
-        ),
-        (Some(deadline), _) => format!(
-            "Held: {applier} waits for the commit of {object}, until {} at the latest",
-            deadline.0
-        ),
-        (None, _) => format!("Held: {applier} waits for the commit of {object}"),
-    }
-}
-
-fn describe_lost(lost: &UnwrittenChange) -> String {
-    let UnwrittenChange {
-        message,
-        remedy,
-        since,
-        ..
-    } = lost;
-    match (&lost.object, &lost.until) {
-        (Some(object), _) => format!("Lost at {}: {object}: {message}; {remedy}", since.0),
-        (None, Some(until)) => format!(
-            "Not observed from {} to {}: {message}; {remedy}",
-            since.0, until.0
-        ),
-        (None, None) => format!("Not observed: {message}; {remedy}"),
+            && !self.edits.iter().any(|edit| edit.differs)
     }
 }
 
@@ -404,6 +319,8 @@ fn applications_of(target: &GitTarget, name: &str) -> Vec<Application> {
         target: is_covered(applier).then(|| name.to_owned()),
         problem: applier.problem.clone(),
         unwatched_types: applier.unwatched_types.clone(),
+        objects: applier.objects,
+        uncovered: applier.uncovered.clone(),
         ..Application::default()
     }));
     if has_roots {
@@ -450,6 +367,7 @@ impl Target {
                 target.namespace().unwrap_or_default(),
                 target.name_any()
             ),
+            suspended: target.spec.suspend == Some(true),
             ready: lacks_appliers.is_none() && ready.is_some_and(|ready| ready.status == "True"),
             in_sync: in_sync
                 .filter(|in_sync| in_sync.status != "Unknown")
@@ -479,16 +397,6 @@ impl Target {
             unwritten: Vec::new(),
         }
     }
-
-    fn notes(&self) -> impl Iterator<Item = String> {
-        let problems = self.message.iter().chain(&self.keep_live_problem);
-        let problems = problems.map(|message| format!("GitTarget {}: {message}", self.name));
-        let overrides = self.stale_overrides.iter();
-        problems
-            .chain(self.holds.iter().map(describe_hold))
-            .chain(overrides.map(|stale| format!("Not deployed: {}", stale.message)))
-            .chain(self.lost_edits.iter().map(describe_lost))
-    }
 }
 
 impl Unwritten {
@@ -503,33 +411,29 @@ impl Unwritten {
 }
 
 impl Application {
-    fn cells(&self) -> [String; 5] {
-        let mut notes = Vec::new();
-        notes.extend(
-            (!self.unwritten.is_empty()).then(|| format!("{} not written", self.unwritten.len())),
-        );
-        notes.extend(self.problem.clone());
-        notes.extend(
-            (!self.unwatched_types.is_empty())
-                .then(|| format!("not watched: {}", self.unwatched_types.join(", "))),
-        );
-
-        let status = match (&self.target, notes.is_empty()) {
-            (None, _) => format!("not covered: {}", notes.join("; ")),
-            (Some(_), true) => "covered".to_owned(),
-            (Some(_), false) => format!("covered; {}", notes.join("; ")),
-        };
-        let cell = |text: Option<&str>| text.unwrap_or("-").to_owned();
-        let commit = self
-            .last_commit
-            .as_deref()
-            .map(|commit| commit.get(..7).unwrap_or(commit));
-        [
-            cell(self.applier.as_deref()),
-            cell(self.folder.as_deref()),
-            cell(self.target.as_deref()),
-            cell(commit),
-            status,
-        ]
+    pub(super) fn entry(&self) -> Entry {
+        Entry {
+            name: self
+                .applier
+                .clone()
+                .or(self.folder.clone())
+                .unwrap_or_default(),
+            folder: self.folder.clone(),
+            has_target: self.target.is_some(),
+            problem: self.problem.clone(),
+            objects: self
+                .objects
+                .and_then(|count| usize::try_from(count).ok())
+                .unwrap_or(0),
+            uncovered: self.uncovered.clone(),
+        }
     }
+}
+
+/// Returns the applications in the status of a target.
+pub(crate) fn entries_of(target: &GitTarget) -> Vec<Entry> {
+    applications_of(target, "")
+        .iter()
+        .map(Application::entry)
+        .collect()
 }

@@ -64,6 +64,19 @@ pub struct Contents {
     pub namespaces: BTreeSet<String>,
     /// The group and kind of the namespaced objects.
     pub kinds: BTreeSet<(String, String)>,
+    /// The number of objects of each kind and namespace.
+    pub counts: BTreeMap<Deployed, usize>,
+    /// The namespace and name of its OCIRepositories.
+    pub oci_repositories: BTreeSet<(String, String)>,
+}
+
+/// The objects of one kind in one namespace of an inventory.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Deployed {
+    pub group: String,
+    pub kind: String,
+    /// Empty for a cluster-scoped kind.
+    pub namespace: String,
 }
 
 /// An ApplicationSet, and the Applications that it has generated.
@@ -80,6 +93,8 @@ pub struct Name {
     pub namespace: String,
     pub name: String,
 }
+
+pub(crate) const OCI_REPOSITORY: &str = "OCIRepository";
 
 /// The GitRepositories that one round has read.
 type Sources = BTreeMap<String, FluxSource>;
@@ -194,6 +209,18 @@ impl Census {
         let [own, others] =
             [self, other].map(|census| census.appliers.iter().map(|listed| &listed.shape));
         own.eq(others) && self.sets == other.sets && self.denials == other.denials
+    }
+}
+
+impl Shape {
+    /// Returns the namespace and name of the OCIRepository that a Kustomization reads.
+    pub(crate) fn oci_source(&self) -> Option<(String, String)> {
+        match &self.flux_scope[..] {
+            [kind, _, name, ..] if kind == OCI_REPOSITORY => {
+                Some((self.source_namespace.clone(), name.clone()))
+            }
+            _ => None,
+        }
     }
 }
 
@@ -320,6 +347,17 @@ impl Contents {
         let mut contents = Self::default();
         for [group, kind, namespace, name] in inventory.into_iter().flat_map(Inventory::objects) {
             contents.has_objects = true;
+            let deployed = Deployed {
+                group: group.to_owned(),
+                kind: kind.to_owned(),
+                namespace: namespace.to_owned(),
+            };
+            *contents.counts.entry(deployed).or_default() += 1;
+            if kind == OCI_REPOSITORY {
+                contents
+                    .oci_repositories
+                    .insert((namespace.to_owned(), name.to_owned()));
+            }
             contents
                 .children
                 .extend(Name::of_child(group, kind, namespace, name));

@@ -100,9 +100,23 @@ impl DropReason {
     }
 }
 
+/// What an Event needs besides a name, to appear beside a live object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LiveReference {
+    pub served: std::sync::Arc<model::ServedType>,
+    pub uid: Option<model::Uid>,
+}
+
 /// Something to report to users, once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Occurrence {
+    /// An edit was reverted before it reached Git, or no watch has captured it.
+    Lost {
+        target: TargetKey,
+        refusal: Refusal,
+        /// Set under `capture: Edits`, if the object exists.
+        live: Option<LiveReference>,
+    },
     /// A commit is on the remote.
     Published {
         /// The target whose folder it changed.

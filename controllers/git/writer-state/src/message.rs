@@ -113,6 +113,17 @@ pub enum RecordRequest {
         lost: Vec<status_store::Unwritten>,
         unnamed: usize,
     },
+    /// Lists an edit that cannot be written, because the target does not watch its object.
+    Unwatched(UnwatchedEdit),
+}
+
+/// An edit that only the metadata of its object has shown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnwatchedEdit {
+    pub id: model::ResourceId,
+    pub live: crate::effect::LiveReference,
+    /// The outermost names of the fields that editors own.
+    pub fields: Vec<String>,
 }
 
 /// An accepted change. It stays in the journal until it is settled.
@@ -127,7 +138,7 @@ pub struct Accepted {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct TargetConfig {
     pub key: TargetKey,
-    /// The name of its KubeProvider.
+    /// The name of its source cluster.
     #[serde(default)]
     pub cluster: String,
     /// The folder that it owns.

@@ -136,6 +136,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         waiting: state.waiting_cause(key).cloned(),
         uncompared: target.uncompared_view(),
         lost: target.lost.view(),
+        undocumented: target.comparisons.undocumented.counts(),
         collections: target.collections.clone(),
         retention: target.retention(),
         last_commit: target.last_commit.clone(),

@@ -97,6 +97,13 @@ const LISTINGS: FamilySpec<3> = FamilySpec {
               already) or failed (the list could not be changed, and the file was not written).",
     act: "failed increases: kubectl describe the GitTarget names the kustomization; change its list by hand.",
 };
+const LOST_EDITS: FamilySpec<3> = FamilySpec {
+    name: "git_lost_edits_total",
+    labels: ["gittarget_namespace", "gittarget_name", "reason"],
+    meaning: "Edits that were reverted before they reached Git, or whose object is not watched, by the reason why they \
+              were not written.",
+    act: "It increases: kubectl reverser status names each edit; make those that are still wanted in Git.",
+};
 const COMMIT_FAILURES: FamilySpec<6> = FamilySpec {
     name: "git_commit_failures_total",
     labels: [
@@ -251,6 +258,7 @@ pub struct Metrics {
     placements: Family<IntCounter, 5>,
     placement_refusals: Family<IntCounter, 5>,
     listings: Family<IntCounter, 3>,
+    lost_edits: Family<IntCounter, 3>,
     commit_failures: Family<IntCounter, 6>,
     resync_failures: Family<IntCounter, 2>,
     fetches: Family<IntCounter, 5>,
@@ -289,6 +297,7 @@ impl Metrics {
             placements: registrar.counter(PLACEMENTS)?,
             placement_refusals: registrar.counter(PLACEMENT_REFUSALS)?,
             listings: registrar.counter(LISTINGS)?,
+            lost_edits: registrar.counter(LOST_EDITS)?,
             commit_failures: registrar.counter(COMMIT_FAILURES)?,
             resync_failures: registrar.counter(RESYNC_FAILURES)?,
             fetches: registrar.counter(FETCHES)?,
@@ -602,6 +611,15 @@ impl BranchMetrics {
             .announcements_dropped
             .with(self.worker())
             .inc();
+    }
+
+    pub(crate) fn note_lost(&self, target: &TargetKey, reason: model::RefusalCode) {
+        let labels = [
+            target.namespace.as_str(),
+            target.name.as_str(),
+            reason.as_str(),
+        ];
+        self.families.lost_edits.with(labels).inc();
     }
 
     pub(crate) fn note_dropped(&self, why: DropReason, count: u64) {

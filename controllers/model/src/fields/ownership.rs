@@ -9,8 +9,9 @@ use super::{FieldPath, ItemKey, Step};
 use crate::applier_owner::TRACKING_ID;
 
 /// The field managers of Flux and Argo CD.
-pub(crate) const APPLIERS: [&str; 4] = [
+pub(crate) const APPLIERS: [&str; 5] = [
     "kustomize-controller",
+    "flux-operator",
     "helm-controller",
     "argocd-controller",
     "argocd-application-controller",

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use attribution::admission::Write;
+use manifests::text_check::passwords;
 use model::capture::{FolderKind, HelmValues, NoDocumentReason, Origin};
 use model::{ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject};
 use supervisor::{Mirror, Mirrors};
@@ -11,7 +12,9 @@ use super::{keeps_document, watched_as};
 
 const WILL_BE_RESTORED: &str = "GitOps Reverser will not commit this deletion, so Flux or Argo CD will restore the object; to delete it for good, remove it in Git";
 
-/// Returns a warning if the object is paused, or if a target with `capture: Edits` watches it and no target takes it
+const LOOKS_LIKE_A_CREDENTIAL: &str = "GitOps Reverser will not commit a value that looks like a credential; put it into a Secret, and refer to that";
+
+/// Returns a warning if the object is paused or gets a credential, or if a target with `capture: Edits` watches it and no target takes it
 /// or writes its deletion.
 pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     let written = write.object.as_ref().or(write.old_object.as_ref());
@@ -33,21 +36,39 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
         .filter_map(|it| Some((&**it, watched_as(it, &write)?)))
         .unzip();
     let is_deletion = write.object.is_none();
-    let live = LiveObject {
-        served: Arc::new(served.pop()?),
-        value: write.object.or(write.old_object)?,
-    };
-    let object = Capture::default()
-        .sanitize(&live, FolderKind::Shared)
-        .ok()?;
-    watchers.retain(|it| !it.config.capture.exclude.excludes_object(object.id()));
+    let served = Arc::new(served.pop()?);
+    let [old, new] = [write.old_object, write.object].map(|value| {
+        let live = LiveObject {
+            served: Arc::clone(&served),
+            value: value?,
+        };
+        Capture::default().sanitize(&live, FolderKind::Shared).ok()
+    });
+    let object = if is_deletion {
+        old.as_ref()
+    } else {
+        new.as_ref()
+    }?;
+    watchers.retain(|it| {
+        let applications = it.config.applications();
+        !it.config.capture.exclude.excludes_object(object.id())
+            && applications.is_none_or(|all| all.concerns(object.id(), object.applier()))
+    });
     if !watchers.iter().any(|it| warns(it)) {
         return None;
     }
 
-    watchers.retain(|it| may_take(it, &object));
+    watchers.retain(|it| may_take(it, object));
     if !is_paused && !watchers.is_empty() {
-        let stays_in_git = |it: &&Mirror| keeps_document(it, &live.served.kind, object.id());
+        if !is_deletion
+            && watchers
+                .iter()
+                .all(|it| it.config.capture.withholds_passwords)
+            && adds_credential(old.as_ref(), object)
+        {
+            return Some(LOOKS_LIKE_A_CREDENTIAL.to_owned());
+        }
+        let stays_in_git = |it: &&Mirror| keeps_document(it, &served.kind, object.id());
         let is_restored =
             is_deletion && object.applier().is_some() && watchers.iter().all(stays_in_git);
         return is_restored.then(|| WILL_BE_RESTORED.to_owned());
@@ -62,11 +83,18 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
         Some(ApplierOwner::HelmRelease { .. }) => {
             "a HelmRelease manages the object; change its values instead"
         }
-        _ => "the object is deployed from a source that no GitTarget writes; change it there",
+        _ => {
+            "the object is deployed from a chart or a source that no GitTarget writes; change it there"
+        }
     };
     Some(format!(
         "GitOps Reverser will not commit this change: {cause}"
     ))
+}
+
+fn adds_credential(old: Option<&DesiredObject>, new: &DesiredObject) -> bool {
+    let before = old.map(DesiredObject::value).unwrap_or_default();
+    !new.is_sensitive() && passwords::is_added(&before.into(), &new.value().into())
 }
 
 /// A folder that is a plain mirror takes the objects of every applier.

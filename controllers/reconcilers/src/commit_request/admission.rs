@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crds::commit_request::WhenNothingToCommit;
 use crds::kube_provider::ServeCommitRequests;
 use crds::{CommitRequest, GitTarget, KubeProvider};
 use kube::ResourceExt;
@@ -70,7 +71,23 @@ pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -
     };
     let is_in_cluster = provider.spec.secret_ref.is_none();
     let refusal = match origin {
-        Origin::Control if is_in_cluster => check_consumer(stores, &name, &target_name, &target),
+        Origin::Control if is_in_cluster => {
+            let allows_saves = target
+                .spec
+                .appliers
+                .as_ref()
+                .is_some_and(|it| it.allow_saves == Some(true));
+            let is_lent = || {
+                lent_namespaces(stores, &provider_name, &provider, &target_name)
+                    .allows(&name.namespace)
+            };
+            let is_empty =
+                request.spec.when_nothing_to_commit == Some(WhenNothingToCommit::CommitEmpty);
+            match check_consumer(stores, &name, &target_name, &target) {
+                Some(_) if allows_saves && !is_empty && is_lent() => None,
+                refusal => refusal,
+            }
+        }
         Origin::Control if !serves_requests(&provider) => Some(format!(
             "GitTarget {target_name} mirrors another cluster; set spec.commitRequests on KubeProvider \
              {provider_name} and create the request on that cluster"
@@ -91,6 +108,17 @@ pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -
             provider: (provider_name, provider),
         },
     }
+}
+
+/// Returns whether only `spec.appliers.allowSaves` can have admitted a request. Its readers are told nothing of the
+/// target, whose messages may name the objects of other namespaces.
+pub(super) fn is_from_editor(stores: &Stores, origin: &Origin, request: &CommitRequest) -> bool {
+    let lacks_grant = || {
+        let target_name = target_of(origin, request)?;
+        let target = target_name.find(&stores.git_targets)?;
+        check_consumer(stores, &NamespacedName::of(request)?, &target_name, &target)
+    };
+    *origin == Origin::Control && lacks_grant().is_some()
 }
 
 /// Returns whether a KubeProvider serves the requests of its cluster.

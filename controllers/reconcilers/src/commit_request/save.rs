@@ -69,6 +69,16 @@ impl Server {
                     return Ok(Step::Done);
                 };
                 match self.author(&request, &uid, &provider.0, &provider.1).await {
+                    // Otherwise it would take the edits of everybody whose name is unknown.
+                    Some(Author::Operator | Author::Unresolved)
+                        if self.is_from_editor(&request) =>
+                    {
+                        Ending::new(
+                            Reason::NotAllowed,
+                            "the creator of this request is not known, and this namespace may save only the creator's own edits; \
+                         they are committed when their commit window closes",
+                        )
+                    }
                     Some(author) => {
                         let save = save_of(&request, uid, &target, author, is_overdue);
                         return self
@@ -292,15 +302,25 @@ impl Server {
                 Some(SaveStatus::WaitingForPush { cause }) => {
                     save.resume_only = true;
                     let message = match cause {
+                        Some(_) if self.is_from_editor(request) => {
+                            "the push failed and is retried".to_owned()
+                        }
                         Some(cause) => format!("the push failed and is retried: {cause}"),
                         None => "waiting for the push".to_owned(),
                     };
                     self.report(request, Reason::WaitingForPush, &message).await;
                 }
                 Some(SaveStatus::Finished(outcome)) => {
-                    let outcome = &self
+                    let mut outcome = self
                         .unless_edits_are_unseen(outcome.clone(), &save.target)
                         .await;
+                    if let (SaveResult::Failed(cause), true) =
+                        (&mut outcome.result, self.is_from_editor(request))
+                    {
+                        "not everything was written; kubectl reverser status says why"
+                            .clone_into(cause);
+                    }
+                    let outcome = &outcome;
                     let claim = self.claim_named_by(&save.target);
                     let ending = Ending::of(outcome, &writer.branch, claim.is_some());
                     let finish = async {
@@ -347,6 +367,10 @@ impl Server {
             ));
         }
         outcome
+    }
+
+    fn is_from_editor(&self, request: &CommitRequest) -> bool {
+        admission::is_from_editor(&self.context.stores, &self.cluster.origin, request)
     }
 
     fn has_git_branch(&self, target: &TargetKey) -> bool {

@@ -54,7 +54,11 @@ pub(crate) fn read(
             serialize_namespace: target.spec.serialize_namespace,
             source_namespaces: BTreeSet::new(),
             placement,
-            cluster: target.spec.kube_provider_ref.name.clone(),
+            cluster: target
+                .spec
+                .cluster_name
+                .clone()
+                .unwrap_or_else(|| target.spec.kube_provider_ref.name.clone()),
             wording,
             encryption: None,
             suspended: target.spec.suspend.unwrap_or(false),

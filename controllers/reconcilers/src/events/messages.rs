@@ -165,6 +165,15 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 ),
             }
         }
+        Occurrence::Lost { refusal, .. } => PendingEvent {
+            about,
+            warning: true,
+            reason: "EditLost".to_owned(),
+            message: match &refusal.object {
+                Some(object) => format!("{object}: {refusal}"),
+                None => refusal.to_string(),
+            },
+        },
         Occurrence::PauseEnded { object, .. } => PendingEvent {
             about,
             warning: true,

@@ -4,6 +4,7 @@
 //! and metrics are authoritative. Reports of branch writers have their own queue and are formatted when dequeued, so a
 //! burst of commits cannot displace the Events of reconcilers.
 
+mod edits;
 mod messages;
 mod writer;
 
@@ -12,6 +13,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 use tokio::sync::mpsc;
 
+pub(crate) use self::edits::EditReporter;
 use self::messages::{condition_warnings, ready_event};
 pub(crate) use self::writer::EventWriter;
 use crate::metrics::{Dropped, DroppedEvents};

@@ -3,11 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crds::{GitBranch, GitTarget};
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use kube::api::{Patch, PatchParams, PostParams, Request};
-use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource};
 use serde::Deserialize;
 use serde_json::json;
@@ -15,8 +13,9 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use writer::Occurrence;
 
-use super::PendingEvent;
 use super::messages::{branch_reference, occurrence_event};
+use super::{EventRecorder, PendingEvent, edits};
+use crate::context::Stores;
 use crate::metrics::{Dropped, DroppedEvents};
 use crate::object_key::NamespacedName;
 
@@ -31,18 +30,19 @@ const MAX_MESSAGE_BYTES: usize = 1000;
 /// The reporting component.
 const COMPONENT: &str = "gitops-reverser";
 
-/// The reading end of both queues.
+/// The reading end of the queues.
 pub(crate) struct EventWriter {
     pub(crate) client: Client,
     /// The name of this process.
     pub(crate) instance: String,
-    /// The GitTargets, to find the object that an occurrence refers to.
-    pub(crate) git_targets: Store<GitTarget>,
-    pub(crate) git_branches: Store<GitBranch>,
+    /// To find the object that an occurrence refers to.
+    pub(crate) stores: Stores,
     /// Events from reconcilers.
     pub(crate) queue: mpsc::Receiver<PendingEvent>,
     /// Reports from branch writers.
     pub(crate) occurrences: mpsc::Receiver<Occurrence>,
+    /// Events on edited objects, and the handle that queues them.
+    pub(crate) edits: (EventRecorder, mpsc::Receiver<PendingEvent>),
     pub(crate) dropped: DroppedEvents,
     /// Recently written Events, with their names and counts.
     pub(crate) written: VecDeque<(PendingEvent, String, i32)>,
@@ -60,6 +60,7 @@ impl EventWriter {
                     reported = occurrence.is_some();
                     occurrence.and_then(|occurrence| self.event_of(&occurrence))
                 }
+                Some(pending) = self.edits.1.recv() => Some(pending),
             };
             if let Some(pending) = pending {
                 self.write(pending).await;
@@ -84,12 +85,25 @@ impl EventWriter {
                 return Some(pending);
             }
         }
-        None
+        self.edits.1.try_recv().ok()
     }
 
     /// Events about a deleted GitTarget are dropped.
     fn event_of(&self, occurrence: &Occurrence) -> Option<PendingEvent> {
         let target = match occurrence {
+            Occurrence::Lost {
+                target,
+                refusal,
+                live,
+            } => {
+                let live = live
+                    .as_ref()
+                    .filter(|_| edits::is_local(&self.stores, target));
+                if let Some(event) = live.and_then(|live| edits::lost_event(refusal, live)) {
+                    self.edits.0.emit(event);
+                }
+                target
+            }
             Occurrence::Published { target, .. }
             | Occurrence::Overwritten { target, .. }
             | Occurrence::Unobserved { target, .. }
@@ -101,7 +115,7 @@ impl EventWriter {
             | Occurrence::PauseEnded { target, .. }
             | Occurrence::Refused { target, .. } => target,
             Occurrence::Dropped { branch, .. } | Occurrence::UnmergedCommitsLost { branch, .. } => {
-                let object = NamespacedName::from(branch).find(&self.git_branches)?;
+                let object = NamespacedName::from(branch).find(&self.stores.git_branches)?;
                 return Some(occurrence_event(occurrence, object.object_ref(&())));
             }
             Occurrence::GivenUp { branch, uid, .. }
@@ -109,7 +123,7 @@ impl EventWriter {
                 return Some(occurrence_event(occurrence, branch_reference(branch, uid)));
             }
         };
-        let object = NamespacedName::from(target).find(&self.git_targets)?;
+        let object = NamespacedName::from(target).find(&self.stores.git_targets)?;
         Some(occurrence_event(occurrence, object.object_ref(&())))
     }
 

@@ -58,6 +58,7 @@ pub(super) fn decide(
     let mut status = GitBranchStatus {
         conditions: conditions::finish(&set, &before.conditions, generation, observed.now),
         observed_generation: generation,
+        read_only: observed.is_read_only.then_some(true),
         git_target_count: Some(i32::try_from(observed.target_count).unwrap_or(i32::MAX)),
         ..before
     };
@@ -111,7 +112,12 @@ fn evaluate(
     before: &GitBranchStatus,
 ) -> ConditionSet {
     let branch = &observed.object.spec.branch;
-    let mut set = ConditionSet::new(format!("holds branch {branch}"));
+    let mut set = ConditionSet::new(match observed.is_read_only {
+        true => format!(
+            "reads branch {branch} for its suspended GitTargets; the credential cannot open a push session"
+        ),
+        false => format!("holds branch {branch}"),
+    });
     match eligibility {
         Eligibility::Leaving => {
             set.contribute(
@@ -160,7 +166,7 @@ fn claim(observed: &Observed, set: &mut ConditionSet) {
         .proof
         .as_ref()
         .and_then(|proof| proof.result.as_ref().err());
-    if let Some(fault) = failed {
+    if let Some(fault) = failed.filter(|_| !observed.is_read_only) {
         let kept = if observed.claim == ClaimState::Holds {
             "; the branch is kept meanwhile"
         } else {

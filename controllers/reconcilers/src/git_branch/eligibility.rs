@@ -117,6 +117,14 @@ pub(super) fn question(
         Eligibility::Leaving | Eligibility::Refused { .. } => Some(ClaimRequest::Withdraw(key())),
         Eligibility::Unready { .. } => None,
         Eligibility::Admitted(_) if gave_up => None,
+        // A credential that cannot push must not keep others from the branch, so this claims a name of its own.
+        Eligibility::Admitted(candidate) if observed.is_read_only => {
+            let branch = BranchName::new(format!("read-only/{}", candidate.uid).as_str()).ok()?;
+            Some(ClaimRequest::Offer(Box::new(Candidate {
+                branch,
+                ..Candidate::clone(candidate)
+            })))
+        }
         Eligibility::Admitted(candidate) if proved || *before == ClaimState::Holds => {
             Some(ClaimRequest::Offer(candidate.clone()))
         }

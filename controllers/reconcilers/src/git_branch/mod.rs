@@ -43,6 +43,8 @@ pub(crate) struct Memory {
     is_resumed: bool,
     /// Whether a writer was asked for.
     kept: bool,
+    /// Whether that writer was last allowed only for previews.
+    is_read_only: bool,
     /// Whether an earlier reconcile stopped the writer, so the directory has had time to reflect it.
     retired: bool,
 }
@@ -78,7 +80,16 @@ impl Kind for GitBranches {
             }
         }
         observed.proof = observe::proof(&self.0, &observed, &eligibility, memory).await?;
-        let held_before = self.0.registry.ask(ClaimRequest::Show(key.clone())).await?;
+        observed.is_read_only = observe::is_read_only(&self.0, &observed, memory);
+        if let Some(proof) = &observed.proof {
+            memory.is_read_only =
+                observed.is_read_only || (memory.is_read_only && proof.result.is_err());
+        }
+        let mut held_before = self.0.registry.ask(ClaimRequest::Show(key.clone())).await?;
+        if memory.is_read_only && observed.proof.is_some() && held_before == ClaimState::Holds {
+            // That was no claim of the branch, which needs a push session.
+            held_before = ClaimState::Absent;
+        }
         let question = eligibility::question(&observed, &eligibility, &held_before);
         observed.claim = match question {
             Some(question) => self.0.registry.ask(question).await?,

@@ -29,6 +29,8 @@ pub(super) struct Observed {
     pub(super) provider: Option<Arc<GitProvider>>,
     pub(super) consumer: Consumer,
     pub(super) target_count: usize,
+    /// Whether its writer runs for previews alone, because the credential cannot push and every target is suspended.
+    pub(super) is_read_only: bool,
     pub(super) request: Option<String>,
     pub(super) now: Millis,
     /// The last push session check; `None` if the check is not allowed.
@@ -72,6 +74,7 @@ pub(super) fn objects(
         request: fresh_request(object.as_ref(), handled),
         consumer: grants::consumer(object_key, namespace.as_deref()),
         target_count: context.stores.targets_on(object_key).len(),
+        is_read_only: false,
         key: GitBranchKey::from(object_key),
         object_key: object_key.clone(),
         object,
@@ -119,6 +122,21 @@ pub(super) async fn proof(
         access: Some(access),
         result: proof.result,
     }))
+}
+
+/// Returns whether the writer may run without a push session. An owner of the branch stays one.
+pub(super) fn is_read_only(context: &Context, observed: &Observed, memory: &Memory) -> bool {
+    let targets = context.stores.targets_on(&observed.object_key);
+    let cannot_push = observed
+        .proof
+        .as_ref()
+        .is_some_and(|proof| proof.access.is_some() && proof.result.is_err());
+    cannot_push
+        && (memory.is_read_only || !memory.kept)
+        && !targets.is_empty()
+        && targets
+            .iter()
+            .all(|target| target.spec.suspend == Some(true))
 }
 
 /// Gets the key that encrypts sensitive journal content. The branch is mirrored even without it.

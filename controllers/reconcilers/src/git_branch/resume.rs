@@ -88,7 +88,8 @@ pub(super) fn recorded_claim(observed: &Observed) -> Option<Box<Candidate>> {
         .ok()?
         .id();
     let mut conditions = status.conditions.iter();
-    let was_held = status.repository.as_deref() == Some(repository.as_str())
+    let was_held = status.read_only.is_none()
+        && status.repository.as_deref() == Some(repository.as_str())
         && conditions.any(|condition| condition.type_ == ConditionType::JournalWritten.as_str());
     eligibility::candidate_in(observed, repository).filter(|_| was_held)
 }

@@ -81,6 +81,7 @@ fn key() -> GitBranchKey {
 fn holds() -> Observed {
     let finalizers = json!({"metadata": {"finalizers": [crds::GIT_BRANCH_FINALIZER]}});
     Observed {
+        is_read_only: false,
         object_key: object_key("team-a/live"),
         key: key(),
         object: Arc::new(git_branch(finalizers)),

@@ -40,9 +40,12 @@ pub(crate) fn on_namespace(name: &str, stores: &Stores) -> Vec<NamespacedName> {
     )
 }
 
-/// Only the number of targets matters, and the reference to a GitBranch never changes.
+/// Only the number of targets and their suspension matter, and the reference to a GitBranch never changes.
 pub(crate) fn on_git_target(change: &Change<GitTarget>) -> Option<NamespacedName> {
-    if change.before.is_some() && change.after.is_some() {
+    if change.before.is_some()
+        && change.after.is_some()
+        && !change.differs(|target| target.spec.suspend)
+    {
         return None;
     }
     git_branch_of(change.object()?)

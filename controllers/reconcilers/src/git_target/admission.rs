@@ -77,7 +77,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
         .iter()
         .filter(|rule| rule.metadata().deletion_timestamp.is_none());
     let rules = rules.filter_map(|rule| selection::declaration(rule, &access).ok());
-    let rules: Vec<RuleDeclaration> = rules.collect();
+    let rules = Vec::from_iter(rules.chain(super::inventory::rules(observed, &access.scope)));
     config.coordination = coordination::config(observed, &rules);
     if config.serialize_namespace == Some(false) {
         config.source_namespaces = namespaces(&rules);

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use applier::observer::{ClusterNames, Roots, Row};
+use applier::observer::{ClusterNames, OptIn, Roots, Row, Watches};
 use crds::GitTarget;
 use crds::conditions::{ConditionType, Reason};
-use crds::git_target::{ApplierState, FolderApplier};
+use crds::git_target::{ApplierState, FolderApplier, UncoveredObjects};
 use model::applications::Applications;
 use model::wildcard::matches;
-use model::{ApplierOwner, FolderPath, Sharing};
+use model::{ApplierOwner, FolderPath, Scope, Sharing};
 use policy::{ConditionSet, Verdict};
 
 use super::observe::{Candidate, Observed, candidate};
@@ -246,10 +246,30 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
             .collect();
         applications.are_known = true;
         applications.namespaces.clone_from(&coverage.namespaces);
+        applications
+            .reached_namespaces
+            .clone_from(&coverage.reached_namespaces);
         applications.other_builds.clone_from(&coverage.other_builds);
     }
     (sharing.has_no_applier, sharing.has_only_values) = (false, false);
     sharing.applications = Some(Arc::new(applications));
+}
+
+/// Returns what the target watches, once that is known.
+pub(super) fn watches(observed: &Observed) -> Option<Watches<'_>> {
+    let streams = observed
+        .source_view
+        .as_deref()?
+        .targets
+        .get(&observed.key)?;
+    let watches = streams.served.iter().map(|(collection, served)| {
+        let namespace = match &collection.scope {
+            Scope::Namespace(namespace) => Some(namespace.as_str()),
+            Scope::AllNamespaces | Scope::Cluster => None,
+        };
+        (&*served.type_id.group, served.kind.as_str(), namespace)
+    });
+    Some(Watches(watches.collect()))
 }
 
 /// Returns `status.sharing.appliers`, or `None` until the appliers are listed.
@@ -259,26 +279,33 @@ pub(super) fn status(observed: &Observed) -> Option<Vec<FolderApplier>> {
         .into_iter()
         .flat_map(|view| view.broken.iter());
     let broken = BTreeMap::from_iter(broken.map(|(owner, issue)| (owner, issue)));
-    let streams = observed
-        .source_view
-        .as_deref()
-        .and_then(|view| view.targets.get(&observed.key));
-    let watched = streams.map(|streams| {
-        BTreeSet::from_iter(
-            streams
-                .served
-                .values()
-                .map(|served| (&*served.type_id.group, served.kind.as_str())),
-        )
-    });
+    let watches = watches(observed);
+    let undocumented = gates::target_view(observed).map(|view| &view.undocumented);
+    let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
 
     let entry = |row: &Row| {
-        let is_unwatched = |(group, kind): &&(String, String)| {
-            row.is_covered
-                && watched
-                    .as_ref()
-                    .is_some_and(|watched| !watched.contains(&(group, kind)))
-        };
+        let watches = watches.as_ref().filter(|_| row.is_covered);
+        let undocumented = undocumented
+            .and_then(|counts| counts.get(&row.owner))
+            .copied();
+        let gaps = watches.map(|watches| coverage.gaps(row, watches, undocumented.unwrap_or(0)));
+        let unwatched = row
+            .objects()
+            .map(|(deployed, _)| deployed)
+            .filter(|deployed| {
+                let opt_in = coverage.opt_in_for(
+                    &deployed.group,
+                    &deployed.kind,
+                    !deployed.namespace.is_empty(),
+                );
+                watches.is_some_and(|watches| !watches.has(deployed))
+                    && matches!(opt_in, None | Some(OptIn::Secrets))
+            });
+        let unwatched = unwatched.map(|it| {
+            format!("{}.{}", it.kind, it.group)
+                .trim_end_matches('.')
+                .to_owned()
+        });
         let is_failing = observed
             .findings
             .appliers
@@ -310,12 +337,15 @@ pub(super) fn status(observed: &Observed) -> Option<Vec<FolderApplier>> {
             failing: is_failing.then_some(true),
             build: None,
             problem: fault.or_else(|| row.problem.clone()),
-            unwatched_types: row
-                .kinds
-                .iter()
-                .filter(is_unwatched)
-                .map(|(group, kind)| format!("{kind}.{group}").trim_end_matches('.').to_owned())
-                .collect(),
+            unwatched_types: BTreeSet::from_iter(unwatched).into_iter().collect(),
+            objects: row
+                .is_covered
+                .then(|| number(row.objects().map(|(_, count)| count).sum())),
+            uncovered: Vec::from_iter(
+                gaps.into_iter()
+                    .flatten()
+                    .map(|(gap, count)| UncoveredObjects::new(gap.as_str(), count)),
+            ),
         }
     };
 

@@ -11,9 +11,18 @@ use super::admission;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::object_key::NamespacedName;
+use crate::settings::Settings;
 
 /// The target's login, if it has one, or why it cannot use Helm.
 pub(super) type HelmAccess = Result<Option<ChartLogin>, TargetProblem>;
+
+/// Drops `spec.helm` from a target with `spec.appliers` if the operator may not render. Only its charts go uncovered then.
+pub(super) fn as_allowed(mut target: Arc<GitTarget>, settings: &Settings) -> Arc<GitTarget> {
+    if !settings.helm_enabled && target.spec.appliers.is_some() && target.spec.helm.is_some() {
+        Arc::make_mut(&mut target).spec.helm = None;
+    }
+    target
+}
 
 /// No Secret is read for a target that is not admitted. A running one keeps its login while the API server fails.
 pub(super) async fn access(

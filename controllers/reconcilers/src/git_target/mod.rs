@@ -11,6 +11,7 @@ mod encryption;
 mod gates;
 mod helm;
 mod in_sync;
+mod inventory;
 mod keep_live;
 mod layout;
 mod observe;
@@ -22,6 +23,7 @@ mod sharing;
 mod stale_overrides;
 #[cfg(test)]
 mod tests;
+mod unwatched;
 mod unwritten;
 pub(crate) mod watches;
 
@@ -62,6 +64,7 @@ pub(crate) struct Memory {
     is_paused: bool,
     /// Whether a user changed the spec or asked for a resync while the target was not running.
     has_missed_request: bool,
+    unwatched: unwatched::Watches,
 }
 
 impl Kind for GitTargets {
@@ -97,8 +100,13 @@ impl Kind for GitTargets {
             (Err(failure), None) => return Err(failure),
         };
         self.remind(object_key, &encryption, memory);
+        let object = helm::as_allowed(object, &self.0.settings);
         let helm = helm::access(&self.0, object_key, &object, memory.order.as_ref()).await?;
         let mut observed = observe::observe(&self.0, object_key, object, encryption, helm, memory);
+        if observed.subject.object.spec.appliers.is_some() {
+            let mirror = self.0.supervisor.mirror_of(&observed.key).await;
+            observed.types = mirror.map(|mirror| mirror.types.now());
+        }
         if memory.order.is_none()
             && let Some(findings) = self
                 .0
@@ -120,11 +128,16 @@ impl Kind for GitTargets {
                 .restore_first(&observed.key, restore)
                 .await?;
         }
-        apply::apply(&self.0, &observed, decision, memory).await
+        let next = apply::apply(&self.0, &observed, decision, memory).await;
+        memory
+            .unwatched
+            .keep(&self.0, &observed, memory.order.as_ref());
+        next
     }
 
     async fn pause(&self, object_key: &NamespacedName, memory: &mut Memory) -> Result<(), Failure> {
         if !memory.is_paused {
+            memory.unwatched = unwatched::Watches::default();
             self.0.keep_live.remove(&object_key.into());
             self.0.supervisor.note_target(&object_key.into()).await?;
             self.0.supervisor.pause(&object_key.into()).await?;

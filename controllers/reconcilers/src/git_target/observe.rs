@@ -57,6 +57,8 @@ pub(super) struct Observed {
     pub(super) branch_view: Option<Arc<BranchView>>,
     /// What the source last published; `None` while none runs.
     pub(super) source_view: Option<Arc<SourceView>>,
+    /// With `spec.appliers`, the types that its source cluster serves.
+    pub(super) types: Option<Arc<source::TypeCatalogView>>,
     /// Why the target's checkpoints are not being stored.
     pub(super) checkpoint_error: Option<String>,
     /// What the supervisor was last asked for.
@@ -114,6 +116,7 @@ pub(super) fn observe(
         source.and_then(|object_key| directory.sources.get(&KubeProviderKey::from(object_key)));
     let mut observed = Observed {
         lookup: None,
+        types: None,
         keep_live: None,
         findings: Findings::default(),
         key: TargetKey::from(object_key),

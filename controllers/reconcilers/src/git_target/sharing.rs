@@ -235,6 +235,7 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
     let mut sharing = before.unwrap_or_default();
     if observed.subject.object.spec.appliers.is_some() {
         sharing.appliers = applications::status(observed).unwrap_or(sharing.appliers);
+        super::inventory::record(observed, &mut sharing);
     } else if observed.lookup.is_some() {
         let appliers = observed.findings.appliers.iter().take(MAX_APPLIERS);
         sharing.appliers = appliers
@@ -301,6 +302,8 @@ fn listed(owner: &ApplierOwner, found: &Found) -> Option<FolderApplier> {
         build: found.build.as_ref().map(applied_build::for_status),
         problem: found.problem.clone(),
         unwatched_types: Vec::new(),
+        objects: None,
+        uncovered: Vec::new(),
     })
 }
 

@@ -152,6 +152,7 @@ fn key() -> TargetKey {
 fn new() -> Observed {
     let subject = candidate(target("team-a/apps", "apps", json!({})));
     Observed {
+        types: None,
         held: Vec::new(),
         neighbours: Vec::new(),
         key: key(),

@@ -66,6 +66,14 @@ impl ChangeLog {
         receiver
     }
 
+    /// The same for the rows of edits, with a subscriber of its own.
+    pub(crate) fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<Row> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.0
+            .send_modify(|rows| rows.edit_subscriber = Some(sender));
+        receiver
+    }
+
     pub fn reader(&self) -> ChangeReader {
         ChangeReader(self.0.subscribe())
     }
@@ -89,8 +97,16 @@ impl ChangeRecorder {
             writer: self.writer,
             report,
             proposal: self.proposed_on.clone().map(ProposedCommit::on),
+            is_deployed: false,
         };
         self.log.0.send_modify(|rows| rows.record(row));
+    }
+
+    /// Notes that the applier has the commit of a recorded change.
+    pub fn note_deployed(&self, target: &TargetKey, id: u64) {
+        self.log
+            .0
+            .send_modify(|rows| rows.note_deployed(target, (self.writer, id)));
     }
 
     /// Applies an event to the commits that were recorded for this branch, also by earlier writers.

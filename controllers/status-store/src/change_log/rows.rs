@@ -1,16 +1,20 @@
 //! Decides which changes the log keeps.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use model::{Author, CommitId, GitBranchKey, TargetKey};
+use model::{Author, CommitId, GitBranchKey, Operation, ServedType, TargetKey};
 use tokio::sync::mpsc;
 
 use super::{ProposalEvent, ProposedCommit};
-use crate::{Cause, ChangeReport, ChangeState, ChangeSubject};
+use crate::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, Unwritten};
 
 /// How many changes of a target are listed.
 const MAX_ROWS: usize = 200;
+/// How many older ones with a diff are listed besides, and for how long.
+const MAX_KEPT: usize = 100;
+const KEPT_FOR: model::Millis = 86_400_000;
 /// About how much memory the rows of all targets may take, together with their views.
 const MAX_BYTES: usize = 32 << 20;
 /// A row and its view, without the texts of unbounded length. The view is most of it.
@@ -23,6 +27,8 @@ pub struct Row {
     pub report: ChangeReport,
     /// Set on a branch with pull requests. It has a meaning once there is a commit.
     pub proposal: Option<ProposedCommit>,
+    /// Whether the object's applier has applied its commit, or a later one.
+    pub is_deployed: bool,
 }
 
 /// The writer and the id of its report, which sort rows by age.
@@ -34,6 +40,8 @@ pub(super) struct Rows {
     by_size: BTreeSet<(usize, TargetKey)>,
     bytes: usize,
     pub(super) subscriber: Option<mpsc::UnboundedSender<Row>>,
+    /// Gets the rows of edits, also when their pull request becomes known.
+    pub(super) edit_subscriber: Option<mpsc::UnboundedSender<Row>>,
 }
 
 #[derive(Debug, Default)]
@@ -42,6 +50,8 @@ struct TargetRows {
     /// Limited separately, so that an applier's writes, which end as `Ignored`, evict no outcome.
     pending: BTreeMap<RowKey, Arc<Row>>,
     ended: BTreeMap<RowKey, Arc<Row>>,
+    /// Unwritten edits that later changes have pushed out of `ended`.
+    kept: BTreeMap<RowKey, Arc<Row>>,
     /// The ended rows that the next writer may report again from the journal.
     interrupted: BTreeSet<RowKey>,
     /// No row up to this one comes back.
@@ -50,6 +60,47 @@ struct TargetRows {
 }
 
 impl Row {
+    /// Describes a lost edit that has no row, as after a restart.
+    pub fn of_lost(target: &TargetKey, lost: &Unwritten, served: Arc<ServedType>) -> Option<Self> {
+        let operation = match lost.is_deletion {
+            true => Operation::Delete,
+            false => Operation::Update,
+        };
+        let object = lost.refusal.object.clone()?;
+        let mut hasher = DefaultHasher::new();
+        (&object, &lost.fields).hash(&mut hasher);
+
+        let report = ChangeReport {
+            id: hasher.finish(),
+            target: target.clone(),
+            subject: ChangeSubject::Object(object, operation),
+            served,
+            resource_version: String::new(),
+            author: lost.author.clone(),
+            applier: None,
+            values_file: None,
+            fields: lost.fields.clone(),
+            at: lost.since,
+            state: ChangeState::NotWritten {
+                cause: Arc::new(Cause::from(&lost.refusal)),
+                commit: None,
+            },
+            held_by: None,
+            edit: Some(EditReport::default()),
+        };
+        Some(Self {
+            writer: 0,
+            report,
+            proposal: None,
+            is_deployed: false,
+        })
+    }
+
+    /// Returns the lines that an unwritten edit has changed.
+    pub fn diff(&self) -> &str {
+        self.report.edit.as_ref().map_or("", |edit| &edit.diff)
+    }
+
     /// Returns the commit that has the change, or a part of it.
     pub fn commit(&self) -> Option<&CommitId> {
         match &self.report.state {
@@ -74,6 +125,7 @@ impl Row {
     fn bytes(&self) -> usize {
         let fields = self.report.fields.iter();
         let mut text: usize = fields.map(|it| size_of::<String>() + it.len()).sum();
+        text += self.diff().len();
         text += self
             .report
             .values_file
@@ -85,8 +137,8 @@ impl Row {
         if let Author::Actor(identity) = &self.report.author {
             text += identity.username.len();
         }
-        // The view has two bodies.
-        ROW_BYTES + 3 * text
+        // The view has two bodies, and that of an edit has a copy.
+        (ROW_BYTES + 3 * text) * (1 + usize::from(self.report.edit.is_some()))
     }
 }
 
@@ -101,8 +153,16 @@ impl Rows {
 
     pub(super) fn record(&mut self, row: Row) {
         publish(self.subscriber.as_ref(), &row);
+        publish_edit(self.edit_subscriber.as_ref(), &row);
         self.edit(row.report.target.clone(), |rows| rows.record(row));
         self.keep_budget();
+    }
+
+    pub(super) fn note_deployed(&mut self, target: &TargetKey, key: RowKey) {
+        let rows = self.targets.get_mut(target);
+        if let Some(row) = rows.and_then(|rows| rows.ended.get_mut(&key)) {
+            Arc::make_mut(row).is_deployed = true;
+        }
     }
 
     pub(super) fn follow(&mut self, branch: &GitBranchKey, event: &ProposalEvent) {
@@ -119,6 +179,7 @@ impl Rows {
                     let has_new_state = after.state != before.state;
                     Arc::make_mut(row).proposal = Some(after);
                     publish(self.subscriber.as_ref().filter(|_| has_new_state), row);
+                    publish_edit(self.edit_subscriber.as_ref(), row);
                 }
             }
         }
@@ -162,7 +223,10 @@ impl Rows {
                 .cloned()
                 .collect();
             all.sort_by_key(|row| row.key());
-            all.split_off(all.len().saturating_sub(MAX_ROWS))
+            let listed = all.split_off(all.len().saturating_sub(MAX_ROWS));
+            all.retain(|row| !row.diff().is_empty());
+            let kept = rows.kept.values().cloned();
+            kept.chain(all).chain(listed).collect()
         };
         let targets = self.targets.iter().filter(|(_, rows)| rows.bytes > 0);
         targets
@@ -200,6 +264,10 @@ fn publish(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
     }
 }
 
+fn publish_edit(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
+    publish(subscriber.filter(|_| row.report.edit.is_some()), row);
+}
+
 impl TargetRows {
     fn record(&mut self, row: Row) {
         let (key, is_pending) = (row.key(), row.report.state == ChangeState::Pending);
@@ -211,6 +279,7 @@ impl TargetRows {
             return;
         }
         self.bytes += row.bytes();
+        let now = row.report.at;
         let rows = if is_pending {
             &mut self.pending
         } else {
@@ -218,7 +287,17 @@ impl TargetRows {
         };
         rows.insert(key, Arc::new(row));
         if rows.len() > MAX_ROWS
-            && let Some(&oldest) = rows.keys().next()
+            && let Some((oldest, row)) = rows.pop_first()
+        {
+            self.interrupted.remove(&oldest);
+            match row.diff().is_empty() {
+                true => self.bytes -= row.bytes(),
+                false => drop(self.kept.insert(oldest, row)),
+            }
+        }
+
+        while let Some((&oldest, row)) = self.kept.first_key_value()
+            && (self.kept.len() > MAX_KEPT || row.report.at.saturating_add(KEPT_FOR) < now)
         {
             self.remove(oldest);
         }
@@ -237,7 +316,9 @@ impl TargetRows {
     }
 
     fn evict_oldest(&mut self) {
-        let firsts = self.pending.keys().take(1).chain(self.ended.keys().take(1));
+        let firsts = [&self.pending, &self.ended, &self.kept]
+            .into_iter()
+            .filter_map(|rows| rows.keys().next());
         if let Some(&oldest) = firsts.min() {
             self.evicted = Some(oldest);
             self.remove(oldest);
@@ -249,6 +330,7 @@ impl TargetRows {
             .pending
             .remove(&key)
             .or_else(|| self.ended.remove(&key))
+            .or_else(|| self.kept.remove(&key))
         {
             self.bytes -= row.bytes();
             self.interrupted.remove(&key);

@@ -29,6 +29,7 @@ fn report(target: &str, id: u64, state: ChangeState) -> ChangeReport {
     };
     ChangeReport {
         held_by: None,
+        edit: None,
         id,
         target: key(target),
         subject: ChangeSubject::Object(object, Operation::Update),

@@ -238,6 +238,14 @@ impl Supervisor {
             && slot.proposal.is_some() == order.pull_request.is_some()
             && slot.order.provider == order.provider
             && slot.order.provider_uid == order.provider_uid;
+        let starts_pull_requests = slot.order.uid == order.uid
+            && order.pull_request.is_some()
+            && order.identity.parent.as_ref() == Some(&slot.order.identity.branch);
+        if starts_pull_requests {
+            // A retiring writer would drop what the host refuses. This one stops as at a shutdown, and leaves its journal.
+            (slot.successor, slot.retiring) = (Some(order), true);
+            return slot.cancel.cancel();
+        }
         if slot.retiring || !same_writer {
             slot.successor = Some(order);
             return self.retire(&key).await;

@@ -30,6 +30,7 @@ const DEFAULT_TYPES: [(&str, &str); 7] = [
 
 const PRUNE_LIMIT: u32 = 10;
 
+#[derive(Clone)]
 pub(super) struct Options {
     pub(super) path: FolderPath,
     /// The builds of its appliers.
@@ -105,13 +106,13 @@ pub(super) fn target(
         }
         (None, Some(only)) if all.len() == 1 => only.clone(),
         // A grant to one of them would let its tenant read the others.
-        (None, Some(_)) => options.provider_namespace,
+        (None, Some(_)) => options.provider_namespace.clone(),
     };
     let mut spec = analyze::suggestion(&analyze::classify(&folder))["spec"].take();
     base_spec(&mut spec, has_documents, script);
     if !releases.is_empty() {
         spec["helm"] = json!({"values": "Edit"});
-        super::releases::note_helm(&releases, tree, script);
+        super::releases::note_helm(&releases, tree, &options.provider_namespace, script);
     }
     if folder.omits_namespace() {
         script.note(&format!(

@@ -1,17 +1,19 @@
 //! Decides which appliers a target with `spec.appliers` covers. The operator and `init` both ask here. Pure.
 
 mod lineage;
+mod objects;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use deployed::{Deployment, Index, Reach, Source, name_of};
 use model::{ApplierBuild, ApplierOwner, CommitId, FileTree, Files, FolderPath, ReadError};
 
 pub use self::lineage::parentless;
 use self::lineage::{Descent, descents};
-use crate::census::{Census, Name, Shape};
+pub use self::objects::{Gap, OptIn, Watches};
+use crate::census::{Census, Deployed, Name, Shape};
 
 /// The settings of one target.
 pub struct Rules<'a> {
@@ -46,6 +48,10 @@ pub struct Coverage {
     pub other_builds: Vec<ApplierBuild>,
     /// The covered appliers that deploy to each namespace.
     pub namespaces: BTreeMap<String, Vec<ApplierOwner>>,
+    /// The namespaces to which a root or a descendant deploys, covered or not.
+    pub reached_namespaces: BTreeSet<String>,
+    /// Whether a Kustomization reads an OCIRepository that a covered applier deploys.
+    pub has_oci_sources: bool,
     /// The roots that match nothing.
     pub missing_roots: Vec<String>,
     pub denials: Vec<String>,
@@ -68,24 +74,18 @@ pub struct Row {
     pub builds: Vec<ApplierBuild>,
     /// Why some or all edits of its objects are not written.
     pub problem: Option<String>,
-    /// The group and kind of its namespaced objects, without appliers and their sources.
-    pub kinds: Vec<(String, String)>,
+    /// The number of its objects, by kind and namespace.
+    pub counts: BTreeMap<Deployed, usize>,
+    pub has_chart: bool,
+    /// Whether the target turns edits of a chart's output into values.
+    pub edits_helm_values: bool,
+    /// Whether another deployment has its files, which the target therefore leaves alone.
+    pub has_shared_files: bool,
 }
 
 const HYDRATED: &str = "Argo CD's hydrator writes its branch";
 const UNDOCUMENTED: &str = "tenants may change it or its source, and no document confirms them; if you trust its namespace, add it to spec.appliers.roots";
-const NEEDS_HELM: &str = "edits of a chart's output are written only with spec.helm.values: Edit";
-
-/// These decide what is covered. A new one that became a document would extend its creator's reach.
-fn is_applier_kind((group, kind): &(String, String)) -> bool {
-    match group.as_str() {
-        "kustomize.toolkit.fluxcd.io"
-        | "source.toolkit.fluxcd.io"
-        | "source.extensions.fluxcd.io" => true,
-        "argoproj.io" => ["Application", "ApplicationSet", "AppProject"].contains(&kind.as_str()),
-        _ => false,
-    }
-}
+const NEEDS_HELM: &str = "edits of a chart's output are written only with spec.helm.values: Edit and the chart value helmValues.enabled";
 
 impl ClusterNames {
     /// Returns whether a deployment goes to the source cluster.
@@ -232,15 +232,12 @@ impl Rules<'_> {
 
     fn row(&self, shape: &Shape, descent: Option<&Descent>) -> Row {
         let gap = self.gap(shape, descent);
-        let kinds = Vec::from_iter(
-            shape
+        let has_release = shape.has_chart
+            || shape
                 .contents
                 .kinds
                 .iter()
-                .filter(|kind| !is_applier_kind(kind))
-                .cloned(),
-        );
-        let has_release = shape.has_chart || kinds.iter().any(|(_, kind)| kind == "HelmRelease");
+                .any(|(_, kind)| kind == "HelmRelease");
         let has_build =
             |deployment: &Deployment| self.is_own(deployment) && deployment.build.is_ok();
         let deployments = || shape.deployments.iter();
@@ -265,7 +262,10 @@ impl Rules<'_> {
             problem: gap.or_else(|| {
                 (has_release && !self.edits_helm_values).then(|| NEEDS_HELM.to_owned())
             }),
-            kinds,
+            counts: shape.contents.counts.clone(),
+            has_chart: shape.has_chart,
+            edits_helm_values: self.edits_helm_values,
+            has_shared_files: false,
         }
     }
 }
@@ -294,6 +294,12 @@ impl Coverage {
             ..Self::default()
         };
 
+        let oci_sources = BTreeSet::from_iter(
+            census
+                .appliers
+                .iter()
+                .filter_map(|listed| listed.shape.oci_source()),
+        );
         for shape in census.appliers.iter().map(|listed| &listed.shape) {
             let descent = descents.get(&Name::from(&shape.applier));
             let row = rules.deploys_here(shape).then(|| rules.row(shape, descent));
@@ -304,6 +310,15 @@ impl Coverage {
                 None => coverage
                     .other_builds
                     .extend(rules.own_builds(shape).cloned()),
+            }
+            if row.as_ref().is_some_and(|row| row.has_root) {
+                coverage
+                    .reached_namespaces
+                    .extend(shape.contents.namespaces.iter().cloned());
+            }
+            if row.as_ref().is_some_and(|row| row.is_covered) {
+                coverage.has_oci_sources |=
+                    !oci_sources.is_disjoint(&shape.contents.oci_repositories);
             }
             coverage.rows.extend(row);
         }
@@ -424,8 +439,10 @@ impl Coverage {
                     .filter(|other| other.has_files_of(build));
                 same.min_by_key(|other| other.owner == build.owner)
             });
+            row.has_shared_files = other.is_some();
             row.problem = other.map(|other| {
-                format!("another deployment, by {}, has the same files, so edits are written only with spec.kustomize.sharedFiles: Edit", other.owner)
+                let place = if other.owner == row.owner { " of another cluster" } else { "" };
+                format!("another deployment, by {}{place}, has the same files, so edits are written only with spec.kustomize.sharedFiles: Edit", other.owner)
             });
         }
     }

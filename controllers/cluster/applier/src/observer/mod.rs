@@ -22,7 +22,7 @@ use model::{ApplierOwner, CommitId};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-pub use applier_api::coverage::{ClusterNames, Row};
+pub use applier_api::coverage::{ClusterNames, Coverage, OptIn, Row, Watches};
 
 pub use self::applications::Roots;
 pub use self::findings::{Findings, Found};

@@ -8,6 +8,9 @@ use model::{Operation, ResourceId, Signature};
 use crate::commit_message::{LISTED_FIELDS, inert, summary};
 
 const MAX_AUTHORS: usize = 10;
+/// The chart's KubeProvider, whose name tells no cluster from another.
+const UNNAMED_CLUSTER: &str = "local";
+const MAX_CLUSTER_NAME: usize = 63;
 /// Room for the line that counts what is left out.
 const COUNT_BYTES: usize = 32;
 
@@ -15,7 +18,7 @@ const COUNT_BYTES: usize = 32;
 #[derive(Clone, Default, PartialEq)]
 pub struct Changes {
     pub objects: BTreeMap<ResourceId, ObjectChange>,
-    /// The names of the KubeProviders.
+    /// The names of the source clusters.
     pub clusters: BTreeSet<String>,
     /// Whether an applier may revert the edits until they are merged.
     pub is_shared: bool,
@@ -51,9 +54,16 @@ impl Changes {
         let title = subjects
             .next()
             .map(|first| first + subjects.next().map_or("", |_| ", and more"));
-        title
+        let title = title
             .filter(|it| it.len() <= summary::MAX_LINE)
-            .unwrap_or_else(|| "chore: sync live changes".to_owned())
+            .unwrap_or_else(|| "chore: sync live changes".to_owned());
+
+        match Vec::from_iter(&self.clusters)[..] {
+            [cluster] if cluster != UNNAMED_CLUSTER && cluster.len() <= MAX_CLUSTER_NAME => {
+                format!("{title} ({cluster})")
+            }
+            _ => title,
+        }
     }
 
     /// Returns our section of the description, in at most `room` bytes. Its first line is the title.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifests::text_check::mask_unchecked;
-use model::{Author, CommitId, Delivery, Millis, Refusal, ResourceId, Writer};
-use status_store::{Cause, ChangeReport, ChangeState, ChangeSubject};
+use model::{Author, Change, CommitId, Delivery, Edit, Millis, Refusal, ResourceId, Writer};
+use status_store::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport};
 
 use super::unwritten::{Additions, entries};
 use super::{Draft, DraftKind, PendingWrite, WriteId};
@@ -55,6 +55,8 @@ pub(super) struct Changes {
     open: BTreeMap<DeliveryNumber, Open>,
     snapshots: BTreeMap<WriteId, Open>,
     reports: Vec<ChangeReport>,
+    /// The edits of those reports that have ended unwritten.
+    unwritten: BTreeMap<u64, Arc<Edit>>,
     /// The reports whose field names have passed the text check of a plan.
     checked: BTreeSet<u64>,
     /// The changes of each object that wait for their first plan.
@@ -68,6 +70,8 @@ type Place = (model::TargetKey, ResourceId);
 #[derive(Debug, Clone)]
 struct Open {
     report: ChangeReport,
+    /// Set if its changed fields are known.
+    edit: Option<Arc<Edit>>,
     plan: Plan,
     replaced: Replaced,
 }
@@ -145,8 +149,16 @@ impl Changes {
 
     fn open(&mut self, number: DeliveryNumber, delivery: &Delivery, at: Millis) {
         let change = &delivery.change;
+        let object = match change {
+            Change::Upsert { object, .. } => Some(object),
+            Change::Remove { .. } => None,
+        };
         self.last_id += 1;
         let report = ChangeReport {
+            edit: Some(EditReport {
+                uid: object.and_then(|object| object.uid().cloned()),
+                ..EditReport::default()
+            }),
             id: self.last_id,
             target: delivery.target.clone(),
             subject: ChangeSubject::Object(delivery.object_id().clone(), change.operation()),
@@ -169,6 +181,7 @@ impl Changes {
             number,
             Open {
                 report,
+                edit: object.filter(|edit| !edit.old_values().is_empty()).cloned(),
                 plan: Plan::default(),
                 replaced: Replaced::Nothing,
             },
@@ -235,6 +248,7 @@ impl Changes {
                 values_file: None,
                 fields: Vec::new(),
                 at: draft.closed_at.wall,
+                edit: None,
                 held_by: None,
                 state: ChangeState::Pending,
             };
@@ -248,6 +262,7 @@ impl Changes {
                 draft.id,
                 Open {
                     report,
+                    edit: None,
                     plan,
                     replaced: Replaced::Nothing,
                 },
@@ -393,8 +408,12 @@ impl Changes {
         {
             self.note_decided(number);
         }
-        self.reports
-            .push(self.open.remove(&number)?.finish(outcome));
+        let mut open = self.open.remove(&number)?;
+        let (edit, report) = (open.edit.take(), open.finish(outcome));
+        if matches!(report.state, ChangeState::NotWritten { .. }) {
+            self.unwritten.extend(edit.map(|edit| (report.id, edit)));
+        }
+        self.reports.push(report);
         self.reports.last()
     }
 
@@ -407,7 +426,7 @@ impl Changes {
     pub(super) fn take_reports(
         &mut self,
         may_name_secrets: impl Fn(&model::TargetKey) -> bool,
-    ) -> Vec<ChangeReport> {
+    ) -> Vec<(ChangeReport, Option<Arc<Edit>>)> {
         for report in &mut self.reports {
             let is_checked = match report.state {
                 ChangeState::Pending => self.checked.contains(&report.id),
@@ -417,7 +436,16 @@ impl Changes {
                 report.fields.iter_mut().for_each(mask_unchecked);
             }
         }
+
+        let with_edit = |report: ChangeReport| {
+            let edit =
+                (report.state != ChangeState::Pending).then(|| self.unwritten.remove(&report.id));
+            (report, edit.flatten())
+        };
         std::mem::take(&mut self.reports)
+            .into_iter()
+            .map(with_edit)
+            .collect()
     }
 }
 

@@ -13,6 +13,7 @@ mod applies;
 mod changes;
 mod comparison;
 mod deferred;
+mod edit_reports;
 mod eviction;
 mod gaps;
 mod outcome;
@@ -153,6 +154,7 @@ pub struct BranchState {
     deferred: deferred::DeferredEdits,
     waiting: waiting::WaitingEdits,
     changes: changes::Changes,
+    undeployed: edit_reports::Undeployed,
     evictions: eviction::Evictions,
     search: refused::Search,
     held: refused::HeldObjects,
@@ -206,6 +208,7 @@ impl BranchState {
             deferred: deferred::DeferredEdits::default(),
             waiting: waiting::WaitingEdits::default(),
             changes: changes::Changes::default(),
+            undeployed: edit_reports::Undeployed::default(),
             evictions: eviction::Evictions::default(),
             search: refused::Search::default(),
             held: refused::HeldObjects::default(),
@@ -286,6 +289,8 @@ impl BranchState {
         for (_, target) in self.targets.all_mut() {
             target.compare_applied_if_due(now.monotonic);
             target.summarize_unwritten(now);
+            let losses = target.lost.news.drain(..);
+            effects.extend(losses.map(|loss| Effect::Announce(Box::new(loss))));
         }
         self.settle_intake();
         self.release_refused_removals();
@@ -332,15 +337,6 @@ impl BranchState {
     /// Returns the state to publish on the status store.
     pub fn view(&self) -> BranchView {
         crate::report::view(self)
-    }
-
-    /// Returns the reports about changes since the last call, in order.
-    pub fn take_change_reports(&mut self) -> Vec<status_store::ChangeReport> {
-        self.changes.take_reports(|target| {
-            self.targets
-                .get(target)
-                .is_none_or(|state| state.config.may_name_secrets())
-        })
     }
 
     /// Returns the status of every save.
@@ -465,6 +461,9 @@ impl BranchState {
                         },
                     ) => {
                         self.ls_remote_wanted |= target.restore(now, entries, lost, unnamed);
+                    }
+                    (Some(target), RecordRequest::Unwatched(edit)) => {
+                        target.note_unwatched(now, edit)
                     }
                     (None, _) => {}
                 }

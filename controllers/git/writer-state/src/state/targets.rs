@@ -35,7 +35,7 @@ pub struct TargetState {
     pub(super) mass_removal: MassRemoval,
     /// In a mirror, the objects whose documents others have changed, until they are written or found to agree.
     pub(super) uncompared: BTreeSet<ResourceId>,
-    pub(super) comparisons: super::comparison::Comparisons,
+    pub(crate) comparisons: super::comparison::Comparisons,
     pub(super) noted_states: super::unwritten::NotedStates,
     pub(super) first_values: super::unwritten::FirstValues,
     pub(crate) lost: super::unwritten::Lost,

@@ -40,6 +40,8 @@ pub struct Log(Arc<Mutex<State>>);
 
 struct State {
     owner: Owner,
+    /// The base of the owner's pull requests. The same GitBranch may have written it directly before.
+    proposed_to: Option<model::BranchName>,
     key: Reader<Option<JournalKey>>,
     /// The unsettled writes, and the pushes that contain any of them.
     records: BTreeMap<RecordId, EncodedRecord>,
@@ -59,6 +61,7 @@ impl Log {
     pub(super) fn new(owner: Owner, key: Reader<Option<JournalKey>>) -> Self {
         Self(Arc::new(Mutex::new(State {
             owner,
+            proposed_to: None,
             key,
             records: BTreeMap::new(),
             live_bytes: 0,
@@ -69,6 +72,10 @@ impl Log {
             removed: BTreeSet::new(),
             last_update: 0,
         })))
+    }
+
+    pub(super) fn inherit_from(&self, parent: Option<model::BranchName>) {
+        self.state().proposed_to = parent;
     }
 
     /// Returns the UID of the `GitBranch`.
@@ -149,7 +156,10 @@ impl Log {
             next: stored.next.max(DeliveryNumber(1)),
             ..Recovered::default()
         };
-        if let Some(problem) = stored.header_problem(&state.owner).filter(|_| !is_empty) {
+        if let Some(problem) = stored
+            .header_problem(&state.owner, state.proposed_to.as_ref())
+            .filter(|_| !is_empty)
+        {
             recovered
                 .losses
                 .push(format!("{problem}; all records are dropped"));
@@ -309,17 +319,30 @@ impl Stored {
     }
 
     /// Returns why the records must not be replayed for `owner`.
-    fn header_problem(&self, owner: &Owner) -> Option<String> {
+    fn header_problem(
+        &self,
+        owner: &Owner,
+        proposed_to: Option<&model::BranchName>,
+    ) -> Option<String> {
+        let before_pull_requests = proposed_to.map(|branch| Owner {
+            branch: branch.clone(),
+            ..owner.clone()
+        });
         match &self.header {
             None => Some("the header is damaged, so the owner is unknown".to_owned()),
             Some(Header { version, .. }) if *version != entry::VERSION => {
                 Some(format!("this version does not read format {version}"))
             }
-            Some(header) if header.owner != *owner => Some(format!(
-                "it belongs to branch {:?} of {}",
-                header.owner.branch.as_str(),
-                header.owner.repository
-            )),
+            Some(header)
+                if header.owner != *owner
+                    && Some(&header.owner) != before_pull_requests.as_ref() =>
+            {
+                Some(format!(
+                    "it belongs to branch {:?} of {}",
+                    header.owner.branch.as_str(),
+                    header.owner.repository
+                ))
+            }
             Some(_) => None,
         }
     }

@@ -78,6 +78,13 @@ impl Journal {
         }
     }
 
+    /// Also replays what its owner has accepted for `parent`, before it proposed its commits to that branch.
+    #[must_use]
+    pub fn inheriting_from(self, parent: Option<BranchName>) -> Self {
+        self.log.inherit_from(parent);
+        self
+    }
+
     /// Returns the log. A clone of it stays usable while a flush blocks.
     pub fn log(&self) -> &Log {
         &self.log

@@ -448,6 +448,7 @@ impl BranchActor {
             .as_ref()
             .map(|it| std::mem::take(&mut it.state().events));
         let reports = self.state.take_change_reports();
+        let deployed = self.state.take_deployed();
         let Some(changes) = &self.changes else {
             return;
         };
@@ -457,6 +458,9 @@ impl BranchActor {
         }
         for report in reports {
             changes.record(report);
+        }
+        for (target, id) in deployed {
+            changes.note_deployed(&target, id);
         }
     }
 
@@ -605,8 +609,16 @@ impl BranchActor {
             Occurrence::ControllerOwned { target, objects } => {
                 tracing::warn!(%branch, %target, documents = objects.len(), "not updating documents whose objects a controller owns");
             }
+            Occurrence::Lost {
+                target, refusal, ..
+            } => {
+                let object = refusal.object.as_ref().map(tracing::field::display);
+                tracing::warn!(%branch, %target, object, code = %refusal.code, "lost an edit: {refusal}");
+                self.metrics.note_lost(target, refusal.code);
+            }
             Occurrence::Refused { target, refusal } => {
-                tracing::warn!(%branch, %target, code = %refusal.code, "not written: {refusal}");
+                let object = refusal.object.as_ref().map(tracing::field::display);
+                tracing::warn!(%branch, %target, object, code = %refusal.code, "not written: {refusal}");
             }
             Occurrence::UnmergedCommitsLost { commit, .. } => {
                 tracing::warn!(%branch, %commit, "the branch was deleted, and its last commits cannot be pushed again");

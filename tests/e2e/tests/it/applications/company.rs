@@ -43,6 +43,45 @@ impl Company {
         })
     }
 
+    /// Installs the chart as the README does, so that authors come from the admission webhook.
+    pub(crate) fn with_webhook() -> Result<Self> {
+        let options = EnvOptions {
+            values: json!({"attribution": {"admission": {"enabled": true}}, "rbac": {"userRoles": true}, "kubeProvider": {"allowedGitTargets": null}}),
+            ..EnvOptions::default()
+        };
+        let control_plane = ControlPlane::builder()
+            .controllers(Controllers::Cluster)
+            .start()?;
+        let company = Self::on(TestEnv::prepare(&options, control_plane)?)?;
+        company.add_user("ada")?;
+        Ok(company)
+    }
+
+    pub(crate) fn wait_for_reviews(&self) -> Result<()> {
+        let provider = self
+            .env
+            .conditions(OPERATOR_NAMESPACE, "kubeprovider/local");
+        provider
+            .wait_for("AdmissionReviewsReceived", ["True", "Received", ""])
+            .map(drop)
+    }
+
+    /// Waits until the output of a script has this text, and returns it.
+    pub(crate) fn wait_to_read(
+        &self,
+        user: Option<&str>,
+        script: &str,
+        text: &str,
+    ) -> Result<String> {
+        wait::until_ok(format!("{text:?} from {script}"), wait::GENEROUS, || {
+            let script = format!("{script} 2>&1 || echo exit $?");
+            let printed =
+                user.map_or_else(|| self.run(&script), |user| self.run_as(user, &script))?;
+            ensure!(printed.contains(text), "{printed}");
+            Ok(printed)
+        })
+    }
+
     /// Clones the repository of an environment, whose operator does not run yet.
     pub(crate) fn on(mut env: TestEnv) -> Result<Self> {
         // After a kill, the next process would wait for the Lease to expire.
@@ -223,7 +262,7 @@ impl Company {
     /// Adds the state of the product to a failure.
     pub(crate) fn explain<T>(&self, result: Result<T>) -> Result<T> {
         result.with_context(|| {
-            let state = self.run(&format!("kubectl reverser status 2>&1 | head -40; kubectl get gitchanges -A -o wide | tail -20; kubectl get gittarget -n {OPERATOR_NAMESPACE} -o yaml | head -330; git pull --quiet; git log --stat -5"));
+            let state = self.run(&format!("kubectl reverser status --all 2>&1 | head -60; kubectl get gitchanges -A -o wide | tail -20; kubectl get gittarget -n {OPERATOR_NAMESPACE} -o yaml | head -330; git pull --quiet; git log --stat -5"));
             let log = self.env.operator().map(testkit::Process::log_tail).unwrap_or_default();
             format!("{}\n{log}", state.unwrap_or_else(|error| error.to_string()))
         })

@@ -287,7 +287,7 @@ fn one_command_covers_staging_and_leaves_production_alone() -> Result<()> {
         let said = company.init("--prune")?;
         ensure!(
             said.contains("Kustomization flux-system/mail (apps/worker/staging/mail)")
-                && !said.contains("Not covered"),
+                && said.contains("Not covered:\n  Kustomization flux-system/infrastructure (infrastructure)\nWhy:"),
             "{said}"
         );
         company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
@@ -361,9 +361,13 @@ fn reports_outlast_a_build_that_only_flux_reads(company: &mut Company) -> Result
     company
         .push("echo 'buildMetadata: [managedByLabel]' >> apps/worker/staging/kustomization.yaml")?;
     apply_worker(company)?;
-    company.wait_for_row("worker", "BuildFailed")?;
+    company.wait_for_row("worker", "its edits wait")?;
     company.restart()?;
-    company.wait_for_row("worker", "BuildFailed")?;
+    company.wait_for_row("worker", "its edits wait")?;
+    ensure!(
+        !company.row("worker")?.to_string().contains("Leftover"),
+        "the build hides the document, and has not removed it"
+    );
 
     company.edit(
         "set env deploy/web -n shop LOG_LEVEL=is-watched",

@@ -113,7 +113,7 @@ fn start(count: usize) -> Result<Company> {
     Ok(company)
 }
 
-fn recolor(number: usize, color: &str) -> String {
+pub(super) fn recolor(number: usize, color: &str) -> String {
     format!(r#"patch configmap app-{number} -n shop -p '{{"data":{{"color":"{color}"}}}}'"#)
 }
 
@@ -164,15 +164,15 @@ fn each_step_of_apply_can_be_repeated(company: &Company) -> Result<()> {
         "{said}"
     );
 
-    let said = company
-        .run("GIT_TOKEN=wrong kubectl reverser init --apply --timeout=5s 2>&1 || echo exit $?")?;
+    let said = company.run("GIT_TOKEN=wrong kubectl reverser init --apply 2>&1 || echo exit $?")?;
     ensure!(
-        said.contains("first delete Secret")
-            && said.contains("Done so far: Secret")
-            && said.ends_with("exit 1\n"),
+        said.contains("does not accept the token") && said.ends_with("exit 1\n"),
         "{said}"
     );
-    company.run(&format!("kubectl delete secret,gitprovider -n {OPERATOR_NAMESPACE} {REPOSITORY}-git-token --ignore-not-found"))?;
+    company.wait_for(
+        &format!("kubectl get gitproviders,gittargets -n {OPERATOR_NAMESPACE} -o name"),
+        "",
+    )?;
 
     let login = format!(
         "GIT_USERNAME={} GIT_TOKEN={}",
@@ -202,7 +202,9 @@ fn each_step_of_apply_can_be_repeated(company: &Company) -> Result<()> {
         "kubectl reverser init --apply --pull-request --git-host=Gitea 2>&1 || echo exit $?",
     )?;
     ensure!(
-        said.contains("another spec.gitBranchRef") && company.run(&generations)? == before,
+        said.contains("+ spec.parentBranch")
+            && said.ends_with("exit 4\n")
+            && company.run(&generations)? == before,
         "{said}"
     );
     Ok(())

@@ -191,12 +191,19 @@ impl Observation {
     }
 
     fn wrong_status(&self, action: &Action) -> Option<String> {
-        let differing = match &self.rendered[action.name] {
+        let mut differing = match &self.rendered[action.name] {
             Ok(rendered) => {
                 differences(rendered, &without_excluded(action, &self.live[action.name]))
             }
             Err(error) => return Some(format!("the build fails: {error}")),
         };
+        if self
+            .status
+            .unwatched
+            .contains(&format!("namespaces {}", action.name))
+        {
+            differing.remove(&format!("Namespace/{}", action.name));
+        }
         let reports = self.status.of(action);
         let named = BTreeSet::from_iter(reports.iter().map(|(object, _)| object));
         (!differing.keys().eq(named))

@@ -28,6 +28,8 @@ pub(super) struct Status {
     pub(super) in_sync: Option<bool>,
     /// Each `KIND/NAME` with its reason, by namespace.
     pub(super) unwritten: BTreeMap<String, BTreeSet<(String, String)>>,
+    /// The objects whose edits are listed as lost because they are not watched, as `RESOURCE [NAMESPACE/]NAME`.
+    pub(super) unwatched: BTreeSet<String>,
 }
 
 impl Status {
@@ -65,7 +67,9 @@ impl Status {
                 .or_default()
                 .insert((format!("{kind}/{name}"), text(&entry["reason"])));
         }
+        let unwatched = items(&target["lostEdits"]).filter(|lost| lost["reason"] == "NotWatched");
         Ok(Self {
+            unwatched: unwatched.map(|lost| text(&lost["object"])).collect(),
             is_ready: target["ready"] == true,
             in_sync: target["inSync"].as_bool(),
             unwritten,
@@ -146,10 +150,20 @@ pub(super) fn all_output(site: &Site) -> Result<String> {
             OPERATOR_NAMESPACE,
             "-o=json",
         ])?,
+        // An editor's namespace has copies, which a list of all namespaces leaves out.
+        copies(site)?,
         env.admin.get_raw(OUR_EVENTS)?,
         env.operator()?.log(),
     ];
     Ok(parts.concat())
+}
+
+fn copies(site: &Site) -> Result<String> {
+    let mut copies = String::new();
+    for action in site.actions.iter().filter(|action| action.hidden.is_some()) {
+        copies += &site.run(action, None, "kubectl get gitchanges,refusals -o=json")?;
+    }
+    Ok(copies)
 }
 
 /// Returns whether an editor learns of an unwritten change: from what kubectl `printed`, or with her rights.

@@ -125,6 +125,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::UnknownEditor
         | RefusalCode::NotApplied
         | RefusalCode::PushRefused
+        | RefusalCode::NotWatched
         | RefusalCode::PruneLimitExceeded
         | RefusalCode::RecordTruncated => Some("the branch writer"),
         RefusalCode::UnknownType => Some("the offline commands"),

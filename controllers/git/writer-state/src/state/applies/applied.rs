@@ -37,6 +37,24 @@ impl Applies {
         }
     }
 
+    pub(in crate::state) fn newest_tip(&self) -> u64 {
+        self.tips.newest
+    }
+
+    /// Returns the position among the tips of the commit that an applier has applied.
+    pub(in crate::state) fn applied_tip(
+        &self,
+        target: &TargetKey,
+        owner: &ApplierOwner,
+    ) -> Option<u64> {
+        self.tips.position(
+            self.get(target)?
+                .observed
+                .get(target)?
+                .applied_commit(owner)?,
+        )
+    }
+
     pub(in crate::state) fn leftovers_of(
         &self,
         target: &TargetKey,

@@ -135,6 +135,13 @@ impl Observed {
         }
     }
 
+    pub(super) fn applied_commit(&self, owner: &ApplierOwner) -> Option<&CommitId> {
+        let seen = self.appliers.get(owner)?;
+        seen.applied
+            .as_ref()
+            .filter(|_| !seen.reading.is_new && !seen.reading.lacks_commit)
+    }
+
     pub(super) fn applied_by(&self) -> impl Iterator<Item = planning::status::AppliedBy> {
         self.applying()
             .map(|(owner, seen)| planning::status::AppliedBy {

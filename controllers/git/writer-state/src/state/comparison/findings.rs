@@ -82,7 +82,8 @@ impl TargetState {
                 ..Unwritten::clone(note)
             };
             if let Some(fields) = result.reverted {
-                self.note_reverted(now, with(fields));
+                let live = self.comparisons.live.object(id).cloned();
+                self.note_reverted(now, with(fields), live.as_deref());
             }
             if let Some(fields) = result.differing {
                 self.record.insert(with(fields));
@@ -115,6 +116,13 @@ impl TargetState {
         let comparisons = &mut self.comparisons;
         comparisons.outdated.remove(id);
         comparisons.live.note_document(id, finding.has_document);
+        let applier = comparisons
+            .live
+            .object(id)
+            .and_then(|object| object.applier());
+        let lacks_document = !finding.has_document && !finding.keeps_reports;
+        let applier = applier.filter(|applier| applier.kind().is_some() && lacks_document);
+        comparisons.undocumented.set(id, applier);
         match finding.unknown {
             Some(why) => comparisons.unknown.insert(id.clone(), why),
             None => comparisons.unknown.remove(id),
@@ -126,6 +134,7 @@ impl TargetState {
     pub(super) fn leave_uncompared(&mut self, id: &ResourceId) {
         self.comparisons.outdated.remove(id);
         self.comparisons.unknown.remove(id);
+        self.comparisons.undocumented.set(id, None);
         self.record
             .resolve(id, |entry| entry.kind == UnwrittenKind::Difference);
     }

@@ -6,6 +6,7 @@
 
 mod findings;
 mod live;
+mod undocumented;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,6 +31,7 @@ const WATCH_DELAY: Millis = 2_000;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Comparisons {
     live: LiveObjects,
+    pub(crate) undocumented: undocumented::Undocumented,
     due: BTreeSet<ResourceId>,
     /// The objects that were never compared, or not since Git or their applier has moved.
     outdated: BTreeSet<ResourceId>,

@@ -64,7 +64,12 @@ pub(super) fn first_fields(names: impl Iterator<Item = String>) -> Vec<String> {
         .collect()
 }
 
-fn refusal(code: RefusalCode, object: Option<&ResourceId>, message: &str, remedy: &str) -> Refusal {
+pub(super) fn refusal(
+    code: RefusalCode,
+    object: Option<&ResourceId>,
+    message: &str,
+    remedy: &str,
+) -> Refusal {
     Refusal {
         code,
         issue: None,

@@ -10,22 +10,26 @@ const LIFETIME: Millis = 86_400_000;
 /// How many are. The oldest edits make room.
 const MAX_LISTED: usize = 20;
 
-/// Oldest first.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Lost(Arc<[Unwritten]>);
+pub(crate) struct Lost {
+    /// Oldest first.
+    entries: Arc<[Unwritten]>,
+    /// The losses of this step.
+    pub(in crate::state) news: Vec<crate::effect::Occurrence>,
+}
 
 impl Lost {
     pub(crate) fn view(&self) -> Arc<[Unwritten]> {
-        Arc::clone(&self.0)
+        Arc::clone(&self.entries)
     }
 
     pub(in crate::state) fn has_gap(&self) -> bool {
-        self.0.iter().any(|entry| entry.period.is_some())
+        self.entries.iter().any(|entry| entry.period.is_some())
     }
 
     /// Adds an entry, in place of one about the same fields. Gaps are joined.
     pub(in crate::state) fn add(&mut self, mut entry: Unwritten) {
-        let mut entries = self.0.to_vec();
+        let mut entries = self.entries.to_vec();
         let is_same = |known: &mut Unwritten| {
             (&known.refusal.object, &known.fields) == (&entry.refusal.object, &entry.fields)
         };
@@ -38,7 +42,7 @@ impl Lost {
         {
             entries.remove(oldest);
         }
-        self.0 = entries.into();
+        self.entries = entries.into();
     }
 
     pub(super) fn expire(&mut self, now: Millis) {
@@ -46,8 +50,8 @@ impl Lost {
             let since = entry.period.map_or(entry.since, |gap| gap.to);
             now < since.saturating_add(LIFETIME)
         };
-        if !self.0.iter().all(|entry| is_current(&entry)) {
-            self.0 = self.0.iter().filter(is_current).cloned().collect();
+        if !self.entries.iter().all(|entry| is_current(&entry)) {
+            self.entries = self.entries.iter().filter(is_current).cloned().collect();
         }
     }
 }

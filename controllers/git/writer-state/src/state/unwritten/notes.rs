@@ -8,9 +8,11 @@ use std::sync::Arc;
 
 use model::{Change, Delivery, DesiredObject, FieldPath, Now, RefusalCode, ResourceId};
 use planning::status::Note;
-use status_store::{Unwritten, UnwrittenKind};
+use status_store::{Cause, Unwritten, UnwrittenKind};
 
 use super::entries;
+use crate::effect::{LiveReference, Occurrence};
+use crate::message::UnwatchedEdit;
 use crate::state::TargetState;
 use crate::state::applies::{Replaced, fields_of};
 
@@ -197,7 +199,12 @@ impl TargetState {
     }
 
     /// Lists an edit that was reverted before it reached Git. No comparison shows that any more.
-    pub(in crate::state) fn note_reverted(&mut self, now: Now, note: Unwritten) {
+    pub(in crate::state) fn note_reverted(
+        &mut self,
+        now: Now,
+        note: Unwritten,
+        live: Option<&DesiredObject>,
+    ) {
         use RefusalCode::{
             GitMayBeAhead, HistoryUnavailable, MissingField, NotApplied, Paused, RemovalWithheld,
             UnknownEditor,
@@ -210,7 +217,36 @@ impl TargetState {
             _ => !note.refusal.waits,
         };
         if was_an_edit {
-            self.lost.add(entries::reverted(now, note));
+            let live = live.map(|live| (Arc::clone(live.served()), live.uid().cloned()));
+            self.add_loss(
+                entries::reverted(now, note),
+                live.map(|(served, uid)| LiveReference { served, uid }),
+            );
         }
+    }
+
+    /// Lists an edit of a deployed object that no watch captures.
+    pub(in crate::state) fn note_unwatched(&mut self, now: Now, edit: UnwatchedEdit) {
+        let cause = Cause::for_editor(RefusalCode::NotWatched.as_str());
+        let refusal = entries::refusal(
+            RefusalCode::NotWatched,
+            Some(&edit.id),
+            &cause.message,
+            &cause.remedy,
+        );
+        let entry = Unwritten {
+            fields: edit.fields,
+            ..entries::found(now, UnwrittenKind::Fields, refusal)
+        };
+        self.add_loss(entry, Some(edit.live));
+    }
+
+    pub(in crate::state) fn add_loss(&mut self, entry: Unwritten, live: Option<LiveReference>) {
+        self.lost.news.push(Occurrence::Lost {
+            target: self.config.key.clone(),
+            refusal: entry.refusal.clone(),
+            live: live.filter(|_| self.config.capture.edits_only),
+        });
+        self.lost.add(entry);
     }
 }

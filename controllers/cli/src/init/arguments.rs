@@ -1,0 +1,162 @@
+//! The flags of `init`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use model::Namespace;
+
+use super::mirror::{Reference, slug};
+use crate::cluster::ClusterFlags;
+
+const AFTER_HELP: &str = "Above several builds, one target covers every application that Flux or Argo CD deploys from there.
+
+Without --apply, nothing is changed. Standard output has the objects, for `kubectl apply -f -`. Standard error has the
+commands for the credential and for missing grants.
+
+A later run with --apply shows what its flags would change, and asks. What no flag names stays.
+
+Exit codes:
+  0  the objects are printed, or the target runs or is on trial
+  1  failed
+  2  invalid input, or the folder cannot have a target
+  4  with --apply, the target stays suspended or unchanged, or exists without one of the roots";
+
+/// Arguments of `init`.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Arguments {
+    /// The folder to mirror into, in a clone of the repository. It need not exist yet.
+    #[arg(value_name = "PATH", default_value = ".")]
+    pub(super) path: PathBuf,
+    #[command(flatten)]
+    pub(super) cluster: ClusterFlags,
+    /// Check and store the token from GIT_TOKEN or a prompt, add the grants, create the objects, show the preview, and ask to resume.
+    #[arg(long)]
+    pub(super) apply: bool,
+    /// Leave the target suspended, so that status shows what each edit would commit. The token need not be able to push.
+    #[arg(long, requires = "apply")]
+    pub(super) trial: bool,
+    /// Print the objects that run, fit to keep in Git.
+    #[arg(long, conflicts_with = "apply")]
+    pub(super) export: bool,
+    /// Give an existing target the settings and kinds that a new one gets, where it has none.
+    #[arg(long, requires = "apply")]
+    pub(super) upgrade: bool,
+    /// Resume, and change an existing target, without asking.
+    #[arg(long, requires = "apply")]
+    pub(super) yes: bool,
+    /// How long to wait for the target.
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::save::timeout, requires = "apply")]
+    pub(super) timeout: std::time::Duration,
+    /// A root applier or ApplicationSet. Defaults to the parentless ones in the namespace of Flux or Argo CD.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = reference, conflicts_with = "namespace")]
+    pub(super) root: Vec<Reference>,
+    /// Watch only this namespace, to start with one team. May be repeated.
+    #[arg(long, value_name = "NAME", value_parser = |name: &str| Namespace::new(name), conflicts_with = "namespace")]
+    pub(super) only_namespace: Vec<Namespace>,
+    /// End --only-namespace for an existing target.
+    #[arg(long, conflicts_with_all = ["only_namespace", "namespace"])]
+    pub(super) all_namespaces: bool,
+    /// Also commit edits of the cluster-scoped kinds that are deployed, such as Namespaces and ClusterRoles.
+    #[arg(long, conflicts_with = "namespace")]
+    pub(super) cluster_scoped: bool,
+    /// Also commit edits of Kustomizations, their sources, and Applications.
+    #[arg(long, conflicts_with = "namespace")]
+    pub(super) appliers: bool,
+    /// This cluster's name in pull requests and in the committer's email. Defaults to the one in the root's path.
+    #[arg(long, value_name = "NAME", value_parser = dns_label)]
+    pub(super) cluster_name: Option<String>,
+    /// With several applications, remove the documents of deleted objects. That is the default for one folder.
+    #[arg(long)]
+    pub(super) prune: bool,
+    /// Remove a document that the operator has added, if its object is deleted within seven days. That is the default
+    /// for a new target of several applications. With --apply, this sets it for an existing target.
+    #[arg(long, conflicts_with = "prune")]
+    pub(super) prune_created: bool,
+    /// Keep Flux or Argo CD from reverting an edit before it has the commit. That is the default for a new target of
+    /// several applications. With --apply, this adds it to an existing target.
+    #[arg(long)]
+    pub(super) keep_live: bool,
+    /// Leave the schedule of Flux or Argo CD alone. With --apply, this removes keepLive from an existing target.
+    #[arg(long, conflicts_with = "keep_live")]
+    pub(super) no_keep_live: bool,
+    /// The KubeProvider of the cluster of --applier-context. Defaults to hub, beside that of this cluster.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = reference, requires = "applier_context")]
+    pub(super) applier_provider: Option<Reference>,
+    /// The name of the GitTarget and the WatchRule. Defaults to the folder's path.
+    #[arg(long, value_name = "NAME", value_parser = dns_label)]
+    pub(super) name: Option<String>,
+    /// The URL at which the operator reaches the repository. Defaults to that of the current branch's remote.
+    #[arg(long, value_name = "URL")]
+    pub(super) url: Option<String>,
+    /// Keep an SSH URL, and create a deploy key.
+    #[arg(long, requires = "apply", conflicts_with = "secret")]
+    pub(super) ssh: bool,
+    /// An existing Secret with the credential, such as that of a GitHub App. With --apply, it is in the KubeProvider's namespace.
+    #[arg(long, value_name = "NAME", value_parser = secret_name)]
+    pub(super) secret: Option<String>,
+    /// Replace the stored token with the one from GIT_TOKEN or a prompt.
+    #[arg(long, requires = "apply", conflicts_with = "secret")]
+    pub(super) replace_token: bool,
+    /// The certificates of a private CA for the Git host, in PEM.
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "apply",
+        conflicts_with = "secret"
+    )]
+    pub(super) ca_file: Option<PathBuf>,
+    /// The branch that gets the changes. Defaults to the upstream of the current branch.
+    #[arg(long, value_name = "NAME")]
+    pub(super) branch: Option<String>,
+    /// Write to the side branch reverser/NAME-CLUSTER, and propose its commits in pull requests. An existing target keeps
+    /// its unpushed edits.
+    #[arg(long)]
+    pub(super) pull_request: bool,
+    /// Commit to a folder although it is deployed several times, and to files that several builds read.
+    #[arg(long)]
+    pub(super) shared: bool,
+    /// The kind of a self-hosted Git server; Gitea also stands for Forgejo.
+    #[arg(long, value_name = "KIND", requires = "pull_request")]
+    #[arg(value_parser = ["GitHub", "GitLab", "Gitea", "AzureDevOps", "BitbucketCloud"])]
+    pub(super) git_host: Option<String>,
+    /// The base URL of the Git host's API, if it does not follow from the repository's URL.
+    #[arg(long, value_name = "URL", requires = "pull_request")]
+    pub(super) api_url: Option<String>,
+    /// Treat HelmReleases and Applications as plain documents, and leave the output of their charts alone.
+    #[arg(long)]
+    pub(super) no_helm: bool,
+    /// End --no-helm for an existing target.
+    #[arg(long, conflicts_with = "no_helm", requires = "apply")]
+    pub(super) helm: bool,
+    /// The KubeProvider of this cluster.
+    #[arg(long, value_name = "NAMESPACE/NAME", default_value = "gitops-reverser/local", value_parser = reference)]
+    pub(super) kube_provider: Reference,
+    /// Mirror Secrets, encrypted for this age recipient (age1…). Defaults to those that .sops.yaml names for the folder's Secrets.
+    #[arg(long, value_name = "KEY")]
+    pub(super) age_recipient: Vec<String>,
+}
+
+fn dns_label(text: &str) -> Result<String, String> {
+    match slug(text) {
+        label if label == text => Ok(label),
+        label => Err(format!(
+            "use up to 63 lower-case letters, digits and single dashes, as in {label}"
+        )),
+    }
+}
+
+fn secret_name(text: &str) -> Result<String, String> {
+    reference(&format!("default/{text}")).map(|secret| secret.name)
+}
+
+fn reference(text: &str) -> Result<Reference, String> {
+    let (namespace, name) = text.split_once('/').ok_or("write NAMESPACE/NAME")?;
+    for label in name.split('.') {
+        Namespace::new(label).map_err(|error| error.rule)?;
+    }
+    Ok(Reference {
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    })
+}

@@ -1,0 +1,78 @@
+//! Names a cluster, so that two which share a repository get their own pull requests and committers.
+
+use k8s_openapi::api::core::v1::Namespace;
+use model::FolderPath;
+
+use super::mirror::slug;
+use crate::cluster::Cluster;
+
+/// The directories whose children are commonly named after clusters.
+const PARENTS: [&str; 7] = [
+    "cluster",
+    "clusters",
+    "env",
+    "envs",
+    "environments",
+    "overlays",
+    "stages",
+];
+const MAX_LENGTH: usize = 30;
+
+/// Returns the name in the paths of the roots, or else one from the UID of `kube-system`.
+pub(super) fn derive<'a>(
+    cluster: &Cluster,
+    roots: impl Iterator<Item = &'a FolderPath>,
+) -> Option<String> {
+    let named_by_hub = cluster
+        .names
+        .names
+        .first()
+        .filter(|name| !name.contains("://"));
+    let name = named_by_hub
+        .cloned()
+        .or_else(|| roots.filter_map(in_path).min())
+        .or_else(|| {
+            let namespaces = kube::Api::<Namespace>::all(cluster.client.clone());
+            let uid = cluster
+                .block_on(namespaces.get_metadata("kube-system"))
+                .ok()?
+                .metadata
+                .uid?;
+            Some(format!("cluster-{uid:.6}"))
+        })?;
+    Some(slug(&String::from_iter(name.chars().take(MAX_LENGTH))))
+}
+
+fn in_path(path: &FolderPath) -> Option<String> {
+    let segments = path
+        .as_str()
+        .split('/')
+        .skip_while(|segment| !PARENTS.contains(segment))
+        .skip(1);
+    let names = Vec::from_iter(
+        segments.take_while(|segment| !["flux-system", "base", "apps"].contains(segment)),
+    );
+    (!names.is_empty()).then(|| names.join("-"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_path_that_tells_clusters_apart_gives_a_name() {
+        for (path, name) in [
+            ("clusters/staging", Some("staging")),
+            ("kubernetes/clusters/prod/eu/flux-system", Some("prod-eu")),
+            ("bootstrap/overlays/edge", Some("edge")),
+            ("cluster/base", None),
+            ("apps", None),
+        ] {
+            assert_eq!(
+                in_path(&FolderPath::new(path).unwrap()).as_deref(),
+                name,
+                "{path}"
+            );
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The objects of a target that exists already.
+
+use model::RepositoryUrl;
+use serde_json::Value;
+
+use super::Arguments;
+use super::mirror::{Mirror, Reference};
+use super::objects::{self, text};
+use crate::Problem;
+use crate::cluster::Cluster;
+
+pub(super) struct Installation {
+    pub(super) target: Value,
+    /// These are `None` if they are missing or may not be read.
+    pub(super) branch: Option<Value>,
+    pub(super) provider: Option<Value>,
+    pub(super) rules: Vec<Value>,
+}
+
+/// Resolves a reference in an object's spec.
+pub(super) fn referenced(object: &Value, field: &str) -> Reference {
+    let reference = &object["spec"][field];
+    Reference {
+        namespace: text(
+            reference
+                .get("namespace")
+                .unwrap_or(&object["metadata"]["namespace"]),
+        )
+        .to_owned(),
+        name: text(&reference["name"]).to_owned(),
+    }
+}
+
+impl Installation {
+    pub(super) fn read(cluster: &Cluster, mirror: &Mirror) -> anyhow::Result<Option<Self>> {
+        let Some(target) = objects::get(cluster, "GitTarget", &mirror.reference())? else {
+            return Ok(None);
+        };
+        let branch = objects::get(cluster, "GitBranch", &referenced(&target, "gitBranchRef"))?;
+        let provider = match &branch {
+            Some(branch) => objects::get(
+                cluster,
+                "GitProvider",
+                &referenced(branch, "gitProviderRef"),
+            )?,
+            None => None,
+        };
+        let mut rules = objects::list(cluster, "WatchRule", mirror.namespace())?;
+        rules.retain(|rule| rule["spec"]["gitTargetRef"]["name"] == mirror.name.as_str());
+        Ok(Some(Self {
+            target,
+            branch,
+            provider,
+            rules,
+        }))
+    }
+
+    pub(super) fn has_pull_requests(&self) -> bool {
+        self.branch
+            .as_ref()
+            .is_some_and(|branch| !branch["spec"]["pullRequest"].is_null())
+    }
+
+    /// Gives a mirror the names, the URL and the way to Git that no flag replaces.
+    pub(super) fn lend_names(
+        &self,
+        arguments: &Arguments,
+        mirror: &mut Mirror,
+    ) -> Result<(), Problem> {
+        let url = self
+            .provider
+            .as_ref()
+            .and_then(|provider| RepositoryUrl::new(text(&provider["spec"]["url"])).ok());
+        let has_other_url = url.as_ref().is_some_and(|url| match arguments.url {
+            Some(_) => mirror.url.id() != url.id(),
+            None => !mirror.url.reaches(&url.id()),
+        });
+        if has_other_url && !arguments.apply {
+            return Ok(());
+        }
+
+        let stored_name = self.target["spec"]["clusterName"]
+            .as_str()
+            .filter(|_| arguments.cluster_name.is_none());
+        if let Some(name) = stored_name {
+            (mirror.cluster_name, mirror.target.spec["clusterName"]) =
+                (Some(name.to_owned()), name.into());
+        }
+        let branch = self.branch.as_ref().map(|branch| &branch["spec"]);
+        mirror.side_branch = branch
+            .filter(|_| self.has_pull_requests())
+            .map(|spec| text(&spec["branch"]).to_owned());
+
+        let git_branch = referenced(&self.target, "gitBranchRef");
+        if !arguments.apply {
+            // The printed objects replace the existing ones, or else are new ones beside them.
+            if git_branch == mirror.git_branch() {
+                mirror.existing_branch = Some(git_branch);
+            }
+            return Ok(());
+        }
+        if let Some(field) = has_other_url.then_some("URL").or(self.conflict(mirror)) {
+            return Err(format!(
+                "nothing was changed: GitTarget {} exists with another {field}. To replace it, delete it first; for a second one, pass --name",
+                mirror.reference()
+            ).into());
+        }
+
+        let Some(provider) = &self.provider else {
+            return Ok(());
+        };
+        let spec = &provider["spec"];
+        if let Some(url) = url {
+            mirror.url = url;
+        }
+        if self.has_pull_requests() && !arguments.pull_request {
+            mirror.pull_requests = Some(spec["pullRequests"].clone());
+        }
+        mirror.secret = mirror
+            .secret
+            .take()
+            .or(spec["secretRef"]["name"].as_str().map(str::to_owned));
+        mirror.branch_namespace = objects::reference(provider).namespace;
+        mirror.existing_branch = Some(git_branch);
+        Ok(())
+    }
+
+    /// Returns the setting in which the target writes to another place, or for other objects, and that cannot change.
+    fn conflict(&self, mirror: &Mirror) -> Option<&'static str> {
+        let (stored, wanted) = (&self.target["spec"], &mirror.target.spec);
+        let applied_branch = self.branch.as_ref().and_then(|branch| {
+            let field = if self.has_pull_requests() {
+                "parentBranch"
+            } else {
+                "branch"
+            };
+            branch["spec"][field].as_str()
+        });
+        [
+            ("spec.path", stored["path"] != wanted["path"]),
+            (
+                "spec.appliers",
+                stored["appliers"].is_null() != wanted["appliers"].is_null(),
+            ),
+            (
+                "branch",
+                applied_branch.is_some_and(|branch| branch != mirror.branch),
+            ),
+        ]
+        .into_iter()
+        .find_map(|(field, differs)| differs.then_some(field))
+    }
+}

@@ -1,0 +1,117 @@
+//! Reads and writes single objects for `init`.
+
+use anyhow::anyhow;
+use kube::api::{GetParams, ListParams, Patch, PatchParams, PostParams, Request};
+use serde_json::Value;
+
+use super::mirror::Reference;
+use crate::cluster::{Cluster, Rejection};
+
+pub(super) const FIELD_MANAGER: &str = "gitops-reverser-init";
+
+pub(super) fn reference(object: &Value) -> Reference {
+    let [namespace, name] =
+        ["namespace", "name"].map(|key| text(&object["metadata"][key]).to_owned());
+    Reference { namespace, name }
+}
+
+/// Returns `KIND NAMESPACE/NAME`.
+pub(super) fn title(object: &Value) -> String {
+    format!("{} {}", text(&object["kind"]), reference(object))
+}
+
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(super) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns `None` for an object that does not exist or may not be read.
+pub(super) fn get(cluster: &Cluster, kind: &str, at: &Reference) -> anyhow::Result<Option<Value>> {
+    unless_rejected(
+        cluster.request(collection(kind, &at.namespace).get(&at.name, &GetParams::default())?),
+        &[403, 404],
+    )
+}
+
+pub(super) fn list(cluster: &Cluster, kind: &str, namespace: &str) -> anyhow::Result<Vec<Value>> {
+    let list = unless_rejected(
+        cluster.request(collection(kind, namespace).list(&ListParams::default())?),
+        &[403],
+    )?;
+    Ok(list
+        .map(|list| items(&list["items"]).to_vec())
+        .unwrap_or_default())
+}
+
+/// Returns `false` if it exists already.
+pub(super) fn create(cluster: &Cluster, object: &Value) -> anyhow::Result<bool> {
+    let params = PostParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PostParams::default()
+    };
+    let request = collection(text(&object["kind"]), &reference(object).namespace)
+        .create(&params, serde_json::to_vec(object)?)?;
+    let created = unless_rejected(cluster.request(request), &[409]);
+    Ok(created
+        .map_err(|error| anyhow!("cannot create {}: {error:#}", title(object)))?
+        .is_some())
+}
+
+pub(super) fn merge(
+    cluster: &Cluster,
+    kind: &str,
+    at: &Reference,
+    patch: &Value,
+) -> anyhow::Result<()> {
+    let params = PatchParams {
+        field_manager: Some(FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
+    };
+    let request = collection(kind, &at.namespace).patch(&at.name, &params, &Patch::Merge(patch))?;
+    cluster
+        .request(request)
+        .map(drop)
+        .map_err(|error| anyhow!("cannot change {kind} {at}: {error:#}"))
+}
+
+pub(super) fn json_patch(
+    cluster: &Cluster,
+    kind: &str,
+    at: &Reference,
+    patch: &Value,
+) -> anyhow::Result<()> {
+    let path = format!(
+        "{}/{}?fieldManager={FIELD_MANAGER}",
+        collection(kind, &at.namespace).url_path,
+        at.name
+    );
+    let request = http::Request::patch(path)
+        .header("content-type", "application/json-patch+json")
+        .body(serde_json::to_vec(patch)?)?;
+    cluster.request(request).map(drop)
+}
+
+fn unless_rejected(answer: anyhow::Result<Value>, codes: &[u16]) -> anyhow::Result<Option<Value>> {
+    match answer {
+        Err(error) if matches!(error.downcast_ref(), Some(Rejection(status)) if codes.contains(&status.code)) => {
+            Ok(None)
+        }
+        answer => answer.map(Some),
+    }
+}
+
+fn collection(kind: &str, namespace: &str) -> Request {
+    let plural = match kind {
+        "Secret" => return Request::new(format!("/api/v1/namespaces/{namespace}/secrets")),
+        "GitBranch" => "gitbranches".to_owned(),
+        kind => kind.to_lowercase() + "s",
+    };
+    Request::new(format!(
+        "/apis/{}/{}/namespaces/{namespace}/{plural}",
+        crds::GROUP,
+        crds::VERSION
+    ))
+}

@@ -1,0 +1,160 @@
+//! Compares the inventory of a covered applier with the watches, documents and releases of its target.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Coverage, Row};
+use crate::census::{Deployed, OCI_REPOSITORY};
+
+/// Why the edits of a deployed object are not written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Gap {
+    NotOptedIn(OptIn),
+    /// Nothing in its namespace is watched.
+    Namespace,
+    NotWatched,
+    HelmValues,
+    SharedFiles,
+    NoDocument,
+}
+
+/// The kinds whose documents could widen somebody's rights. They are watched only on request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OptIn {
+    Secrets,
+    ClusterScoped,
+    Appliers,
+}
+
+/// What a target watches, as group, kind and namespace. `None` stands for all namespaces, or for a cluster-scoped kind.
+#[derive(Debug, Default)]
+pub struct Watches<'a>(pub BTreeSet<(&'a str, &'a str, Option<&'a str>)>);
+
+impl Watches<'_> {
+    pub fn has(&self, deployed: &Deployed) -> bool {
+        let mut scopes = [None, Some(deployed.namespace.as_str())].into_iter();
+        scopes.any(|scope| self.0.contains(&(&deployed.group, &deployed.kind, scope)))
+    }
+
+    fn has_namespace(&self, name: &str) -> bool {
+        self.0
+            .iter()
+            .any(|(.., scope)| scope.is_none_or(|scope| scope == name))
+    }
+}
+
+impl Gap {
+    const ALL: [Self; 8] = [
+        Self::NotOptedIn(OptIn::Secrets),
+        Self::NotOptedIn(OptIn::ClusterScoped),
+        Self::NotOptedIn(OptIn::Appliers),
+        Self::Namespace,
+        Self::NotWatched,
+        Self::HelmValues,
+        Self::SharedFiles,
+        Self::NoDocument,
+    ];
+
+    /// Returns its name in a target's status.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::NotOptedIn(OptIn::Secrets) => "Secrets",
+            Self::NotOptedIn(OptIn::ClusterScoped) => "ClusterScoped",
+            Self::NotOptedIn(OptIn::Appliers) => "Appliers",
+            Self::Namespace => "Namespace",
+            Self::NotWatched => "NotWatched",
+            Self::HelmValues => "HelmValues",
+            Self::SharedFiles => "SharedFiles",
+            Self::NoDocument => "NoDocument",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|gap| gap.as_str() == name)
+    }
+}
+
+impl Coverage {
+    /// Returns what the covered appliers deploy, without the operator's own configuration.
+    pub fn deployed(&self) -> impl Iterator<Item = &Deployed> {
+        self.covered()
+            .flat_map(Row::objects)
+            .map(|(deployed, _)| deployed)
+    }
+
+    /// Returns what has to be turned on before a kind is watched.
+    pub fn opt_in_for(&self, group: &str, kind: &str, is_namespaced: bool) -> Option<OptIn> {
+        let is_applier = match (group, kind) {
+            ("", "Secret") => return Some(OptIn::Secrets),
+            _ if !is_namespaced => return Some(OptIn::ClusterScoped),
+            // The sources of charts have their versions.
+            ("source.toolkit.fluxcd.io", OCI_REPOSITORY) => self.has_oci_sources,
+            ("source.toolkit.fluxcd.io", "HelmRepository" | "HelmChart") => false,
+            (
+                "kustomize.toolkit.fluxcd.io"
+                | "source.toolkit.fluxcd.io"
+                | "source.extensions.fluxcd.io",
+                _,
+            )
+            | ("argoproj.io", "Application" | "ApplicationSet" | "AppProject")
+            | ("fluxcd.controlplane.io", _) => true,
+            _ => false,
+        };
+        is_applier.then_some(OptIn::Appliers)
+    }
+
+    /// Counts the objects of a covered applier whose edits are not written. `undocumented` of the watched ones have no
+    /// document.
+    pub fn gaps(
+        &self,
+        row: &Row,
+        watches: &Watches<'_>,
+        undocumented: usize,
+    ) -> BTreeMap<Gap, usize> {
+        let (mut gaps, mut watched) = (BTreeMap::new(), 0);
+        for (deployed, count) in row.objects() {
+            let Deployed {
+                group,
+                kind,
+                namespace,
+            } = deployed;
+            let is_namespaced = !namespace.is_empty();
+            let gap = match self.opt_in_for(group, kind, is_namespaced) {
+                _ if row.has_shared_files => Gap::SharedFiles,
+                _ if watches.has(deployed) && kind == "HelmRelease" && !row.edits_helm_values => {
+                    Gap::HelmValues
+                }
+                _ if watches.has(deployed) => {
+                    watched += count;
+                    continue;
+                }
+                Some(opt_in) => Gap::NotOptedIn(opt_in),
+                None if watches.has_namespace(namespace) => Gap::NotWatched,
+                None => Gap::Namespace,
+            };
+            *gaps.entry(gap).or_default() += count;
+        }
+
+        // The output of a chart has no document, and needs none.
+        let gap = match row.has_chart {
+            true => (!row.edits_helm_values).then_some(Gap::HelmValues),
+            false => Some(Gap::NoDocument),
+        };
+        if let (Some(gap), count @ 1..) = (gap, undocumented.min(watched)) {
+            *gaps.entry(gap).or_default() += count;
+        }
+        gaps
+    }
+}
+
+impl Row {
+    /// Returns the number of its objects, by kind and namespace. The operator's own kinds are never written.
+    pub fn objects(&self) -> impl Iterator<Item = (&Deployed, usize)> {
+        let counts = self
+            .counts
+            .iter()
+            .map(|(deployed, count)| (deployed, *count));
+        counts.filter(|(deployed, _)| deployed.group != OWN_GROUP)
+    }
+}
+
+const OWN_GROUP: &str = "configbutler.ai";

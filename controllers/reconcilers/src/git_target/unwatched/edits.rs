@@ -1,0 +1,155 @@
+//! Finds an edit in the field managers of an object. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use model::capture::Origin;
+use model::{Author, Capture, ResourceId};
+use serde_json::Value;
+
+/// The annotations with which people ask Flux or Argo CD for a run, and the one that kubectl keeps.
+const TRIGGERS: [&str; 3] = [
+    "f:reconcile.fluxcd.io/",
+    "f:argocd.argoproj.io/refresh",
+    "f:kubectl.kubernetes.io/",
+];
+const MAX_FIELDS: usize = 10;
+
+/// The edits that one watch has found, as long as their editors own a field.
+pub(super) struct Edits {
+    /// What is older was there before the watch.
+    since: Timestamp,
+    found: BTreeMap<ResourceId, Owned>,
+}
+
+/// What editors have written.
+#[derive(Default, PartialEq)]
+struct Owned {
+    fields: BTreeSet<String>,
+    /// Left out beside a trigger, which changes the time of its manager's other fields too.
+    times: BTreeSet<Timestamp>,
+}
+
+impl Edits {
+    pub(super) fn since(since: Timestamp) -> Self {
+        Self {
+            since,
+            found: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn forget(&mut self, id: &ResourceId) {
+        self.found.remove(id);
+    }
+
+    /// Takes a new state of an object. Returns the names of the fields if it has a new edit.
+    pub(super) fn take(
+        &mut self,
+        id: &ResourceId,
+        managed_fields: &Value,
+        capture: &Capture,
+    ) -> Option<Vec<String>> {
+        let mut owned = Owned::default();
+        for entry in managed_fields.as_array().into_iter().flatten() {
+            let is_editor =
+                capture.writer(&Author::Operator, entry["manager"].as_str()) == Origin::Editor;
+            let time = entry["time"]
+                .as_str()
+                .and_then(|time| time.parse::<Timestamp>().ok());
+            if let Some(time) = time.filter(|time| is_editor && *time >= self.since) {
+                let (fields, has_trigger) = fields(&entry["fieldsV1"]);
+                owned
+                    .times
+                    .extend((!has_trigger && !fields.is_empty()).then_some(time));
+                owned.fields.extend(fields);
+            }
+        }
+
+        let before = self.found.remove(id).unwrap_or_default();
+        let is_new =
+            !owned.fields.is_subset(&before.fields) || !owned.times.is_subset(&before.times);
+        let names = Vec::from_iter(owned.fields.iter().take(MAX_FIELDS).cloned());
+        if !names.is_empty() {
+            self.found.insert(id.clone(), owned);
+        }
+        is_new.then_some(names)
+    }
+}
+
+/// Returns the outermost names, which come from a schema and so hold no secret, and whether there is a trigger besides.
+fn fields(owned: &Value) -> (Vec<String>, bool) {
+    let keys = |value: &Value| {
+        Vec::from_iter(
+            value
+                .as_object()
+                .into_iter()
+                .flatten()
+                .filter_map(|(key, _)| key.starts_with("f:").then(|| key.clone())),
+        )
+    };
+    let (triggers, annotations): (Vec<_>, Vec<_>) = keys(&owned["f:metadata"]["f:annotations"])
+        .into_iter()
+        .partition(|key| TRIGGERS.iter().any(|trigger| key.starts_with(trigger)));
+
+    let mut names = Vec::new();
+    for key in keys(owned) {
+        match key.as_str() {
+            "f:status" | "f:operation" => {}
+            "f:metadata" => {
+                names.extend((!annotations.is_empty()).then(|| ".metadata.annotations".to_owned()));
+                names.extend(
+                    (!keys(&owned[&key]["f:labels"]).is_empty())
+                        .then(|| ".metadata.labels".to_owned()),
+                );
+            }
+            "f:spec" => names.extend(
+                keys(&owned[&key])
+                    .iter()
+                    .map(|inner| format!(".spec.{}", &inner[2..])),
+            ),
+            _ => names.push(format!(".{}", &key[2..])),
+        }
+    }
+    let has_trigger =
+        triggers.iter().any(|key| !key.starts_with("f:kubectl")) || !owned["f:operation"].is_null();
+    (names, has_trigger)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{ObjectName, TypeId};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_edit_is_found_once_and_a_request_for_a_run_is_none() {
+        let id = ResourceId {
+            type_id: TypeId::new("", "secrets"),
+            namespace: None,
+            name: ObjectName::new("web").unwrap(),
+        };
+        let capture = Capture {
+            edits_only: true,
+            ..Capture::default()
+        };
+        let mut edits = Edits::since("2027-01-01T00:00:10Z".parse().unwrap());
+        let data = json!({"f:data": {"f:token": {}}});
+        let trigger = json!({"f:metadata": {"f:annotations": {".": {}, "f:reconcile.fluxcd.io/requestedAt": {}}}});
+
+        for (manager, second, fields, found) in [
+            ("kubectl-edit", 5, &data, None),
+            ("kustomize-controller", 11, &data, None),
+            ("kubectl-annotate", 12, &trigger, None),
+            ("kubectl-edit", 13, &data, Some(".data")),
+            ("kubectl-edit", 13, &data, None),
+            ("kubectl-edit", 14, &data, Some(".data")),
+        ] {
+            let entries = json!([{"manager": manager, "time": format!("2027-01-01T00:00:{second:02}Z"), "fieldsV1": fields}]);
+            let names = edits
+                .take(&id, &entries, &capture)
+                .map(|names| names.join(" "));
+            assert_eq!(names.as_deref(), found, "{manager} at {second}");
+        }
+    }
+}

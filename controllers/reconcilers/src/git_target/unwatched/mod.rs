@@ -1,0 +1,224 @@
+//! Watches the metadata of the deployed objects that a target does not watch, and reports their edits as lost.
+//!
+//! No object is kept. Annotations, which can hold a Secret's data, are dropped once the applier's mark is read.
+
+mod edits;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::TryStreamExt as _;
+use kube::api::{ListParams, Request, WatchEvent, WatchParams};
+use model::{
+    ApplierOwner, ApplierRole, Capture, Namespace, ObjectName, ResourceId, Scope, ServedType,
+    TargetKey, TypeId, Uid,
+};
+use serde_json::Value;
+use tokio::task::AbortHandle;
+use writer::effect::LiveReference;
+use writer::message::{RecordRequest, UnwatchedEdit};
+
+use self::edits::Edits;
+use super::inventory;
+use super::observe::Observed;
+use crate::context::Context;
+use crate::object_key::NamespacedName;
+
+const RETRY: Duration = Duration::from_secs(10);
+/// RBAC need not allow these watches, so a denial is no failure.
+const RETRY_IF_FORBIDDEN: Duration = Duration::from_secs(600);
+/// Field managers have the time in whole seconds.
+const CLOCK_SLACK: Duration = Duration::from_secs(2);
+
+/// The running watches of one target. They end when this is dropped.
+#[derive(Debug, Default)]
+pub(super) struct Watches(BTreeMap<(TypeId, Scope), Running>);
+
+#[derive(Debug)]
+struct Running {
+    capture: Arc<Capture>,
+    task: AbortHandle,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Watches {
+    /// Starts and stops watches, to match what the running target leaves out.
+    pub(super) fn keep(
+        &mut self,
+        context: &Arc<Context>,
+        observed: &Observed,
+        order: Option<&supervisor::MirrorOrder>,
+    ) {
+        let mut before = std::mem::take(&mut self.0);
+        let (Some(order), Some(provider)) = (order, &observed.subject.provider_key) else {
+            return;
+        };
+        let capture = &order.config.capture;
+
+        for (served, scope) in inventory::unwatched(observed, &order.grant) {
+            let key = (served.type_id.clone(), scope.clone());
+            let running = before
+                .remove(&key)
+                .filter(|running| running.capture == *capture);
+            let running = running.unwrap_or_else(|| {
+                let watch = Watch {
+                    context: Arc::downgrade(context),
+                    target: observed.key.clone(),
+                    provider: provider.clone(),
+                    served: Arc::new(served),
+                    scope,
+                    capture: Arc::clone(capture),
+                    edits: Edits::since(jiff::Timestamp::now() - CLOCK_SLACK),
+                    version: None,
+                };
+                Running {
+                    capture: Arc::clone(capture),
+                    task: tokio::spawn(watch.run()).abort_handle(),
+                }
+            });
+            self.0.insert(key, running);
+        }
+    }
+}
+
+struct Watch {
+    context: Weak<Context>,
+    target: TargetKey,
+    provider: NamespacedName,
+    served: Arc<ServedType>,
+    scope: Scope,
+    capture: Arc<Capture>,
+    edits: Edits,
+    /// Where the next request goes on.
+    version: Option<String>,
+}
+
+impl Watch {
+    async fn run(mut self) {
+        while let Some(client) = self
+            .context
+            .upgrade()
+            .map(|context| context.kube_clients.get(&self.provider))
+        {
+            let result = match client {
+                Some(client) => self.follow(&client).await,
+                None => Ok(RETRY),
+            };
+            let pause = result.unwrap_or_else(|error| {
+                let code = match error {
+                    kube::Error::Api(status) => status.code,
+                    // Its text could quote an annotation.
+                    _ => 0,
+                };
+                tracing::debug!(target = %self.target, r#type = %self.served.type_id, code, "cannot watch the metadata");
+                self.version.take_if(|_| code == 410);
+                if code == 403 { RETRY_IF_FORBIDDEN } else { RETRY }
+            });
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Reads events until the API server ends the request. Returns the pause before the next one.
+    async fn follow(&mut self, client: &kube::Client) -> kube::Result<Duration> {
+        let request = Request::new(self.path());
+        if self.version.is_none() {
+            let list = request.list_metadata(&ListParams::default().limit(1));
+            let list: Value = client
+                .request(list.map_err(kube::Error::BuildRequest)?)
+                .await?;
+            self.version = list["metadata"]["resourceVersion"]
+                .as_str()
+                .map(str::to_owned);
+        }
+
+        let watch = request.watch_metadata(
+            &WatchParams::default(),
+            self.version.as_deref().unwrap_or_default(),
+        );
+        let events = client
+            .request_events::<Value>(watch.map_err(kube::Error::BuildRequest)?)
+            .await?;
+        let mut events = std::pin::pin!(events);
+        while let Some(event) = events.try_next().await? {
+            match event {
+                WatchEvent::Added(object) | WatchEvent::Modified(object) => {
+                    self.take(object, false).await
+                }
+                WatchEvent::Deleted(object) => self.take(object, true).await,
+                WatchEvent::Bookmark(bookmark) => {
+                    self.version = Some(bookmark.metadata.resource_version)
+                }
+                WatchEvent::Error(status) => return Err(kube::Error::Api(status)),
+            }
+        }
+        Ok(Duration::from_secs(1))
+    }
+
+    async fn take(&mut self, object: Value, is_deleted: bool) {
+        self.version = object["metadata"]["resourceVersion"]
+            .as_str()
+            .map(str::to_owned);
+        let found = self.find_edit(&object["metadata"], is_deleted);
+        drop(object);
+
+        let (Some((applier, edit)), Some(context)) = (found, self.context.upgrade()) else {
+            return;
+        };
+        if let Some((lookup, _)) = context.observers.running(&self.target)
+            && lookup.0.role(&applier, true).await == ApplierRole::Own
+        {
+            let _shutting_down = context
+                .supervisor
+                .update_record(&self.target, RecordRequest::Unwatched(edit))
+                .await;
+        }
+    }
+
+    fn find_edit(
+        &mut self,
+        metadata: &Value,
+        is_deleted: bool,
+    ) -> Option<(ApplierOwner, UnwatchedEdit)> {
+        let id = ResourceId {
+            type_id: self.served.type_id.clone(),
+            namespace: metadata["namespace"]
+                .as_str()
+                .and_then(|name| Namespace::new(name).ok()),
+            name: ObjectName::new(metadata["name"].as_str()?).ok()?,
+        };
+        if is_deleted || self.capture.exclude.excludes_object(&id) {
+            self.edits.forget(&id);
+            return None;
+        }
+
+        let applier = ApplierOwner::of(metadata.as_object()?, &id, &self.served.kind);
+        let applier = applier.filter(|applier| !matches!(applier, ApplierOwner::Manager { .. }))?;
+        let fields = self
+            .edits
+            .take(&id, &metadata["managedFields"], &self.capture)?;
+        let live = LiveReference {
+            served: Arc::clone(&self.served),
+            uid: metadata["uid"].as_str().and_then(|uid| Uid::new(uid).ok()),
+        };
+        Some((applier, UnwatchedEdit { id, live, fields }))
+    }
+
+    fn path(&self) -> String {
+        let TypeId { group, resource } = &self.served.type_id;
+        let root = if group.is_empty() { "api" } else { "apis" };
+        let namespace = match &self.scope {
+            Scope::Namespace(namespace) => format!("namespaces/{namespace}/"),
+            Scope::AllNamespaces | Scope::Cluster => String::new(),
+        };
+        format!(
+            "/{root}/{}/{namespace}{resource}",
+            self.served.api_version()
+        )
+    }
+}

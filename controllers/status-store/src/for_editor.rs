@@ -1,0 +1,70 @@
+//! What an editor is told about an edit that is not written.
+//!
+//! The planner's own message may name files, appliers and objects of other namespaces, so these texts are fixed.
+
+use crate::Cause;
+
+const IN_GIT: &str = "make the change in Git";
+const ASK: &str = "make the change in Git, or ask an administrator to run kubectl reverser status";
+
+impl Cause {
+    /// Returns the cause for a reason, in words that suit a reader with rights in the object's namespace only.
+    pub fn for_editor(reason: &str) -> Self {
+        let (message, remedy) = texts(reason);
+        Self {
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            remedy: remedy.to_owned(),
+        }
+    }
+}
+
+#[rustfmt::skip]
+fn texts(reason: &str) -> (&'static str, &'static str) {
+    match reason {
+        "PasswordWithheld" => ("it looks like a credential", "put it into a Secret, and refer to that; if it is none, commit it yourself"),
+        "SubstitutedSecret" => ("it may contain a value that comes from a Secret", "refer to the Secret, or make the change in Git"),
+        "SubstitutedValue" | "RenderDoesNotMatchLive" | "TokenInName" => ("Git has a variable or a reference in place of the value", "change the value where it is defined"),
+        "NewSubstitutionToken" => ("the applier would substitute its ${…} token", "escape the token, and commit it yourself"),
+        "SuppliedByApplier" => ("the Kustomization or Application sets this value itself", "change it there"),
+        "AppliedElsewhere" => ("the object comes from a chart or a source that is not covered", "change it in its values or its source"),
+        "NotWatched" => ("edits of this object are not watched, as is usual for Secrets, cluster-scoped objects and appliers", IN_GIT),
+        "HelmValues" => ("it could not be turned into values of the chart", "change the values or the chart in Git"),
+        "WriteBoundaryRefused" => ("no file takes it without changing something else, such as another cluster", IN_GIT),
+        "AmbiguousLayout" | "AmbiguousTarget" | "UnrenderedPlacement" | "UnknownOrigin" => ("it is not clear which application the object belongs to", "give it the app label of its application, or add it in Git"),
+        "NoDocument" | "ControllerOwned" | "ClusterGenerated" => ("Git has no document for the object", "add it with kubectl reverser pull --new, if it belongs there"),
+        "EncryptionNotConfigured" | "ApplierCannotDecrypt" | "ApplierCredential" | "EncryptedInput" | "EncryptedBase" => ("the object has to be encrypted in a way that the operator cannot provide", "make the change in Git, with sops"),
+        "SecretInAnnotation" => ("an annotation repeats a secret value, and is left out", "remove the annotation"),
+        "Autoscaled" => ("an autoscaler sets the replica count", "edit the autoscaler"),
+        "Paused" => ("the object is paused", "undo the edit, then run kubectl reverser resume"),
+        "Suspended" => ("commits are suspended, as during a trial", IN_GIT),
+        "Excluded" => ("the object is excluded from commits", IN_GIT),
+        "PruneNever" | "PruneLimitExceeded" | "RemovalWithheld" | "DocumentChanged" => ("the removal stays out of Git, so the applier can undo it", "remove it in Git"),
+        "Leftover" => ("Git no longer has it, and it is still live", "remove it from the cluster, or restore it in Git"),
+        "GitMayBeAhead" | "MissingField" | "ParentNotMerged" => ("Git has another value, which may be newer", "compare them with kubectl reverser diff, and commit the right one"),
+        "UnknownEditor" => ("it was made by a program that is not known as an editor", ASK),
+        "NotApplied" => ("it is in Git, and applying that did not bring it back", "ask an administrator whether the applier overrides it"),
+        "BuildFailed" | "UnreadableFile" | "AppliersUnknown" => ("the application's files cannot be built or read at the moment", "repair them in Git"),
+        "PushRefused" => ("the Git host refuses the commit", ASK),
+        "WriterStopped" => ("the operator stopped before it confirmed the push", "check again in a minute"),
+        _ => ("the operator cannot write it", ASK),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::RefusalCode;
+
+    #[test]
+    fn every_reason_in_the_table_exists() {
+        let table = include_str!("for_editor.rs").lines();
+        let patterns = table.filter_map(|line| line.split_once(" => (\""));
+        for reason in patterns.flat_map(|(pattern, _)| pattern.split('"').skip(1).step_by(2)) {
+            let is_code = RefusalCode::ALL.iter().any(|code| code.as_str() == reason);
+            assert!(
+                is_code || ["Excluded", "PruneNever", "WriterStopped"].contains(&reason),
+                "{reason}"
+            );
+        }
+    }
+}
