@@ -137,6 +137,14 @@ impl<'a> AcceptedFolder<'a> {
         })
     }
 
+    /// Returns whether a file keeps an applier's build from being read.
+    pub(crate) fn has_faulty_file(&self, applier: &ApplierOwner) -> bool {
+        self.0
+            .broken_appliers()
+            .get(applier)
+            .is_some_and(|issue| issue.at.is_some())
+    }
+
     /// Returns the folder of another target that has a file.
     pub fn holder_of(&self, file: &RepoPath) -> Option<&'a FolderPath> {
         self.0.applications()?.holder_of(file)

@@ -133,7 +133,14 @@ impl<'a> RenderedFolder<'a> {
         if self.is_unreadable(id, applier) {
             return Ok(Document::Unknown);
         }
-        Ok(self.value(id)?.map_or(Document::Absent, Document::Present))
+        Ok(match self.value(id)? {
+            Some(value) => Document::Present(value),
+            // Its file may be readable, and still be left out of a build that fails.
+            None if applier.is_some_and(|applier| self.folder.has_faulty_file(applier)) => {
+                Document::Unknown
+            }
+            None => Document::Absent,
+        })
     }
 
     /// Returns whether a faulty file or build leaves it open if the folder has an object. A missing path does not.

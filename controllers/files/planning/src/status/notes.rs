@@ -46,6 +46,12 @@ impl<'a> Notes<'a> {
             (Case::Settled, _) => NoteResult::default(),
             // The build has been repaired.
             (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => NoteResult::default(),
+            // Another target has taken it.
+            (_, Some(live))
+                if note.code == RefusalCode::AmbiguousTarget && live.other_applier().is_some() =>
+            {
+                NoteResult::default()
+            }
             (_, Some(_)) if note.is_deletion => NoteResult {
                 differing: None,
                 reverted: Some(Vec::new()),

@@ -179,6 +179,11 @@ impl BranchState {
                 target.add_note(entry);
             }
         }
+        for (target, entry) in requests.losses {
+            if let Some(target) = self.targets.get_mut(&target) {
+                target.add_loss(entry, None);
+            }
+        }
         for (target, apply) in requests.applies {
             if let Some(target) = self.targets.get_mut(&target) {
                 target.note_apply(self.step_time.monotonic, &apply);

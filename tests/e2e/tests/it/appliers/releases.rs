@@ -285,10 +285,12 @@ fn restart_while_an_edit_waits(
     folder.edit("web", "color", "red");
     folder.wait_in_git("web", "color", "red");
     folder.wait("the report of the waiting edit", || {
-        let refusals = suite.client.get(&REFUSAL.collection(&folder.name))?;
+        // The object agrees with Git again, so it has no refusal.
+        let target = folder.target();
+        let in_sync = super::client::condition(&target, "InSync");
         ensure!(
-            refusals.to_string().contains("helm-chart-unavailable"),
-            "{refusals}"
+            in_sync["status"] == "False" && in_sync.to_string().contains("helm-chart-unavailable"),
+            "{in_sync}"
         );
         Ok(())
     });

@@ -100,10 +100,11 @@ pub(super) fn a_reverted_edit_that_a_write_without_the_key_undoes_is_reported(
     folder.wait_quiet();
     folder.fetch_and_apply();
     folder.wait("the report", || {
-        let unwritten = folder.target()["status"]["unwritten"].to_string();
+        // Git and the cluster agree, on the old password.
+        let lost = folder.target()["status"]["lostEdits"].to_string();
         ensure!(
-            unwritten.contains("NotApplied") && unwritten.contains("database"),
-            "{unwritten}"
+            lost.contains("NotApplied") && lost.contains("database"),
+            "{lost}"
         );
         Ok(())
     });

@@ -88,6 +88,8 @@ pub(super) struct Requests {
     /// Objects whose edits were left out as another applier's.
     pub(super) newly_covered: Vec<(TargetKey, ResourceId)>,
     pub(super) reports: Vec<(TargetKey, status_store::Unwritten)>,
+    /// The edits that neither the cluster nor Git has any more.
+    pub(super) losses: Vec<(TargetKey, status_store::Unwritten)>,
     pub(super) applies: Vec<(TargetKey, Apply)>,
 }
 

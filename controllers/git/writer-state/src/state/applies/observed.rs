@@ -601,10 +601,14 @@ impl Applies {
             .chain(self.unclaimed.get_mut(target));
         for observed in appliers.filter_map(|it| it.observed.get_mut(target)) {
             let applied = observed.resting_position(&self.tips);
-            let entries = observed.round_trips.note_applied(now, applied).into_iter();
-            requests
-                .reports
-                .extend(entries.map(|it| (target.clone(), it)));
+            for (entry, is_lost) in observed.round_trips.note_applied(now, applied) {
+                let list = if is_lost {
+                    &mut requests.losses
+                } else {
+                    &mut requests.reports
+                };
+                list.push((target.clone(), entry));
+            }
         }
         requests
     }

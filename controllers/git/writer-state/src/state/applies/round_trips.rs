@@ -36,6 +36,8 @@ struct Trip {
     author: Author,
     stage: Stage,
     is_reverted: bool,
+    /// Whether a later commit has its revert, so that no comparison shows it.
+    is_overwritten: bool,
     /// Since when the applier is at rest with the commit applied.
     applied_since: Option<Millis>,
 }
@@ -115,6 +117,7 @@ impl RoundTrips {
                 author: delivery.author.clone(),
                 stage: Stage::Accepted(write),
                 is_reverted: false,
+                is_overwritten: false,
                 applied_since: None,
             });
         }
@@ -196,8 +199,13 @@ impl RoundTrips {
         }
     }
 
-    /// Takes the position of the commit that the appliers rest at. Returns the entries for the edits that are not back.
-    pub(super) fn note_applied(&mut self, now: Now, applied: Option<u64>) -> Vec<Unwritten> {
+    /// Takes the position of the commit that the appliers rest at. Returns the entries for the edits that are not back,
+    /// each with whether Git has lost it too.
+    pub(super) fn note_applied(
+        &mut self,
+        now: Now,
+        applied: Option<u64>,
+    ) -> Vec<(Unwritten, bool)> {
         let mut found = Vec::new();
         self.trips.retain(|id, trips| {
             let ended = trips.extract_if(.., |trip| {
@@ -210,7 +218,10 @@ impl RoundTrips {
             let reverted: Vec<_> = ended.filter(|it| it.is_reverted).collect();
             if let Some(last) = reverted.last() {
                 let fields = reverted.iter().map(|it| it.shown.to_string());
-                found.push(entries::not_applied(now, id, fields, &last.author));
+                found.push((
+                    entries::not_applied(now, id, fields, &last.author),
+                    reverted.iter().all(|it| it.is_overwritten),
+                ));
             }
             !trips.is_empty()
         });
@@ -229,7 +240,8 @@ impl Trip {
             .is_some_and(|it| it.value.as_ref() != value)
         {
             self.edited.value = value.cloned();
-            (self.is_reverted, self.stage) = (true, Stage::Accepted(write));
+            (self.is_reverted, self.is_overwritten, self.stage) =
+                (true, true, Stage::Accepted(write));
         }
     }
 
