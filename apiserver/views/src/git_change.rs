@@ -88,7 +88,7 @@ struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
     /// True once the object's Kustomization or Application has applied that commit or a later one. Absent while that
-    /// is not known, and for a new or deleted object and the output of a HelmRelease.
+    /// is not known: with pull requests, for a new or deleted object, and for the output of a HelmRelease.
     #[serde(skip_serializing_if = "Option::is_none")]
     deployed: Option<bool>,
     /// True if the edit was reverted before it reached Git, or its object is not watched.

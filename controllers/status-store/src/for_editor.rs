@@ -37,7 +37,7 @@ fn texts(reason: &str) -> (&'static str, &'static str) {
         "SecretInAnnotation" => ("an annotation repeats a secret value, and is left out", "remove the annotation"),
         "Autoscaled" => ("an autoscaler sets the replica count", "edit the autoscaler"),
         "Paused" => ("the object is paused", "undo the edit, then run kubectl reverser resume"),
-        "Suspended" => ("commits are suspended, as during a trial", IN_GIT),
+        "Suspended" => ("commits are suspended, as during a trial", "it is committed without your name if it is still live when they resume; otherwise make it in Git"),
         "Excluded" => ("the object is excluded from commits", IN_GIT),
         "PruneNever" | "PruneLimitExceeded" | "RemovalWithheld" | "DocumentChanged" => ("the removal stays out of Git, so the applier can undo it", "remove it in Git"),
         "Leftover" => ("Git no longer has it, and it is still live", "remove it from the cluster, or restore it in Git"),

@@ -157,6 +157,14 @@ pub(super) fn rights(arguments: &Arguments, url: &RepositoryUrl) -> &'static str
     }
 }
 
+pub(super) fn may_send_token(url: &RepositoryUrl) -> bool {
+    match url.scheme() {
+        Scheme::Https => true,
+        Scheme::Http => ["127.0.0.1", "localhost"].contains(&url.host()),
+        Scheme::Ssh => false,
+    }
+}
+
 /// Opens a push session and sends nothing, or for a trial only lists the branches.
 #[expect(
     clippy::disallowed_methods,
@@ -167,7 +175,7 @@ pub(super) fn try_git(
     url: &RepositoryUrl,
     token: &Secret<String>,
 ) -> anyhow::Result<Option<Denial>> {
-    if url.scheme() == Scheme::Http && !["127.0.0.1", "localhost"].contains(&url.host()) {
+    if !may_send_token(url) {
         return Ok(Some(Denial::Unreachable(
             "this command sends no token without TLS".to_owned(),
         )));

@@ -11,7 +11,7 @@ use super::deploy_key::DeployKey;
 use super::grants::{Grant, List};
 use super::installation::{Installation, referenced};
 use super::mirror::{Mirror, Reference};
-use super::protection::{self, Protection};
+use super::protection::{self, Protection, Token};
 use super::script::Script;
 use super::setup::Setup;
 use super::update::{self, Change};
@@ -57,7 +57,11 @@ impl Run<'_> {
                 false => "Nothing was changed.",
                 true => "The steps above are done.",
             };
-            Problem::Failure(anyhow!("{failure:#}\n{done} Fix the cause and run the command again; it continues from there."))
+            let suspension = match self.awaits_preview() {
+                    Ok(true) => " The target is suspended, and commits nothing.",
+                    _ => "",
+                };
+                Problem::Failure(anyhow!("{failure:#}\n{done}{suspension} Fix the cause and run the command again; it continues from there."))
         })
     }
 
@@ -108,6 +112,24 @@ impl Run<'_> {
             .into());
         }
 
+        let stored = objects::get(self.cluster, "Secret", &token_secret.secret)?;
+        let is_foreign = stored
+            .as_ref()
+            .is_some_and(|secret| secret["metadata"]["labels"][credential::LABEL].is_null());
+        if is_foreign && (arguments.replace_token || ca.is_some()) {
+            return Err(format!("nothing was changed: init has not created Secret {}; change it yourself, or name another with --secret", token_secret.secret).into());
+        }
+        let starts_pushing = self
+            .existing
+            .is_none_or(|existing| existing.target["spec"]["suspend"] == true);
+        if let Some(login) = stored
+            .as_ref()
+            .filter(|_| starts_pushing && !arguments.replace_token)
+            .and_then(Token::stored)
+        {
+            self.check_protection(&login)?;
+        }
+
         let mut entries = Value::Null;
         if !tokens.is_empty() || arguments.replace_token {
             let token = login.token(&mirror.url, access::rights(arguments, &mirror.url))?;
@@ -136,7 +158,7 @@ impl Run<'_> {
     }
 
     fn try_token(&self, token: &model::Secret<String>, ca: Option<&str>) -> Result<(), Problem> {
-        let Mirror { url, branch, .. } = self.mirror;
+        let url = &self.mirror.url;
         if url.scheme() == Scheme::Ssh {
             return Ok(());
         }
@@ -146,7 +168,7 @@ impl Run<'_> {
         match denial {
             None => {}
             Some(ref denial @ Denial::Unreachable(_)) => {
-                complain(&format!("Warning: {}", denial.describe(url)))
+                complain(&format!("Warning: {}", denial.describe(url)));
             }
             Some(Denial::Certificate) if may_be_trusted => complain(&format!(
                 "Warning: the token is not tried, since this machine does not trust {url}"
@@ -155,7 +177,22 @@ impl Run<'_> {
                 return Err(anyhow!("nothing was changed: {}", denial.describe(url)).into());
             }
         }
-        if denial.is_some() || self.mirror.pull_requests.is_some() || self.arguments.trial {
+        match denial {
+            Some(_) => Ok(()),
+            None => self.check_protection(&Token {
+                username: Login::username(),
+                token: token.expose().to_owned().into(),
+                ca: ca.map(str::to_owned),
+            }),
+        }
+    }
+
+    fn check_protection(&self, login: &Token) -> Result<(), Problem> {
+        let Mirror { url, branch, .. } = self.mirror;
+        if self.mirror.pull_requests.is_some()
+            || self.arguments.trial
+            || !access::may_send_token(url)
+        {
             return Ok(());
         }
 
@@ -163,8 +200,9 @@ impl Run<'_> {
             Some(_) => "pass --pull-request",
             None => "pass --pull-request with --git-host",
         };
-        match protection::of(self.cluster, url, branch, token, ca) {
+        match protection::of(self.cluster, url, branch, login) {
             Some(Protection::Refuses) => return Err(anyhow!("nothing was changed: branch {branch} is protected, and the token may not push to it; {remedy}").into()),
+            Some(Protection::ReadOnly) => return Err(anyhow!("nothing was changed: {}", Denial::Right.describe(url)).into()),
             Some(Protection::MayRefuse) => complain(&format!("Warning: branch {branch} is protected. Unless the token is exempt, {remedy}.")),
             None => {}
         }
@@ -182,9 +220,9 @@ impl Run<'_> {
                 self.mirror.url.host(),
                 key.unverified.join("\n  ")
             ));
-            if !self.is_confirmed("Do they match? [y/N] ") {
+            if !prompt::confirm("Do they match? [y/N] ") {
                 return Err(
-                    anyhow!("nothing was changed: the host's keys are not confirmed").into(),
+                    anyhow!("nothing was changed: the host's keys are not confirmed; answer in a terminal, or add them to your known_hosts").into(),
                 );
             }
         }
@@ -218,7 +256,7 @@ impl Run<'_> {
         }
         if changes.iter().any(Change::may_write) {
             complain(
-                "The target is suspended until you have seen its preview. Edits of that time lose their authors.",
+                "The target is suspended until you have seen its preview. An edit of that time can be reverted, and is otherwise committed without its author.",
             );
         }
         changes.iter().all(Change::is_unasked) || self.is_confirmed("Make these changes? [y/N] ")
@@ -250,12 +288,22 @@ impl Run<'_> {
         let target = self
             .wait_until_ready()
             .inspect_err(|_| self.list_coverage())?;
-        if let Some(roots) = self.missing_roots(&target) {
+        let missing_roots = self.missing_roots(&target);
+        let verdict = self.finish(&target, changes, was_running)?;
+        Ok(missing_roots.map_or(verdict, |roots| {
             complain(&format!(
                 "The target does not cover {roots}; --root adds a root."
             ));
-            return Ok(Verdict::Unconfirmed);
-        }
+            Verdict::Unconfirmed
+        }))
+    }
+
+    fn finish(
+        &mut self,
+        target: &GitTarget,
+        changes: &[Change],
+        was_running: bool,
+    ) -> anyhow::Result<Verdict> {
         if self
             .changes(true)
             .iter()
@@ -281,7 +329,7 @@ impl Run<'_> {
             ));
             return Ok(Verdict::Unconfirmed);
         }
-        self.review_and_resume(&target, was_running)
+        self.review_and_resume(target, was_running)
     }
 
     fn store(&mut self, secrets: &Secrets) -> anyhow::Result<()> {
@@ -363,7 +411,10 @@ impl Run<'_> {
             &json!({"spec": change.patch()}),
         )?;
         self.note(&format!("{} changed", objects::title(&change.object)));
-        Ok(())
+        match change.kind() {
+            "WatchRule" => self.wait_for_rule(&objects::reference(&change.object)),
+            _ => Ok(()),
+        }
     }
 
     fn create_missing(&mut self) -> anyhow::Result<()> {
@@ -466,7 +517,8 @@ impl Run<'_> {
                 "the stored credential cannot push, so GitTarget {at} stays suspended; give it that right, or pass --replace-token"
             ));
         }
-        if !(was_running && differences == 0) && !self.is_confirmed("Start committing? [y/N] ") {
+        let must_ask = !was_running || differences > 0;
+        if must_ask && !self.is_confirmed("Start committing? [y/N] ") {
             complain(&format!(
                 "GitTarget {at} stays suspended. Run the command again to resume it; --yes does not ask."
             ));

@@ -1,6 +1,6 @@
 //! The objects of a target that exists already.
 
-use model::RepositoryUrl;
+use model::{RepositoryUrl, Scheme};
 use serde_json::Value;
 
 use super::Arguments;
@@ -99,6 +99,8 @@ impl Installation {
             }
             return Ok(());
         }
+        let has_other_url = has_other_url
+            || (arguments.ssh && url.as_ref().is_some_and(|url| url.scheme() != Scheme::Ssh));
         if let Some(field) = has_other_url.then_some("URL").or(self.conflict(mirror)) {
             return Err(format!(
                 "nothing was changed: GitTarget {} exists with another {field}. To replace it, delete it first; for a second one, pass --name",
@@ -120,6 +122,29 @@ impl Installation {
             .secret
             .take()
             .or(spec["secretRef"]["name"].as_str().map(str::to_owned));
+        // Kinds that are added get the selector of the others, which the inventories would ignore.
+        let entries = self
+            .rules
+            .iter()
+            .flat_map(|rule| objects::items(&rule["spec"]["rules"]));
+        let mut selectors = entries
+            .filter(|entry| entry["resources"] != serde_json::json!(["secrets"]))
+            .map(|entry| &entry["objectSelector"]);
+        if let Some(selector) = selectors
+            .find(|selector| !selector.is_null())
+            .filter(|_| mirror.expressions.is_empty())
+        {
+            mirror.expressions = super::rules::expressions_of(selector);
+            if let Some(appliers) = mirror
+                .target
+                .spec
+                .get_mut("appliers")
+                .and_then(Value::as_object_mut)
+                .filter(|_| self.target["spec"]["appliers"]["watch"].is_null())
+            {
+                appliers.remove("watch");
+            }
+        }
         mirror.branch_namespace = objects::reference(provider).namespace;
         mirror.existing_branch = Some(git_branch);
         Ok(())

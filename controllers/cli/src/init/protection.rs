@@ -7,7 +7,6 @@ use model::git_host::{HostKind, detect};
 use model::{RepositoryUrl, Scheme, Secret};
 use serde_json::Value;
 
-use super::access::Login;
 use crate::cluster::Cluster;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -16,8 +15,30 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) enum Protection {
     /// The host says that the token may not push.
     Refuses,
+    /// It may push to no branch, although Gitea lets it open a push session.
+    ReadOnly,
     /// The branch has rules, from which the token may be exempt.
     MayRefuse,
+}
+
+/// A login for the host's API.
+pub(super) struct Token {
+    pub(super) username: String,
+    pub(super) token: Secret<String>,
+    pub(super) ca: Option<String>,
+}
+
+impl Token {
+    pub(super) fn stored(secret: &Value) -> Option<Self> {
+        let entry = |key: &str| {
+            String::from_utf8(BASE64_STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok()
+        };
+        Some(Self {
+            username: entry("username")?,
+            token: entry("password")?.into(),
+            ca: entry("ca.crt"),
+        })
+    }
 }
 
 /// Returns `None` also if the host does not tell.
@@ -25,9 +46,13 @@ pub(super) fn of(
     cluster: &Cluster,
     url: &RepositoryUrl,
     branch: &str,
-    token: &Secret<String>,
-    ca: Option<&str>,
+    login: &Token,
 ) -> Option<Protection> {
+    let Token {
+        username,
+        token,
+        ca,
+    } = login;
     let kinds = detect(url).map_or(
         vec![HostKind::Gitea, HostKind::GitLab, HostKind::GitHub],
         |kind| vec![kind],
@@ -37,12 +62,12 @@ pub(super) fn of(
             HostKind::GitLab => format!("Bearer {}", token.expose()),
             _ => format!(
                 "Basic {}",
-                BASE64_STANDARD.encode(format!("{}:{}", Login::username(), token.expose()))
+                BASE64_STANDARD.encode(format!("{username}:{}", token.expose()))
             ),
         };
         let (origin, path) = address(kind, url, branch)?;
         let answer = cluster.block_on(async {
-            tokio::time::timeout(TIMEOUT, get(&origin, &path, &authorization, ca)).await
+            tokio::time::timeout(TIMEOUT, get(&origin, &path, &authorization, ca.as_deref())).await
         });
         answer.ok()?.filter(|answer| answer["name"] == branch)
     })?;
@@ -52,6 +77,7 @@ pub(super) fn of(
         answer["protected"] == true,
     ) {
         (Some(Value::Bool(false)), true) => Some(Protection::Refuses),
+        (Some(Value::Bool(false)), false) => Some(Protection::ReadOnly),
         (None, true) => Some(Protection::MayRefuse),
         _ => None,
     }

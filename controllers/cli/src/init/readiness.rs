@@ -175,6 +175,28 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Waits until a changed rule's watches run, so that the preview has its objects. The target's status does not tell.
+    pub(super) fn wait_for_rule(&self, at: &Reference) -> anyhow::Result<()> {
+        let started = Instant::now();
+        loop {
+            let rule = objects::get(self.cluster, "WatchRule", at)?.unwrap_or_default();
+            let is_running = |it: &Value| {
+                it["type"] == "StreamsRunning"
+                    && it["status"] == "True"
+                    && it["observedGeneration"] == rule["metadata"]["generation"]
+            };
+            if items(&rule["status"]["conditions"]).iter().any(is_running) {
+                return Ok(());
+            }
+            if started.elapsed() > self.arguments.timeout {
+                return Err(anyhow!(
+                    "the watches of WatchRule {at} do not run; see its conditions"
+                ));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
     /// Returns whether the credential is still unable to push, after the time in which a new one is noticed.
     pub(super) fn stays_read_only(&self, target: &GitTarget) -> anyhow::Result<bool> {
         let started = Instant::now();

@@ -36,6 +36,20 @@ pub(super) fn expressions(selector: &str) -> Result<Vec<Value>, String> {
     expressions.collect()
 }
 
+/// Converts a stored `objectSelector` to `matchExpressions`.
+pub(super) fn expressions_of(selector: &Value) -> Vec<Value> {
+    let labels = selector["matchLabels"].as_object().into_iter().flatten();
+    let labels =
+        labels.map(|(key, value)| json!({"key": key, "operator": "In", "values": [value]}));
+    labels
+        .chain(
+            super::objects::items(&selector["matchExpressions"])
+                .iter()
+                .cloned(),
+        )
+        .collect()
+}
+
 /// Returns one entry for each namespace and API group. Secrets get their own, which leaves the Git credential out.
 pub(super) fn entries(watched: &Watched, own: &Namespace, expressions: &[Value]) -> Vec<Value> {
     let mut groups: BTreeMap<_, Vec<&str>> = BTreeMap::new();

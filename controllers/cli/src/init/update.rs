@@ -84,7 +84,7 @@ pub(super) fn changes(
         .find(|rule| rule["metadata"]["name"] == mirror.name.as_str());
     changes.extend(own_rule.and_then(|stored| {
         change(stored, &|spec| {
-            edit_rule(arguments, upgrades, mirror, installation, spec)
+            edit_rule(arguments, upgrades, mirror, installation, spec);
         })
     }));
     changes
@@ -202,7 +202,7 @@ fn set(spec: &mut Value, pointer: &str, value: Option<&Value>) {
             *pointer
                 .split('/')
                 .skip(1)
-                .fold(spec, |object, key| &mut object[key]) = value.clone()
+                .fold(spec, |object, key| &mut object[key]) = value.clone();
         }
         None => drop(
             spec.pointer_mut(parent)

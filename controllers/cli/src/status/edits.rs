@@ -1,5 +1,6 @@
 //! Joins GitChanges, refusals and previews into what became of each edit. Pure.
 
+use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -73,6 +74,8 @@ pub(super) struct Edit {
     pub(super) diff: String,
 }
 
+/// Longer than the default commit window and a push.
+const OVERDUE_SECONDS: i64 = 90;
 const NOT_WRITTEN: &str = "NotWritten";
 const SUSPENDED: &str = "Suspended";
 
@@ -108,6 +111,22 @@ impl Edit {
         })
     }
 
+    /// An editor cannot read the conditions that say why a push fails.
+    fn note_if_overdue(&mut self, now: Timestamp) {
+        let is_old = self
+            .time
+            .as_ref()
+            .is_some_and(|time| now.as_second() - time.0.as_second() > OVERDUE_SECONDS);
+        if self.state == "Pending" && self.reason.is_none() && is_old {
+            self.differs = true;
+            self.message = Some(
+                "it should have been pushed by now, unless the target has a long commit window"
+                    .to_owned(),
+            );
+            self.remedy = Some("ask an administrator to run kubectl reverser status".to_owned());
+        }
+    }
+
     pub(super) fn result(&self) -> String {
         let commit = format!("{:.7}", self.commit.as_deref().unwrap_or_default());
         match (self.state.as_str(), &self.pull_request_url) {
@@ -120,6 +139,10 @@ impl Edit {
             ("Proposed", None) => format!("waits for review, as {commit}"),
             ("Withdrawn", _) => "its pull request was not merged".to_owned(),
             ("Unchanged", _) => "Git already had it".to_owned(),
+            // The edits of one object in one commit window share their result.
+            (NOT_WRITTEN, _) if self.lost && self.commit.is_some() => {
+                format!("partly committed as {commit}, the rest reverted")
+            }
             (NOT_WRITTEN, _) if self.lost && self.reason.as_deref() != Some("NotWatched") => {
                 "reverted, not committed".to_owned()
             }
@@ -131,9 +154,14 @@ impl Edit {
 }
 
 /// Returns each change, and each refusal that belongs to none.
-pub(super) fn join(changes: &[View<ChangeStatus>], refusals: &[View<RefusalStatus>]) -> Vec<Edit> {
+pub(super) fn join(
+    changes: &[View<ChangeStatus>],
+    refusals: &[View<RefusalStatus>],
+    now: Timestamp,
+) -> Vec<Edit> {
     let mut edits = Vec::from_iter(changes.iter().filter_map(Edit::of_change));
     edits.sort_by_key(|edit| edit.time.clone());
+    edits.iter_mut().for_each(|edit| edit.note_if_overdue(now));
 
     for refusal in refusals {
         let is_its_edit = |edit: &&mut Edit| {

@@ -193,6 +193,7 @@ fn of_namespace(
         anyhow::Ok(edits::join(
             &changes,
             &views::about(cluster, "refusalexplanations", place)?,
+            jiff::Timestamp::now(),
         ))
     };
     let mut edits = read().map_err(|error| match error.downcast_ref() {

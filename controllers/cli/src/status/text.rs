@@ -335,7 +335,7 @@ mod tests {
         ]);
         let changes: Vec<_> = serde_json::from_value(changes).unwrap();
         let report = StatusReport {
-            edits: super::super::edits::join(&changes, &[]),
+            edits: super::super::edits::join(&changes, &[], Timestamp::UNIX_EPOCH),
             ..StatusReport::default()
         };
         let layout = Layout {

@@ -160,7 +160,11 @@ impl Rows {
 
     pub(super) fn note_deployed(&mut self, target: &TargetKey, key: RowKey) {
         let rows = self.targets.get_mut(target);
-        if let Some(row) = rows.and_then(|rows| rows.ended.get_mut(&key)) {
+        // Beside a pull request, a later commit of the base need not have the edit.
+        if let Some(row) = rows
+            .and_then(|rows| rows.ended.get_mut(&key))
+            .filter(|row| row.proposal.is_none())
+        {
             Arc::make_mut(row).is_deployed = true;
         }
     }

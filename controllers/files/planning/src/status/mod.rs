@@ -95,6 +95,9 @@ pub struct Finding {
     pub unknown: Option<Unknown>,
     /// Whether it has a document, or is still the object of one that Git has removed.
     pub has_document: bool,
+    /// Whether its applier's inventory has it, and the folder has no document for it.
+    #[serde(default)]
+    pub is_undocumented: bool,
     /// Whether only a plan can tell if its notes still hold, as for the output of a chart that has changed.
     pub needs_plan: bool,
 }

@@ -96,8 +96,14 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         unknown: unknown.into_iter().min(),
         keeps_reports: matches!(sides.case, Case::Unreadable) && live.is_some(),
         has_document,
+        is_undocumented: matches!(sides.case, Case::OnlyLive) && is_in_inventory(sides),
         needs_plan: notes.needs_plan || output.needs_plan,
     }
+}
+
+fn is_in_inventory(sides: &Sides<'_>) -> bool {
+    let inventory = sides.applier.and_then(|applier| applier.inventory.as_ref());
+    inventory.is_some_and(|inventory| inventory.contains(&sides.subject.id, &sides.subject.kind))
 }
 
 /// Returns whether Flux has applied the tip with an object that we find no document for, as in a folder that is deployed twice.

@@ -1,8 +1,9 @@
 //! Adds to the report of an edit what its editor needs: the lines that were not written, and whether it is deployed.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
-use manifests::text_check::{TextCheck, passwords};
+use manifests::text_check::{TextCheck, all_text, passwords};
+use model::fields::MIN_SECRET_LENGTH;
 use model::{ApplierOwner, Edit, FieldPath, RefusalCode, TargetKey};
 use serde_json::{Value, json};
 use status_store::{ChangeReport, ChangeState, ChangeSubject};
@@ -14,6 +15,7 @@ use crate::message::TargetConfig;
 const MAX_UNDEPLOYED: usize = 200;
 const MAX_DIFF_BYTES: usize = 8 << 10;
 const HIDDEN: &str = "(hidden)";
+const ELLIPSIS: char = '…';
 
 /// The pushed edits whose applier does not have their commit yet, oldest first.
 #[derive(Debug, Clone, Default)]
@@ -97,9 +99,40 @@ fn complete<'a, C: std::ops::Deref<Target = TargetConfig> + 'a>(
             .iter()
             .all(|code| code.as_str() != cause.reason)
     {
-        let may_have_secrets = config.may_name_secrets() || edit.other_applier().is_some();
-        details.diff = diff(edit, &report.fields, may_have_secrets);
+        details.diff = diff(edit, &report.fields, may_have_secrets(config, edit));
     }
+}
+
+/// Only a Kustomization's mark shows that an object is neither a chart's output nor has substituted values.
+fn may_have_secrets(config: &TargetConfig, edit: &Edit) -> bool {
+    match (edit.applier(), config.applications()) {
+        _ if edit.other_applier().is_some() => true,
+        (Some(flux @ ApplierOwner::Flux { .. }), Some(all)) if all.are_known => {
+            all.substituting.contains(flux)
+        }
+        (Some(ApplierOwner::ArgoCd { .. }), _) => true,
+        _ => config.may_name_secrets(),
+    }
+}
+
+/// Replaces each run of a secret's length that the old object has too. That hides any secret of it, wherever it ends.
+fn without_runs(line: &str, old_runs: &HashSet<&[u8]>) -> String {
+    let mut is_old = vec![false; line.len()];
+    for (at, run) in line.as_bytes().windows(MIN_SECRET_LENGTH).enumerate() {
+        if old_runs.contains(run) {
+            is_old[at..at + MIN_SECRET_LENGTH].fill(true);
+        }
+    }
+
+    let mut shown = String::new();
+    for (at, letter) in line.char_indices() {
+        match is_old[at] {
+            false => shown.push(letter),
+            true if !shown.ends_with(ELLIPSIS) => shown.push(ELLIPSIS),
+            true => {}
+        }
+    }
+    shown
 }
 
 /// Returns the changed lines below the name of each field. If an applier may have put a secret into the old values,
@@ -116,6 +149,13 @@ fn diff(edit: &Edit, names: &[String], may_have_secrets: bool) -> String {
         }
     }
 
+    let old_text = if may_have_secrets {
+        all_text(&before)
+    } else {
+        String::new()
+    };
+    let old_runs = HashSet::from_iter(old_text.as_bytes().windows(MIN_SECRET_LENGTH));
+
     let mut text = String::new();
     let fields = edit.changed_fields().unwrap_or_default().iter();
     for (field, name) in fields
@@ -123,11 +163,10 @@ fn diff(edit: &Edit, names: &[String], may_have_secrets: bool) -> String {
         .zip(names)
     {
         let [old, new] = [edit.old_value(field), field.get(&after)].map(lines);
-        let mut check = check.clone();
         let mut removed = Vec::from_iter(old.iter().filter(|line| !new.contains(line)));
-        if may_have_secrets {
-            removed.drain(..).for_each(|line| check.add_hidden(line));
-        }
+        // An image's name is public, and most of its edits are in its last letters.
+        let hides_old = may_have_secrets && !name.ends_with("].image");
+        removed.retain(|_| !hides_old);
         let shown = |line: &str| {
             if check.is_secret_in(line) {
                 HIDDEN.to_owned()
@@ -143,7 +182,11 @@ fn diff(edit: &Edit, names: &[String], may_have_secrets: bool) -> String {
             .map(|line| ('-', line))
             .chain(added.map(|line| ('+', line)));
         for (sign, line) in changed {
-            text += &format!("{sign} {}\n", shown(line));
+            let line = match check.is_secret_in(line) || !hides_old {
+                true => shown(line),
+                false => without_runs(line, &old_runs),
+            };
+            text += &format!("{sign} {line}\n");
             if text.len() > MAX_DIFF_BYTES {
                 text.truncate(text.floor_char_boundary(MAX_DIFF_BYTES));
                 return text + "\n(the rest is left out)\n";
@@ -217,10 +260,10 @@ mod tests {
     #[test]
     fn what_an_applier_may_have_substituted_is_not_repeated() {
         let diff = diff_of(
-            json!({"a": "one k3j4h5g6f7d8", "b": "red"}),
-            json!({"a": "two k3j4h5g6f7d8", "b": "blue"}),
+            json!({"a": "one:kettle/orchard", "b": "red"}),
+            json!({"a": "two:kettle/orchard", "b": "blue"}),
             true,
         );
-        assert_eq!(diff, ".data.a\n+ (hidden)\n.data.b\n+ blue\n");
+        assert_eq!(diff, ".data.a\n+ two…\n.data.b\n+ blue\n");
     }
 }

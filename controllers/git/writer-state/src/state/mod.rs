@@ -463,7 +463,7 @@ impl BranchState {
                         self.ls_remote_wanted |= target.restore(now, entries, lost, unnamed);
                     }
                     (Some(target), RecordRequest::Unwatched(edit)) => {
-                        target.note_unwatched(now, edit)
+                        target.note_unwatched(now, edit);
                     }
                     (None, _) => {}
                 }

@@ -8,9 +8,10 @@ use model::{Author, Capture, ResourceId};
 use serde_json::Value;
 
 /// The annotations with which people ask Flux or Argo CD for a run, and the one that kubectl keeps.
-const TRIGGERS: [&str; 3] = [
+const TRIGGERS: [&str; 4] = [
     "f:reconcile.fluxcd.io/",
     "f:argocd.argoproj.io/refresh",
+    "f:argocd.argoproj.io/application-set-refresh",
     "f:kubectl.kubernetes.io/",
 ];
 const MAX_FIELDS: usize = 10;

@@ -136,7 +136,7 @@ fn applications_come_move_and_go(company: &mut Company, deployer: &Deployer) -> 
         "thirteenth",
         "apps/billing/",
     )?;
-    company.wait_for_row("billing-staging", r#""unwatchedTypes":["ServiceAccount"]"#)?;
+    company.wait_for_row("billing-staging", r#""uncovered":[],"unwatchedTypes":[]"#)?;
     ensure!(company.streams()? == streams);
 
     company.push("git mv monitoring observability; sed -i 's/path: monitoring/path: observability/' applications/monitoring.yaml")?;

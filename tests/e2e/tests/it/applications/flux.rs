@@ -200,7 +200,10 @@ fn an_edit_waits_while_its_application_moves(company: &Company) -> Result<()> {
 fn a_second_target_for_several_applications_takes_its_folder(company: &Company) -> Result<()> {
     company.init("apps --root flux-system/flux-system")?;
     company.wait_for_row("worker", r#""target":"gitops-reverser/apps""#)?;
-    company.wait_for("kubectl reverser status | grep -c flux-system/worker", "1")
+    company.wait_for(
+        "kubectl reverser status --all | grep -c flux-system/worker",
+        "1",
+    )
 }
 
 fn a_tenant_changes_no_other_file(company: &Company) -> Result<()> {

@@ -120,8 +120,7 @@ impl TargetState {
             .live
             .object(id)
             .and_then(|object| object.applier());
-        let lacks_document = !finding.has_document && !finding.keeps_reports;
-        let applier = applier.filter(|applier| applier.kind().is_some() && lacks_document);
+        let applier = applier.filter(|applier| applier.kind().is_some() && finding.is_undocumented);
         comparisons.undocumented.set(id, applier);
         match finding.unknown {
             Some(why) => comparisons.unknown.insert(id.clone(), why),

@@ -105,6 +105,9 @@ impl BranchState {
 
         let before = listed.objects.remove(&state.id);
         listed.left_out.remove(&state.id);
+        let digests = [before.as_ref().map(|it| &it.object), state.object.as_ref()]
+            .map(|it| it.map(|object| object.digest()));
+        let has_only_new_owners = digests[0].is_some() && digests[0] == digests[1];
         let mut is_upgraded = false;
         if let Some(object) = &state.object {
             is_upgraded = before
@@ -119,7 +122,10 @@ impl BranchState {
         if is_upgraded && state.object.as_ref().is_some_and(is_left) {
             target.request_snapshot_of(&state.id);
         }
-        if !self.changes.is_unplanned(&state.target, &state.id) {
+        // Flux takes over kubectl's fields before it reverts them. In between, a substituted value would seem to agree.
+        if has_only_new_owners && !target.notes_of(&state.id).is_empty() {
+            target.compare_after_apply(self.step_time.monotonic, [state.id]);
+        } else if !self.changes.is_unplanned(&state.target, &state.id) {
             target.compare(&state.id);
         }
     }

@@ -146,9 +146,17 @@ impl TargetState {
 
         let objects = BTreeSet::from_iter(objects.into_iter().cloned());
         if !objects.is_empty() {
-            let later = (now + WATCH_DELAY, BTreeSet::new());
-            comparisons.applied.get_or_insert(later).1.extend(objects);
+            self.compare_after_apply(now, objects);
         }
+    }
+
+    fn compare_after_apply(&mut self, now: Millis, objects: impl IntoIterator<Item = ResourceId>) {
+        let later = (now + WATCH_DELAY, BTreeSet::new());
+        self.comparisons
+            .applied
+            .get_or_insert(later)
+            .1
+            .extend(objects);
     }
 
     pub(super) fn compare_applied_if_due(&mut self, now: Millis) {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use model::{Gap, Millis};
+use model::{Gap, Millis, RefusalCode};
 use status_store::Unwritten;
 
 /// How long an entry is listed.
 const LIFETIME: Millis = 86_400_000;
-/// How many are. The oldest edits make room.
+/// How many are. The oldest edits make room, and those of unwatched objects displace at most half of the others.
 const MAX_LISTED: usize = 20;
 
 #[derive(Debug, Clone, Default)]
@@ -37,8 +37,13 @@ impl Lost {
         entry.period = Gap::covering(earlier.into_iter().chain(entry.period));
         entries.push(entry);
 
+        let is_unwatched = |entry: &Unwritten| entry.refusal.code == RefusalCode::NotWatched;
+        let unwatched = entries.iter().filter(|entry| is_unwatched(entry)).count();
+        let makes_room = |entry: &Unwritten| {
+            entry.period.is_none() && is_unwatched(entry) == (unwatched > MAX_LISTED / 2)
+        };
         if entries.len() > MAX_LISTED
-            && let Some(oldest) = entries.iter().position(|entry| entry.period.is_none())
+            && let Some(oldest) = entries.iter().position(makes_room)
         {
             entries.remove(oldest);
         }
