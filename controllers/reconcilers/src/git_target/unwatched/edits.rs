@@ -85,7 +85,8 @@ fn fields(owned: &Value) -> (Vec<String>, bool) {
                 .as_object()
                 .into_iter()
                 .flatten()
-                .filter_map(|(key, _)| key.starts_with("f:").then(|| key.clone())),
+                .filter(|(key, _)| key.starts_with("f:"))
+                .map(|(key, _)| key.clone()),
         )
     };
     let (triggers, annotations): (Vec<_>, Vec<_>) = keys(&owned["f:metadata"]["f:annotations"])

@@ -15,7 +15,7 @@ use model::{
     TargetKey, TypeId, Uid,
 };
 use serde_json::Value;
-use tokio::task::AbortHandle;
+use tokio::task::JoinSet;
 use writer::effect::LiveReference;
 use writer::message::{RecordRequest, UnwatchedEdit};
 
@@ -38,12 +38,21 @@ pub(super) struct Watches(BTreeMap<(TypeId, Scope), Running>);
 #[derive(Debug)]
 struct Running {
     capture: Arc<Capture>,
-    task: AbortHandle,
+    /// Has the one task of the watch, and aborts it when dropped.
+    task: JoinSet<()>,
 }
 
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.task.abort();
+impl Running {
+    fn start(watch: Watch) -> Self {
+        let capture = Arc::clone(&watch.capture);
+        let mut task = JoinSet::new();
+        task.spawn(watch.run());
+        Self { capture, task }
+    }
+
+    /// A watch ends only by a panic, and is then started again.
+    fn has_ended(&mut self) -> bool {
+        self.task.try_join_next().is_some()
     }
 }
 
@@ -60,6 +69,7 @@ impl Watches {
             return;
         };
         let capture = &order.config.capture;
+        before.retain(|_, running| !running.has_ended());
 
         for (served, scope) in inventory::unwatched(observed, &order.grant) {
             let key = (served.type_id.clone(), scope.clone());
@@ -67,7 +77,7 @@ impl Watches {
                 .remove(&key)
                 .filter(|running| running.capture == *capture);
             let running = running.unwrap_or_else(|| {
-                let watch = Watch {
+                Running::start(Watch {
                     context: Arc::downgrade(context),
                     target: observed.key.clone(),
                     provider: provider.clone(),
@@ -76,11 +86,7 @@ impl Watches {
                     capture: Arc::clone(capture),
                     edits: Edits::since(jiff::Timestamp::now() - CLOCK_SLACK),
                     version: None,
-                };
-                Running {
-                    capture: Arc::clone(capture),
-                    task: tokio::spawn(watch.run()).abort_handle(),
-                }
+                })
             });
             self.0.insert(key, running);
         }
@@ -148,11 +154,11 @@ impl Watch {
         while let Some(event) = events.try_next().await? {
             match event {
                 WatchEvent::Added(object) | WatchEvent::Modified(object) => {
-                    self.take(object, false).await
+                    self.take(object, false).await;
                 }
                 WatchEvent::Deleted(object) => self.take(object, true).await,
                 WatchEvent::Bookmark(bookmark) => {
-                    self.version = Some(bookmark.metadata.resource_version)
+                    self.version = Some(bookmark.metadata.resource_version);
                 }
                 WatchEvent::Error(status) => return Err(kube::Error::Api(status)),
             }
