@@ -201,6 +201,11 @@ pub(super) fn substituted_values_and_chart_output_stay_out_of_git(suite: &'stati
     folder.wait_in_git("db", "size", "large");
     folder.fetch_and_apply();
     folder.wait_quiet();
+    folder.wait("the reverted edit of the substituted value", || {
+        let lost = folder.target()["status"]["lostEdits"].to_string();
+        ensure!(lost.contains(".data.url"), "{lost}");
+        Ok(())
+    });
     assert_eq!(folder.our_commits(), [USER]);
     let mut scanner = LeakScanner::default();
     scanner.add(PASSWORD);

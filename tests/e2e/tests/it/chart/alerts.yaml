@@ -112,6 +112,30 @@ tests:
               summary: Changes in the cluster are not written to Git.
               description: Run kubectl get refusals -n shop -o yaml for the objects and remedies.
 
+  - name: lost edits
+    interval: 1m
+    input_series:
+      - series: gitopsreverser_git_lost_edits_total{job="gitops-reverser-metrics", namespace="ops", gittarget_namespace="shop", gittarget_name="first", reason="NotWatched"}
+        values: _x40 1x50
+      - series: gitopsreverser_git_lost_edits_total{job="gitops-reverser-metrics", namespace="ops", gittarget_namespace="shop", gittarget_name="again", reason="NotWatched"}
+        values: 1x39 2x50
+      - series: gitopsreverser_git_lost_edits_total{job="gitops-reverser-metrics", namespace="ops", gittarget_namespace="shop", gittarget_name="earlier", reason="NotWatched"}
+        values: 1x90
+    alert_rule_test:
+      - {alertname: GitOpsReverserEditsLost, eval_time: 35m, exp_alerts: []}
+      - alertname: GitOpsReverserEditsLost
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: ops, gittarget_namespace: shop, gittarget_name: first, reason: NotWatched}
+            exp_annotations:
+              summary: An edit was reverted before it reached Git, or its object is not watched.
+              description: Run kubectl reverser status for the objects and remedies.
+          - exp_labels: {severity: warning, namespace: ops, gittarget_namespace: shop, gittarget_name: again, reason: NotWatched}
+            exp_annotations:
+              summary: An edit was reverted before it reached Git, or its object is not watched.
+              description: Run kubectl reverser status for the objects and remedies.
+      - {alertname: GitOpsReverserEditsLost, eval_time: 80m, exp_alerts: []}
+
   - name: authors
     interval: 1m
     input_series:

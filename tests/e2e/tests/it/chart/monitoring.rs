@@ -15,8 +15,8 @@ const METRICS: &str = include_str!("../../../../../docs/reference/metrics.md");
 const MANUAL: &str = include_str!("../../../../../docs/operations/monitoring.md");
 
 /// The words of PromQL that the queries use, and the labels that Prometheus adds.
-const NOT_OURS: &str = "absent by histogram_quantile label_replace label_values max min rate sum time topk \
-                        job le namespace";
+const NOT_OURS: &str = "absent by histogram_quantile increase label_replace label_values max min offset or rate sum \
+                        time topk unless job le namespace";
 
 fn rendered() -> RenderedChart {
     let on = json!({"enabled": true});

@@ -159,6 +159,12 @@ impl TargetState {
             .extend(objects);
     }
 
+    /// Returns whether an object with notes waits for the rest of an apply, since half of one can end them wrongly.
+    fn is_being_applied(&self, id: &ResourceId) -> bool {
+        let mut applied = self.comparisons.applied.iter();
+        applied.any(|(_, objects)| objects.contains(id)) && !self.notes_of(id).is_empty()
+    }
+
     pub(super) fn compare_applied_if_due(&mut self, now: Millis) {
         let comparisons = &mut self.comparisons;
         if let Some((_, objects)) = comparisons.applied.take_if(|(at, _)| *at <= now) {
@@ -172,8 +178,8 @@ impl TargetState {
         while subjects.len() < BATCH
             && let Some(id) = self.comparisons.due.pop_first()
         {
-            if is_waiting(&id) || self.comparisons.behind.contains(&id) || self.awaits_snapshot(&id)
-            {
+            let is_behind = self.comparisons.behind.contains(&id) || self.is_being_applied(&id);
+            if is_behind || is_waiting(&id) || self.awaits_snapshot(&id) {
                 continue;
             }
             match self.subject(&id) {
