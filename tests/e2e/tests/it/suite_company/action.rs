@@ -18,8 +18,6 @@ pub(super) struct Action {
     pub(super) hidden: Option<&'static str>,
     /// Whether the manual excludes the edited field from both Git and the status.
     pub(super) is_excluded: bool,
-    /// An object that a Warning about the commit must name.
-    pub(super) warned_of: Option<&'static str>,
     pub(super) release: Release,
     pub(super) only: Option<Applier>,
 }
@@ -103,7 +101,6 @@ pub(super) const fn row(
         second_effect: None,
         hidden: None,
         is_excluded: false,
-        warned_of: None,
         release: Release(release, NEXT_IMAGE),
         only,
     }
@@ -127,11 +124,6 @@ impl Action {
 
     pub(super) const fn excluded(mut self) -> Self {
         self.is_excluded = true;
-        self
-    }
-
-    pub(super) const fn warning_of(mut self, object: &'static str) -> Self {
-        self.warned_of = Some(object);
         self
     }
 

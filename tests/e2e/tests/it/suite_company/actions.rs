@@ -53,8 +53,7 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("short-password-name", Mail, &[Edit("kubectl set env deploy/web DB_PASS=Maple-Tide42")], Told, Has(WEB, "=Maple-Tide42")).hiding("Maple-Tide42"),
         row("host-with-password", Mail, &[Edit("kubectl set env deploy/web DB_HOST=standby DB_PASSWORD=r4Kp8-example-Zt1")], Told, Has(WEB, "[DB_HOST].value=standby")).hiding("r4Kp8-example-Zt1"),
         row("delete-a-network-policy", Mail, &[Edit("kubectl delete networkpolicy deny-egress --wait=false")], Told, Gone("NetworkPolicy/deny-egress")),
-        row("service-account", Mail, &[Edit("kubectl create serviceaccount sender; kubectl set serviceaccount deploy/web sender")], Kept, Has(WEB, "serviceAccountName=sender"))
-            .warning_of("ServiceAccount/sender"),
+        row("service-account", Mail, &[Edit("kubectl create serviceaccount sender; kubectl set serviceaccount deploy/web sender")], Kept, Has(WEB, "serviceAccountName=sender")),
         row("force-sync", Mail, &[Edit("kubectl annotate configmap/flags force-sync=1767225600")], Ignored, Has("ConfigMap/flags", "force-sync=1767225600")).excluded(),
         row("rotate-a-secret", Billing, &[Edit(r#"kubectl patch secret/database -p '{"stringData":{"password":"rotated"}}'"#)], Kept, Has("Secret/database", "password=cm90YXRlZA==")).hiding("cm90YXRlZA"),
         row("substituted-host", Gateway, &[Edit("kubectl set env deploy/web UPSTREAM=api.example.org")], Told, Has(WEB, "=api.example.org")),

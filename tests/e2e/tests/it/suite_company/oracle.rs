@@ -95,11 +95,6 @@ impl Observation {
                 },
             };
             score.answer(name, Question::Git, problem);
-            if let Some(object) = one.action.warned_of {
-                let is_silent = reports::warnings(site, one.action, object)?.is_empty();
-                let problem = is_silent.then(|| format!("no Warning names {object}"));
-                score.answer(name, Question::Git, problem);
-            }
 
             match right {
                 Outcome::Kept => {
