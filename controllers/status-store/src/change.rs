@@ -30,7 +30,7 @@ pub struct ChangeReport {
     pub edit: Option<EditReport>,
 }
 
-/// What an editor is told beyond the state of a change.
+/// What is reported to an editor beyond the state of a change.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct EditReport {
     pub uid: Option<model::Uid>,

@@ -1,4 +1,4 @@
-//! What an editor is told about an edit that is not written.
+//! What is reported to an editor about an edit that is not written.
 //!
 //! The planner's own message may name files, appliers and objects of other namespaces, so these texts are fixed.
 

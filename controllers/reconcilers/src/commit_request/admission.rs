@@ -110,7 +110,7 @@ pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -
     }
 }
 
-/// Returns whether only `spec.appliers.allowSaves` can have admitted a request. Its readers are told nothing of the
+/// Returns whether only `spec.appliers.allowSaves` can have admitted a request. Its status reports nothing of the
 /// target, whose messages may name the objects of other namespaces.
 pub(super) fn is_from_editor(stores: &Stores, origin: &Origin, request: &CommitRequest) -> bool {
     let lacks_grant = || {
