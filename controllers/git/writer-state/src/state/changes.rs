@@ -52,6 +52,8 @@ impl Outcome {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
     last_id: u64,
+    /// The open changes up to this id have been reported as waiting for a failing push.
+    last_delayed_id: u64,
     open: BTreeMap<DeliveryNumber, Open>,
     snapshots: BTreeMap<WriteId, Open>,
     reports: Vec<ChangeReport>,
@@ -74,6 +76,8 @@ struct Open {
     edit: Option<Arc<Edit>>,
     plan: Plan,
     replaced: Replaced,
+    /// Whether it is a user's, and no report has said yet why it waits.
+    waits_silently: bool,
 }
 
 /// How much of a change later ones have replaced, after the host refused a commit of its object.
@@ -95,6 +99,14 @@ struct Plan {
 }
 
 impl Open {
+    fn hold(&mut self, cause: &Arc<Cause>) -> ChangeReport {
+        self.waits_silently = false;
+        ChangeReport {
+            held_by: Some(Arc::clone(cause)),
+            ..self.report.clone()
+        }
+    }
+
     fn finish(self, outcome: &Outcome) -> ChangeReport {
         let commit = match outcome {
             Outcome::Pushed(commit) if self.plan.is_written => Some(commit.clone()),
@@ -184,6 +196,7 @@ impl Changes {
                 edit: object.filter(|edit| !edit.old_values().is_empty()).cloned(),
                 plan: Plan::default(),
                 replaced: Replaced::Nothing,
+                waits_silently: delivery.writer.is_user(),
             },
         );
     }
@@ -265,6 +278,7 @@ impl Changes {
                     edit: None,
                     plan,
                     replaced: Replaced::Nothing,
+                    waits_silently: false,
                 },
             );
             return;
@@ -339,13 +353,26 @@ impl Changes {
 
     /// Reports why changes stay pending.
     pub(super) fn note_held(&mut self, numbers: &Numbers, refusal: &Refusal) {
-        numbers.iter().for_each(|number| self.note_decided(number));
         let cause = Arc::new(Cause::from(refusal));
-        let open = numbers.iter().filter_map(|it| self.open.get(&it));
-        self.reports.extend(open.map(|it| ChangeReport {
-            held_by: Some(Arc::clone(&cause)),
-            ..it.report.clone()
-        }));
+        for number in numbers.iter() {
+            self.note_decided(number);
+            let open = self.open.get_mut(&number);
+            self.reports.extend(open.map(|open| open.hold(&cause)));
+        }
+    }
+
+    /// Reports, once for each, that the users' changes wait because pushing fails. It reads only the new ones, since
+    /// each step of an outage calls it.
+    pub(super) fn note_failing_push(&mut self, cause: impl FnOnce() -> Cause) {
+        let last_delayed_id = std::mem::replace(&mut self.last_delayed_id, self.last_id);
+        let newest_first = self.open.values_mut().rev();
+        let new = newest_first.take_while(|open| open.report.id > last_delayed_id);
+        let silent = Vec::from_iter(new.filter(|open| open.waits_silently));
+        if !silent.is_empty() {
+            let cause = Arc::new(cause());
+            self.reports
+                .extend(silent.into_iter().rev().map(|open| open.hold(&cause)));
+        }
     }
 
     pub(super) fn note_refused_snapshot(&mut self, write: WriteId, refusal: &Refusal) {

@@ -33,6 +33,10 @@ struct Pushed {
 impl BranchState {
     /// Returns the reports about changes since the last call, in order.
     pub fn take_change_reports(&mut self) -> Vec<ChangeReport> {
+        if let Some(outage) = self.retry.as_ref().filter(|retry| retry.is_outage()) {
+            self.changes.note_failing_push(|| outage.cause());
+        }
+
         let config = |target: &TargetKey| self.targets.get(target).map(|state| &state.config);
         let taken = self
             .changes

@@ -2,7 +2,7 @@
 
 use model::{Millis, Now};
 use serde::{Deserialize, Serialize};
-use status_store::PublicationErrorKind;
+use status_store::{Cause, PublicationErrorKind};
 
 use super::{BranchState, Settings};
 use crate::cycle::CycleError;
@@ -19,6 +19,24 @@ pub struct RetryClock {
     pub attempts: u32,
     /// Time of the next attempt.
     pub retry_at: Now,
+}
+
+impl RetryClock {
+    /// Returns whether editors should hear of it. One failure is often gone at the retry, a lost race always ends, and
+    /// a refused push has a report for each object.
+    pub(super) fn is_outage(&self) -> bool {
+        use PublicationErrorKind::{Contended, NotLeader, PushRefused};
+        self.attempts > 1 && !matches!(self.cycle_error, Contended | NotLeader | PushRefused)
+    }
+
+    pub(super) fn cause(&self) -> Cause {
+        Cause {
+            reason: "PushFailing".to_owned(),
+            message: self.message.clone(),
+            remedy: "see the conditions of the GitBranch; the change is pushed once it is ready"
+                .to_owned(),
+        }
+    }
 }
 
 impl BranchState {

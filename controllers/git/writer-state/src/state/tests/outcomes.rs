@@ -94,6 +94,33 @@ pub(super) fn suspension(suspended: bool) -> BranchMessage {
     message
 }
 
+#[test]
+fn a_change_waits_with_a_reason_from_the_second_failure_on() {
+    let reasons = |sim: &Simulation| {
+        let reports = sim.reports.last.values();
+        Vec::from_iter(
+            reports.map(|report| report.held_by.as_ref().map(|cause| cause.reason.clone())),
+        )
+    };
+    let failing = Some("PushFailing".to_owned());
+    let mut sim = Simulation::new();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.end_cycle(End::Unreachable);
+    assert_eq!(reasons(&sim), [None]);
+
+    sim.advance(12_000);
+    sim.end_cycle(End::Unreachable);
+    sim.send(delivery("a", "y", 2, "bob"));
+    assert_eq!(reasons(&sim), [failing.clone(), failing]);
+
+    sim.advance(25_000);
+    sim.end_cycle(End::Works);
+    assert_eq!(
+        (sim.reports.shown(1), sim.reports.shown(2)),
+        ("Pushed", "Pushed")
+    );
+}
+
 /// Each name says what the planner does with the object.
 const NAMES: [&str; 5] = ["written", "written-too", "refused", "omitted", "unchanged"];
 
