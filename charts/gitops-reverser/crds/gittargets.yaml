@@ -1139,6 +1139,11 @@ spec:
                       - refusedFields
                       type: object
                     type: array
+                  unreportedTypes:
+                    description: The deployed types whose edits are neither committed nor reported, because the operator cannot watch their metadata.
+                    items:
+                      type: string
+                    type: array
                 type: object
               staleOverrides:
                 description: The first 50 overrides from earlier edits that keep a later change in Git from being deployed.

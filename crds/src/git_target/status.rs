@@ -229,6 +229,9 @@ pub struct Sharing {
     /// The same for cluster-scoped types.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cluster_inventory_types: Vec<String>,
+    /// The deployed types whose edits are neither committed nor reported, because the operator cannot watch their metadata.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreported_types: Vec<String>,
 }
 
 /// The leftovers and refused fields of one watch that are only counted.

@@ -59,6 +59,9 @@ pub(super) struct Target {
     /// Why spec.keepLive does not work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) keep_live_problem: Option<String>,
+    /// The deployed types whose edits are neither committed nor reported, as RESOURCE.GROUP.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) unreported_types: Vec<String>,
     /// The appliers that wait for a commit.
     pub(super) holds: Vec<Hold>,
     /// The overrides from earlier edits that keep a later change in Git from being deployed.
@@ -379,6 +382,12 @@ impl Target {
             keep_live_problem: condition("KeepLiveReady")
                 .filter(|keep_live| keep_live.status == "False")
                 .map(|keep_live| keep_live.message.clone()),
+            unreported_types: target
+                .status
+                .iter()
+                .flat_map(|status| &status.sharing)
+                .flat_map(|sharing| sharing.unreported_types.clone())
+                .collect(),
             holds: target
                 .status
                 .iter()

@@ -166,6 +166,13 @@ fn attention(report: &StatusReport) -> Vec<String> {
                 .iter()
                 .map(|problem| format!("GitTarget {}: {problem}", target.name)),
         );
+        if !target.unreported_types.is_empty() {
+            by_remedy.entry("let the operator list and watch those types, as with the chart value rbac.watchTypes; its log has the API server's answer").or_default().push(format!(
+                "Not reported: edits of {} are neither committed nor listed, because GitTarget {} cannot watch them",
+                target.unreported_types.join(", "),
+                target.name
+            ));
+        }
         lines.extend(target.holds.iter().map(describe_hold));
         lines.extend(
             target

@@ -1,4 +1,4 @@
-//! Lists the Kustomizations, Applications and ApplicationSets of a cluster.
+//! Lists the Kustomizations, Applications, ApplicationSets and HelmReleases of a cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,8 @@ use model::{Applier, ApplierKind, ApplierOwner, FolderPath};
 use serde_json::Value;
 
 use crate::client::{
-    APPLICATION, APPLICATION_SET, Api, ApiError, KUSTOMIZATION, Reference, Resource, items, text,
+    APPLICATION, APPLICATION_SET, Api, ApiError, HELM_RELEASE, KUSTOMIZATION, Reference, Resource,
+    items, text,
 };
 use crate::deployments::source_of;
 use crate::describe;
@@ -21,6 +22,8 @@ use crate::once::readable;
 pub struct Census {
     pub appliers: Vec<Listed>,
     pub sets: Vec<ApplicationSet>,
+    /// What each HelmRelease deploys to its own cluster. Older versions of Flux do not record that.
+    pub releases: BTreeMap<Name, Contents>,
     /// Why some may be missing: the lists that were forbidden.
     pub denials: Vec<String>,
 }
@@ -68,6 +71,8 @@ pub struct Contents {
     pub counts: BTreeMap<Deployed, usize>,
     /// The namespace and name of its OCIRepositories.
     pub oci_repositories: BTreeSet<(String, String)>,
+    /// Its HelmReleases.
+    pub releases: BTreeSet<Name>,
 }
 
 /// The objects of one kind in one namespace of an inventory.
@@ -86,7 +91,7 @@ pub struct ApplicationSet {
     pub children: BTreeSet<Name>,
 }
 
-/// Names an applier or an ApplicationSet.
+/// Names an applier, an ApplicationSet or a HelmRelease.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name {
     pub kind: &'static str,
@@ -135,6 +140,12 @@ impl Census {
                 .await;
             let sets = census.allowed(listed)?;
             census.sets.extend(sets);
+
+            // A denial hides no applier, and a target that needs HelmReleases reports that it cannot watch them.
+            let listed = api.list_in(HELM_RELEASE, namespace, local_release).await;
+            census
+                .releases
+                .extend(readable(listed)?.into_iter().flatten());
         }
         census.add_generated();
         Ok(census)
@@ -208,7 +219,10 @@ impl Census {
     pub fn has_shape_of(&self, other: &Self) -> bool {
         let [own, others] =
             [self, other].map(|census| census.appliers.iter().map(|listed| &listed.shape));
-        own.eq(others) && self.sets == other.sets && self.denials == other.denials
+        own.eq(others)
+            && self.sets == other.sets
+            && self.releases == other.releases
+            && self.denials == other.denials
     }
 }
 
@@ -358,6 +372,13 @@ impl Contents {
                     .oci_repositories
                     .insert((namespace.to_owned(), name.to_owned()));
             }
+            if (group, kind) == (HELM_RELEASE.group(), HELM_RELEASE.kind) {
+                contents.releases.insert(Name {
+                    kind: HELM_RELEASE.kind,
+                    namespace: namespace.to_owned(),
+                    name: name.to_owned(),
+                });
+            }
             contents
                 .children
                 .extend(Name::of_child(group, kind, namespace, name));
@@ -437,6 +458,15 @@ impl std::fmt::Display for Name {
     }
 }
 
+pub(crate) fn local_release(object: &Value) -> Option<(Name, Contents)> {
+    let inventory =
+        describe::flux_inventory(object).filter(|_| object["spec"]["kubeConfig"].is_null())?;
+    Some((
+        Name::of(HELM_RELEASE.kind, &object["metadata"]),
+        Contents::of(Some(&inventory), object),
+    ))
+}
+
 /// Returns the settings with which a Kustomization could reach another team's files or objects.
 pub(crate) fn flux_scope(Kustomization { spec, .. }: &Kustomization) -> Vec<String> {
     let path = FolderPath::root()
@@ -513,7 +543,7 @@ mod tests {
         Census {
             appliers: names.split_whitespace().map(listed).collect(),
             denials: denials.split_whitespace().map(str::to_owned).collect(),
-            sets: Vec::new(),
+            ..Census::default()
         }
     }
 

@@ -102,6 +102,7 @@ pub(super) fn record(observed: &Observed, sharing: &mut Sharing) {
         )
     };
     (sharing.inventory_types, sharing.cluster_inventory_types) = (names(true), names(false));
+    sharing.unreported_types = Vec::from_iter(observed.unreported.iter().map(ToString::to_string));
 }
 
 /// Returns the granted namespaces among those that the settings name.

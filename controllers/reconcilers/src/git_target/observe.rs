@@ -59,6 +59,8 @@ pub(super) struct Observed {
     pub(super) source_view: Option<Arc<SourceView>>,
     /// With `spec.appliers`, the types that its source cluster serves.
     pub(super) types: Option<Arc<source::TypeCatalogView>>,
+    /// The deployed types that it does not watch, and whose metadata cannot be watched either.
+    pub(super) unreported: std::collections::BTreeSet<model::TypeId>,
     /// Why the target's checkpoints are not being stored.
     pub(super) checkpoint_error: Option<String>,
     /// What the supervisor was last asked for.
@@ -117,6 +119,7 @@ pub(super) fn observe(
     let mut observed = Observed {
         lookup: None,
         types: None,
+        unreported: memory.unwatched.failing(),
         keep_live: None,
         findings: Findings::default(),
         key: TargetKey::from(object_key),

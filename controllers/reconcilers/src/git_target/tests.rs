@@ -170,6 +170,7 @@ fn new() -> Observed {
         order: None,
         generation: 0,
         resynced: BTreeMap::new(),
+        unreported: std::collections::BTreeSet::new(),
         request: None,
         now: NOW,
         subject,

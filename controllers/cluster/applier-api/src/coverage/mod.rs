@@ -52,6 +52,8 @@ pub struct Coverage {
     pub reached_namespaces: BTreeSet<String>,
     /// Whether a Kustomization reads an OCIRepository that a covered applier deploys.
     pub has_oci_sources: bool,
+    /// What the HelmReleases of covered appliers deploy, if the target turns such edits into values.
+    pub release_objects: BTreeSet<Deployed>,
     /// The roots that match nothing.
     pub missing_roots: Vec<String>,
     pub denials: Vec<String>,
@@ -317,8 +319,23 @@ impl Coverage {
                     .extend(shape.contents.namespaces.iter().cloned());
             }
             if row.as_ref().is_some_and(|row| row.is_covered) {
-                coverage.has_oci_sources |=
-                    !oci_sources.is_disjoint(&shape.contents.oci_repositories);
+                let releases = shape
+                    .contents
+                    .releases
+                    .iter()
+                    .filter(|_| rules.edits_helm_values);
+                let releases =
+                    Vec::from_iter(releases.filter_map(|name| census.releases.get(name)));
+                coverage.has_oci_sources |= releases
+                    .iter()
+                    .copied()
+                    .chain([&shape.contents])
+                    .any(|contents| !oci_sources.is_disjoint(&contents.oci_repositories));
+                coverage.release_objects.extend(
+                    releases
+                        .iter()
+                        .flat_map(|contents| contents.counts.keys().cloned()),
+                );
             }
             coverage.rows.extend(row);
         }

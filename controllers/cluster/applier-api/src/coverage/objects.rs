@@ -74,11 +74,17 @@ impl Gap {
 }
 
 impl Coverage {
-    /// Returns what the covered appliers deploy, without the operator's own configuration.
+    /// Returns what the covered appliers and their HelmReleases deploy, without the operator's own configuration.
     pub fn deployed(&self) -> impl Iterator<Item = &Deployed> {
-        self.covered()
+        let of_appliers = self
+            .covered()
             .flat_map(Row::objects)
-            .map(|(deployed, _)| deployed)
+            .map(|(deployed, _)| deployed);
+        let of_releases = self
+            .release_objects
+            .iter()
+            .filter(|deployed| deployed.group != OWN_GROUP);
+        of_appliers.chain(of_releases)
     }
 
     /// Returns what has to be turned on before a kind is watched.

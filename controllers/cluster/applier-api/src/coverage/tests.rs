@@ -40,6 +40,7 @@ struct Case {
     documents: Vec<(&'static str, Value)>,
     cluster: ClusterNames,
     held: Vec<(FolderPath, String)>,
+    edits_helm_values: bool,
 }
 
 impl Case {
@@ -69,7 +70,7 @@ impl Case {
             cluster: &self.cluster,
             folder: &FolderPath::root(),
             held: &self.held,
-            edits_helm_values: false,
+            edits_helm_values: self.edits_helm_values,
             edits_shared_files: false,
             is_own_source: &|source| source.url == OURS,
             files_at: &|_| None,
@@ -365,4 +366,33 @@ fn a_generated_artifact_is_traced_to_its_folder() {
         case.decide().rows[0].builds[0].path.as_str(),
         "apps/web/production"
     );
+}
+
+#[test]
+fn the_kinds_of_a_covered_release_are_deployed_kinds() {
+    let resource = json!({"group": "helm.toolkit.fluxcd.io", "kind": "HelmRelease", "namespace": "shop", "name": "web"});
+    let mut case = Case::of([with(
+        application("root", "apps", &[]),
+        "/status/resources",
+        json!([resource]),
+    )]);
+    let release = |name: &str, id: &str| json!({"metadata": {"namespace": "shop", "name": name}, "status": {"inventory": {"entries": [{"id": id}]}}});
+    let releases = [
+        release("web", "shop_web_networking.k8s.io_Ingress"),
+        release("stray", "shop_stray__LimitRange"),
+    ];
+    case.census
+        .releases
+        .extend(releases.iter().filter_map(crate::census::local_release));
+    let kinds = |case: &Case| {
+        Vec::from_iter(
+            case.decide()
+                .deployed()
+                .map(|deployed| deployed.kind.clone()),
+        )
+    };
+
+    assert_eq!(kinds(&case), ["HelmRelease"]);
+    case.edits_helm_values = true;
+    assert_eq!(kinds(&case), ["HelmRelease", "Ingress"]);
 }

@@ -4,7 +4,8 @@
 
 mod edits;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -24,10 +25,14 @@ use super::inventory;
 use super::observe::Observed;
 use crate::context::Context;
 use crate::object_key::NamespacedName;
+use crate::routes::Wake;
 
 const RETRY: Duration = Duration::from_secs(10);
 /// RBAC need not allow these watches, so a denial is no failure.
 const RETRY_IF_FORBIDDEN: Duration = Duration::from_secs(600);
+const FORBIDDEN: u16 = 403;
+/// The history since the watch's version has been compacted.
+const GONE: u16 = 410;
 /// Field managers have the time in whole seconds.
 const CLOCK_SLACK: Duration = Duration::from_secs(2);
 
@@ -38,6 +43,7 @@ pub(super) struct Watches(BTreeMap<(TypeId, Scope), Running>);
 #[derive(Debug)]
 struct Running {
     capture: Arc<Capture>,
+    is_failing: Arc<AtomicBool>,
     /// Has the one task of the watch, and aborts it when dropped.
     task: JoinSet<()>,
 }
@@ -45,9 +51,14 @@ struct Running {
 impl Running {
     fn start(watch: Watch) -> Self {
         let capture = Arc::clone(&watch.capture);
+        let is_failing = Arc::clone(&watch.is_failing);
         let mut task = JoinSet::new();
         task.spawn(watch.run());
-        Self { capture, task }
+        Self {
+            capture,
+            is_failing,
+            task,
+        }
     }
 
     /// A watch ends only by a panic, and is then started again.
@@ -57,6 +68,15 @@ impl Running {
 }
 
 impl Watches {
+    /// Returns the types of which an edit would go unnoticed.
+    pub(super) fn failing(&self) -> BTreeSet<TypeId> {
+        let failing = self
+            .0
+            .iter()
+            .filter(|(_, running)| running.is_failing.load(Ordering::Relaxed));
+        failing.map(|((type_id, _), _)| type_id.clone()).collect()
+    }
+
     /// Starts and stops watches, to match what the running target leaves out.
     pub(super) fn keep(
         &mut self,
@@ -86,6 +106,7 @@ impl Watches {
                     capture: Arc::clone(capture),
                     edits: Edits::since(jiff::Timestamp::now() - CLOCK_SLACK),
                     version: None,
+                    is_failing: Arc::default(),
                 })
             });
             self.0.insert(key, running);
@@ -103,6 +124,8 @@ struct Watch {
     edits: Edits,
     /// Where the next request goes on.
     version: Option<String>,
+    /// Whether its last request was rejected or not answered.
+    is_failing: Arc<AtomicBool>,
 }
 
 impl Watch {
@@ -116,18 +139,41 @@ impl Watch {
                 Some(client) => self.follow(&client).await,
                 None => Ok(RETRY),
             };
-            let pause = result.unwrap_or_else(|error| {
-                let code = match error {
-                    kube::Error::Api(status) => status.code,
-                    // Its text could quote an annotation.
-                    _ => 0,
-                };
-                tracing::debug!(target = %self.target, r#type = %self.served.type_id, code, "cannot watch the metadata");
-                self.version.take_if(|_| code == 410);
-                if code == 403 { RETRY_IF_FORBIDDEN } else { RETRY }
-            });
+            let pause = match result {
+                Ok(pause) => pause,
+                Err(error) => self.take_error(&error).await,
+            };
             tokio::time::sleep(pause).await;
         }
+    }
+
+    /// Returns the pause before the next request.
+    async fn take_error(&mut self, error: &kube::Error) -> Duration {
+        // Only the code is logged, because the text of an error could quote an annotation.
+        let code = match error {
+            kube::Error::Api(status) => status.code,
+            _ => 0,
+        };
+        if code == GONE {
+            self.version = None;
+        } else if self.set_failing(true).await {
+            tracing::warn!(target = %self.target, r#type = %self.served.type_id, code, "cannot watch the metadata, so edits of this type are not reported");
+        }
+        if code == FORBIDDEN {
+            RETRY_IF_FORBIDDEN
+        } else {
+            RETRY
+        }
+    }
+
+    /// Has the target's status updated if that is news, and returns whether it is.
+    async fn set_failing(&self, is_failing: bool) -> bool {
+        let is_news = self.is_failing.swap(is_failing, Ordering::Relaxed) != is_failing;
+        if is_news && let Some(context) = self.context.upgrade() {
+            let wake = Wake::GitTarget(NamespacedName::from(&self.target));
+            context.wakes.send(wake, Duration::ZERO).await;
+        }
+        is_news
     }
 
     /// Reads events until the API server ends the request. Returns the pause before the next one.
@@ -150,6 +196,8 @@ impl Watch {
         let events = client
             .request_events::<Value>(watch.map_err(kube::Error::BuildRequest)?)
             .await?;
+        self.set_failing(false).await;
+
         let mut events = std::pin::pin!(events);
         while let Some(event) = events.try_next().await? {
             match event {
