@@ -70,8 +70,12 @@ pub(super) fn changes(
         if upgrades || starts_pull_requests {
             fill(spec, &mirror.target.spec, "/clusterName");
         }
+        // Since `init` writes `watch`, it writes `helm` too. So only --no-helm has left that out.
+        if upgrades && spec.pointer("/appliers/watch").is_none() {
+            fill(spec, &mirror.target.spec, "/helm");
+        }
         if upgrades {
-            for pointer in ["/appliers/watch", "/appliers/allowSaves", "/helm"] {
+            for pointer in ["/appliers/watch", "/appliers/allowSaves"] {
                 fill(spec, &mirror.target.spec, pointer);
             }
         }
