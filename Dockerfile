@@ -9,6 +9,10 @@ WORKDIR /src
 COPY --from=build-helm /go/bin/helm /helm
 COPY --from=build-helm /licenses /rootfs/licenses
 COPY . .
+# The context has only the references of the clone, and Git does not read them without these directories.
+RUN mkdir -p .git/objects .git/refs
+# The commit that `--version` names, for a context that is no plain clone.
+ARG GITOPS_REVERSER_COMMIT
 # `cli` skips link-time optimisation.
 ARG PROFILE=release
 # Only dependencies are reused: Cargo compares modification times, which mislead when two checkouts share the cache.

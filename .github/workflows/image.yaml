@@ -1,14 +1,21 @@
 name: Image
 
 on:
+  push:
+    branches: ["**"]
   pull_request:
-    paths: [Dockerfile, .dockerignore, "image/**", rust-toolchain.toml, .github/workflows/image.yaml]
 
 permissions:
   contents: read
 
+concurrency:
+  group: image-${{ github.ref }}
+  cancel-in-progress: true
+
 jobs:
   build:
+    # A branch of this repository is built by its push.
+    if: github.event.pull_request.head.repo.full_name != github.repository
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -16,4 +23,5 @@ jobs:
         with:
           persist-credentials: false
       - run: docker build --build-arg PROFILE=cli --tag localhost/candidate .
-      - run: docker run --rm --read-only --cap-drop ALL --network none localhost/candidate --version
+      - name: Start the operator, which must name the commit
+        run: docker run --rm --read-only --cap-drop ALL --network none localhost/candidate --version | grep -F "$GITHUB_SHA"

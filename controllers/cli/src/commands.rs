@@ -127,7 +127,7 @@ fn has_prefix(path: &str, prefix: &str) -> bool {
 pub(crate) fn command() -> clap::Command {
     LocalCommand::augment_subcommands(clap::Command::new(PROGRAM))
         .about("Brings changes from a Kubernetes cluster into the files of a Git checkout")
-        .version(env!("CARGO_PKG_VERSION"))
+        .version(crate::version::TEXT)
         .subcommand_required(true)
         .arg_required_else_help(true)
         .args_override_self(true)

@@ -32,6 +32,7 @@ mod pull;
 mod report;
 mod save;
 mod status;
+pub mod version;
 mod views;
 mod write;
 

@@ -5,11 +5,8 @@ use serde_json::json;
 /// The version of the product.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The commit that was built, if it was provided at build time.
-pub const COMMIT: &str = match option_env!("GITOPS_REVERSER_COMMIT") {
-    Some(commit) => commit,
-    None => "unknown",
-};
+/// The commit that was built, or `unknown`.
+pub const COMMIT: &str = cli::version::COMMIT;
 
 /// Returns the response body of `/build-info`.
 pub fn as_json() -> String {

@@ -40,7 +40,7 @@ const BOOL: &str = "BOOL";
 #[derive(Debug, Clone, Parser)]
 #[command(
     name = PROGRAM,
-    version = crate::build_info::VERSION,
+    version = cli::version::TEXT,
     after_help = EXIT_CODES,
     args_override_self = true
 )]
