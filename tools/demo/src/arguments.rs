@@ -22,6 +22,9 @@ pub(crate) struct Arguments {
     /// Run this `gitops-reverser` binary instead of building one.
     #[arg(long, value_name = "FILE")]
     pub(crate) program: Option<PathBuf>,
+    /// Make the run of `cargo xtask record` instead, and write it to this file.
+    #[arg(long, hide = true, exclusive = true, value_name = "FILE")]
+    pub(crate) cast: Option<PathBuf>,
     /// Run what was built last.
     #[arg(long, hide = true)]
     pub(crate) no_build: bool,

@@ -1,7 +1,7 @@
 //! `cargo xtask demo`: runs the operator on a real cluster, and shows two users' edits becoming commits.
 //!
 //! `preflight` checks prerequisites, `overlay`, `scenario` and `release` make the edits, `checks` verifies the result, `playground` keeps
-//! everything running afterwards, and `existing` supports `--kubeconfig`.
+//! everything running afterwards, and `existing` supports `--kubeconfig`. `recording` is another run, for the README.
 #![allow(
     clippy::disallowed_methods,
     clippy::print_stdout,
@@ -15,6 +15,7 @@ mod interrupt;
 mod overlay;
 mod playground;
 mod preflight;
+mod recording;
 mod release;
 mod save;
 mod scenario;
@@ -57,9 +58,10 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
     preflight::check(arguments)?;
     let interrupt = Interrupt::listen()?;
     println!("GitOps Reverser: edits in a cluster become commits");
-    let ending = match &arguments.kubeconfig {
-        None => in_own_cluster(arguments, &interrupt),
-        Some(path) => in_existing_cluster(arguments, path, &interrupt),
+    let ending = match (&arguments.cast, &arguments.kubeconfig) {
+        (Some(cast), _) => or_interrupted(recording::run(cast, &interrupt), &interrupt),
+        (None, None) => in_own_cluster(arguments, &interrupt),
+        (None, Some(path)) => in_existing_cluster(arguments, path, &interrupt),
     };
     Ok(match ending? {
         Outcome::Completed => ExitCode::SUCCESS,

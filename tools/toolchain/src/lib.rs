@@ -19,6 +19,7 @@ pub mod node;
 mod ready_made;
 pub mod repository;
 mod requirement;
+mod rust_program;
 mod sources;
 
 use std::collections::BTreeMap;
@@ -36,6 +37,7 @@ use sha2::{Digest, Sha256};
 use self::module::Recipe;
 use self::ready_made::Search;
 
+pub use rust_program::RustProgram;
 pub use sources::{module_folder, module_folders};
 
 /// A program that can be built.

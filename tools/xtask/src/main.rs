@@ -15,8 +15,10 @@
 mod build;
 mod controlplane;
 mod demo;
+mod docs;
 mod image;
 mod lint;
+mod record;
 mod release;
 mod report;
 mod tally;
@@ -42,6 +44,9 @@ enum Command {
     Test(test::Arguments),
     /// Run the formatters and linters.
     Lint,
+    /// Build the manual as a site with navigation and search, in target/site.
+    Docs,
+    Record(record::Arguments),
     Image(image::Arguments),
     /// Run one step of a release. Files go to target/dist.
     #[command(subcommand)]
@@ -73,6 +78,8 @@ fn main() -> ExitCode {
         Command::Release(step) => release::run(&step),
         Command::Controlplane(arguments) => controlplane::run(&arguments),
         Command::Lint => lint::run(),
+        Command::Docs => docs::run(),
+        Command::Record(arguments) => record::run(&arguments),
         Command::Bench(bench) if bench.has_flag("--suite") => {
             test::Benchmarks::parse_from(bench.arguments).run()
         }

@@ -29,6 +29,26 @@ fn assert_empty(folder: &Path) {
 }
 
 #[test]
+#[ignore = "suite flux"]
+fn the_recording_shows_a_deployed_fix_and_nothing_of_this_machine() {
+    let (folder, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let file = elsewhere.path().join("run.cast");
+    let output = demo(folder.path())
+        .arg("--cast")
+        .arg(&file)
+        .output()
+        .unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+    let cast = fs::read_to_string(file).unwrap();
+    assert!(cast.contains("deployed from"), "{cast}");
+    for local in [folder.path().to_str().unwrap(), "127.0.0.1"] {
+        assert!(!cast.contains(local), "{cast}");
+    }
+    assert_empty(folder.path());
+}
+
+#[test]
 fn the_demo_passes_its_checks_and_removes_its_files() {
     let folder = tempfile::tempdir().unwrap();
     // The operator's path is relative, and not the one that the demo would find itself.
