@@ -9,6 +9,10 @@ on:
 permissions:
   contents: read
 
+env:
+  # What `--version` names. In a job's container, Git may refuse to read the runner's checkout.
+  GITOPS_REVERSER_COMMIT: ${{ github.sha }}
+
 jobs:
   check:
     runs-on: ubuntu-24.04
@@ -74,11 +78,11 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-      - run: docker build --tag localhost/candidate .
+      - run: docker build --build-arg GITOPS_REVERSER_COMMIT --tag localhost/candidate .
       - name: Start the operator and Helm, as restricted as in a Pod
         run: |
           start() { docker run --rm --read-only --cap-drop ALL --network none "$@"; }
-          start localhost/candidate --version
+          start localhost/candidate --version | grep -F "$GITHUB_SHA"
           start --volume "$PWD/charts:/charts:ro" --entrypoint /helm localhost/candidate \
             template /charts/gitops-reverser --kube-version 1.36.0 >/dev/null
       - name: Export that image
@@ -92,8 +96,45 @@ jobs:
           name: image-${{ matrix.platform }}
           path: ${{ matrix.platform }}.oci.tar
 
+  sbom:
+    needs: image
+    strategy:
+      matrix:
+        include:
+          # The binaries do not list their crates, so a scan of an image finds only Helm's modules.
+          - name: crates
+            source: file:Cargo.lock
+          - name: image-linux-amd64
+            source: oci-archive:linux-amd64.oci.tar
+          - name: image-linux-arm64
+            source: oci-archive:linux-arm64.oci.tar
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: image-*
+          merge-multiple: true
+      - uses: anchore/sbom-action/download-syft@e22c389904149dbc22b58101806040fa8d37a610 # v0.24.0
+        id: syft
+        with:
+          syft-version: v1.44.0
+      - run: '"$SYFT" scan "$SOURCE" --output "spdx-json=sbom-$NAME.spdx.json"'
+        env:
+          SYFT: ${{ steps.syft.outputs.cmd }}
+          SOURCE: ${{ matrix.source }}
+          NAME: ${{ matrix.name }}
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          if-no-files-found: error
+          name: dist-sbom-${{ matrix.name }}
+          path: sbom-${{ matrix.name }}.spdx.json
+
   chart-and-checksums:
-    needs: [check, binary]
+    needs: [check, binary, sbom]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     env:
@@ -112,6 +153,7 @@ jobs:
           merge-multiple: true
           path: target/dist
       - run: cargo xtask release chart "$REPOSITORY"
+      - run: cargo xtask release krew "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: cargo xtask release checksums
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
@@ -127,6 +169,8 @@ jobs:
     permissions:
       contents: read
       packages: write
+    outputs:
+      digest: ${{ steps.pushed.outputs.digest }}
     env:
       REPOSITORY: ${{ needs.check.outputs.repository }}
     steps:
@@ -142,6 +186,8 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
       - run: sudo target/debug/xtask release push-image "$REPOSITORY" linux-amd64.oci.tar linux-arm64.oci.tar
+      - id: pushed
+        run: echo "digest=$(sudo cat target/image-digest)" >>"$GITHUB_OUTPUT"
 
   push-chart:
     needs: [check, push-image]
@@ -161,8 +207,27 @@ jobs:
       # Without `charts`, the chart would take the image's name and tag.
       - run: helm push gitops-reverser-*.tgz "oci://${REPOSITORY%/*}/charts"
 
+  provenance:
+    needs: [check, push-image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      attestations: write
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+      - uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-checksums: SHA256SUMS
+      - uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-name: ${{ needs.check.outputs.repository }}
+          subject-digest: ${{ needs.push-image.outputs.digest }}
+
   draft-release:
-    needs: push-chart
+    needs: [push-chart, provenance]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -103,8 +103,8 @@ pub(crate) fn collect_licenses(parent: &Path) -> Command {
     command
 }
 
-/// Pushes archives of different architectures to a registry as one image index.
-pub(crate) fn push(name: &str, archives: &[PathBuf]) -> Result<()> {
+/// Pushes archives of different architectures to a registry as one image index, and writes its digest to a file.
+pub(crate) fn push(name: &str, archives: &[PathBuf], digest_file: &Path) -> Result<()> {
     let buildah = machine::install("buildah", "buildah")?;
     build::with_scratch("image", |scratch| {
         let manifest = |arguments: &[&str]| {
@@ -119,7 +119,14 @@ pub(crate) fn push(name: &str, archives: &[PathBuf]) -> Result<()> {
             let archive = format!("oci-archive:{}", archive.display());
             manifest(&["add", "index", &archive])?;
         }
-        manifest(&["push", "--all", "index", &format!("docker://{name}")])
+        let destination = format!("docker://{name}");
+        // With `--digestfile`, buildah 1.28 hides a failed push. So that flag gets a second push, which sends no layers.
+        manifest(&["push", "--all", "index", &destination])?;
+        let flag = format!("--digestfile={}", digest_file.display());
+        manifest(&["push", "--all", &flag, "index", &destination])?;
+        let digest = fs::read_to_string(digest_file)?;
+        ensure!(!digest.is_empty(), "buildah could not push {name}");
+        Ok(())
     })
 }
 

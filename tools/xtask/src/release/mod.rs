@@ -1,9 +1,11 @@
 //! `cargo xtask release`: the steps of the release workflow.
 
+mod krew;
+
 use std::env::consts::{ARCH, OS};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
@@ -35,9 +37,14 @@ pub(crate) enum Step {
         /// The default of `image.repository`.
         repository: String,
     },
+    /// Write the Krew manifest for the archives in target/dist.
+    Krew {
+        /// The repository that has the release, such as `https://github.com/OWNER/REPO`.
+        url: String,
+    },
     /// Write SHA256SUMS for the files in target/dist.
     Checksums,
-    /// Push one image for several architectures, tagged with the version.
+    /// Push one image for several architectures, tagged with the version. Its digest goes to target/image-digest.
     PushImage {
         /// Such as registry.example.com/gitops-reverser.
         repository: String,
@@ -57,11 +64,18 @@ pub(crate) fn run(step: &Step) -> Result<ExitCode> {
             None => archive(&build_binaries()?, &dist),
         },
         Step::Chart { repository } => package_chart(repository, &dist),
-        Step::Checksums => write_checksums(&dist),
+        Step::Krew { url } => {
+            let manifest = krew::manifest(url, VERSION, &checksums(&dist)?)?;
+            write(&dist.join(krew::FILE), &manifest)
+        }
+        Step::Checksums => write(&dist.join(CHECKSUMS), &checksums(&dist)?),
         Step::PushImage {
             repository,
             archives,
-        } => image::push(&format!("{repository}:{VERSION}"), archives),
+        } => {
+            let digest_file = build::target_directory()?.join("image-digest");
+            image::push(&format!("{repository}:{VERSION}"), archives, &digest_file)
+        }
     }?;
     Ok(ExitCode::SUCCESS)
 }
@@ -163,7 +177,8 @@ fn with_repository(values: &str, repository: &str) -> Result<String> {
     Ok(values.replace(LOCAL, &format!("repository: {repository}")))
 }
 
-fn write_checksums(dist: &Path) -> Result<()> {
+/// Returns what `shasum` prints for the files of a release.
+fn checksums(dist: &Path) -> Result<String> {
     let mut names = Vec::new();
     for entry in fs::read_dir(dist)? {
         names.push(entry?.file_name());
@@ -176,13 +191,23 @@ fn write_checksums(dist: &Path) -> Result<()> {
         dist.display()
     );
     // Linux and macOS both have shasum.
-    succeeds(
-        Command::new("shasum")
-            .args(["--algorithm", "256"])
-            .args(names)
-            .stdout(fs::File::create(dist.join(CHECKSUMS))?)
-            .current_dir(dist),
-    )
+    let output = Command::new("shasum")
+        .args(["--algorithm", "256"])
+        .args(names)
+        .stderr(Stdio::inherit())
+        .current_dir(dist)
+        .output()
+        .context("cannot run shasum")?;
+    ensure!(
+        output.status.success(),
+        "shasum ended with {}",
+        output.status
+    );
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+fn write(path: &Path, text: &str) -> Result<()> {
+    fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]
