@@ -32,6 +32,7 @@ pub mod pull_requests;
 pub mod redis;
 pub mod relay;
 pub mod review_proxy;
+pub mod tls_proxy;
 pub mod tunnel;
 pub mod usage;
 pub mod wait;

@@ -19,6 +19,16 @@ use crate::{Kubeconfig, Kubectl, Workbench, tools, wait};
 /// The address of test servers as seen from Pods; also `git.example.com` and `redis.example.com`.
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 
+/// The variables with which a test in the node finds the tools that were built outside.
+pub const TOOL_VARIABLES: [&str; 6] = [
+    "HOME",
+    "XDG_CACHE_HOME",
+    "GOPATH",
+    "GOMODCACHE",
+    "KUBEBUILDER_ASSETS",
+    "TOOLS_FROM_SOURCE",
+];
+
 const START_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Prints what a kubelet, a container runtime or kube-proxy would change on a machine.
@@ -41,7 +51,7 @@ pub struct Node {
 ///
 /// Of the environment, only `variables` get there. Fails if the node has changed the machine.
 pub fn run_test(variables: &[&str], test: impl FnOnce(&Node) -> Result<()>) -> Result<()> {
-    if env::var_os("IN_NODE").is_some() {
+    if is_inside() {
         let directory = env::var_os("NODE_DIR").context("NODE_DIR is not set")?;
         let directory = directory.into();
         return test(&Node { directory });
@@ -61,6 +71,11 @@ pub fn run_test(variables: &[&str], test: impl FnOnce(&Node) -> Result<()>) -> R
         workbench.keep();
     }
     result
+}
+
+/// Returns whether this process runs in a node, and so has no network.
+pub fn is_inside() -> bool {
+    env::var_os("IN_NODE").is_some()
 }
 
 /// Returns whether the test passed, and the state of the machine while the node still runs.
@@ -136,7 +151,9 @@ impl Node {
 
     /// Returns the kubeconfig of a new user, who has no rights yet.
     pub fn user(&self, name: &str) -> Result<Kubeconfig> {
-        let path = self.directory.join(format!("user-{name}.conf"));
+        // A colon would split the path in `KUBECONFIG`.
+        let file = format!("user-{}.conf", name.replace(':', "-"));
+        let path = self.directory.join(file);
         fs::write(&path, output(Command::new(script()).args(["user", name]))?)?;
         Ok(Kubeconfig::existing(path))
     }

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use crate::{cache_folder, conda, machine};
 
 /// Programs, and the Debian packages that have them.
-const DEBIAN: [(&str, &str); 10] = [
+const DEBIAN: [(&str, &str); 11] = [
     ("containerd", "containerd"),
     ("crun", "crun"),
     ("/usr/lib/cni/ptp", "containernetworking-plugins"),
@@ -19,13 +19,15 @@ const DEBIAN: [(&str, &str); 10] = [
     ("catatonit", "catatonit"),
     ("pgrep", "procps"),
     ("nsenter", "util-linux"),
+    ("age-keygen", "age"),
 ];
 
-const CONDA_FORGE: [&str; 4] = [
+const CONDA_FORGE: [&str; 5] = [
     "kubernetes=1.34.3",
     crate::helm::IMAGE_PACKAGE,
     "etcd=3.4.16",
     "coredns=1.8.4",
+    "prometheus=2.34.0",
 ];
 
 /// Installs what is missing, and returns the value of `PATH` that finds the node's programs first.

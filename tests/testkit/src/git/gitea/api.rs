@@ -74,6 +74,13 @@ impl Gitea {
         self.set_permission(name, writer, "write")
     }
 
+    /// Lets everybody read a repository without a login.
+    pub fn make_public(&self, repository: &str) -> Result<()> {
+        let path = format!("/repos/{OWNER}/{repository}");
+        self.api(&self.owner, "PATCH", &path, &json!({"private": false}))
+            .map(drop)
+    }
+
     /// Gives an account that permission in a repository, such as `read`, in place of the one it has.
     pub fn set_permission(
         &self,
@@ -109,6 +116,15 @@ impl Gitea {
     pub fn protect_branch(&self, repository: &str, branch: &str) -> Result<()> {
         let path = format!("/repos/{OWNER}/{repository}/branch_protections");
         let wanted = json!({"rule_name": branch, "enable_push": false});
+        self.api(&self.owner, "POST", &path, &wanted).map(drop)
+    }
+
+    /// Blocks the pushes to a branch, except those of the owner.
+    pub fn reserve_branch(&self, repository: &str, branch: &str) -> Result<()> {
+        let path = format!("/repos/{OWNER}/{repository}/branch_protections");
+        let wanted = json!({
+            "rule_name": branch, "enable_push": true, "enable_push_whitelist": true, "push_whitelist_usernames": [OWNER],
+        });
         self.api(&self.owner, "POST", &path, &wanted).map(drop)
     }
 

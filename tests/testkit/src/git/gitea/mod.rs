@@ -7,6 +7,7 @@ mod client;
 mod pull_requests;
 
 use std::fs;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -79,6 +80,16 @@ impl Gitea {
             owner,
             workbench,
         })
+    }
+
+    /// Returns where it listens for HTTP.
+    pub fn http_address(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.http_port).into()
+    }
+
+    /// Returns where it listens for SSH.
+    pub fn ssh_address(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.ssh_port).into()
     }
 
     /// Returns the address of a repository over HTTP.

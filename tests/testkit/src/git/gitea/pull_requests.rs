@@ -11,7 +11,7 @@ use crate::{GitClone, Repository, wait};
 
 struct GiteaHost<'a> {
     gitea: &'a Gitea,
-    /// Has the name of the repository.
+    name: String,
     bot: Account,
     credential: Value,
     has_second_token: Cell<bool>,
@@ -23,13 +23,7 @@ impl Gitea {
     pub fn host(&self, name: &str, files: &[(&str, &str)]) -> Result<Box<dyn Host + '_>> {
         let bot = self.create_account(name)?;
         self.create_repository(name, &bot)?;
-        let host = GiteaHost {
-            gitea: self,
-            credential: self.bot_credential(&bot, "first")?,
-            bot,
-            has_second_token: Cell::new(false),
-            repository: self.repository(name)?,
-        };
+        let host = self.host_with(name, &bot, self.bot_credential(&bot, "first")?)?;
         let clone = host.checkout()?;
         for (path, content) in files {
             clone.write(path, content)?;
@@ -38,16 +32,30 @@ impl Gitea {
         clone.git(&["push", "--quiet", "origin", "HEAD:refs/heads/main"])?;
         host.repository
             .git(&["config", "receive.denyNonFastForwards", "true"])?;
-        let protection = json!({
-            "rule_name": "main", "enable_push": true, "enable_push_whitelist": true, "push_whitelist_usernames": [OWNER],
-        });
-        host.api("POST", "branch_protections", &protection)?;
+        self.reserve_branch(name, "main")?;
         host.api(
             "POST",
             "labels",
             &json!({"name": LABEL, "color": "#00aabb"}),
         )?;
         Ok(Box::new(host))
+    }
+
+    /// Returns a repository as it is, with the password of its bot as the credential.
+    pub fn existing_host(&self, name: &str, bot: &Account) -> Result<Box<dyn Host + '_>> {
+        let credential = json!({"username": bot.name(), "password": bot.password()});
+        Ok(Box::new(self.host_with(name, bot, credential)?))
+    }
+
+    fn host_with(&self, name: &str, bot: &Account, credential: Value) -> Result<GiteaHost<'_>> {
+        Ok(GiteaHost {
+            gitea: self,
+            name: name.to_owned(),
+            bot: bot.clone(),
+            credential,
+            has_second_token: Cell::new(false),
+            repository: self.repository(name)?,
+        })
     }
 
     fn bot_credential(&self, bot: &Account, token: &str) -> Result<Value> {
@@ -58,7 +66,7 @@ impl Gitea {
 
 impl GiteaHost<'_> {
     fn api(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
-        let path = format!("/repos/{OWNER}/{}/{path}", self.bot.name());
+        let path = format!("/repos/{OWNER}/{}/{path}", self.name);
         self.gitea.api(self.gitea.owner(), method, &path, body)
     }
 
@@ -84,7 +92,7 @@ impl Host for GiteaHost<'_> {
     }
 
     fn url(&self) -> String {
-        self.gitea.url(self.bot.name())
+        self.gitea.url(&self.name)
     }
 
     fn api_url(&self) -> String {
@@ -107,7 +115,7 @@ impl Host for GiteaHost<'_> {
     }
 
     fn checkout(&self) -> Result<GitClone> {
-        Gitea::clone(self.gitea, self.bot.name(), self.gitea.owner())
+        Gitea::clone(self.gitea, &self.name, self.gitea.owner())
     }
 
     fn pull_requests(&self) -> Result<Vec<PullRequest>> {
