@@ -81,7 +81,7 @@ fn one_command_covers_every_application() -> Result<()> {
             Ok(())
         })?;
         // The root is covered too.
-        ensure!(run("status")?.matches("  covered\n").count() == 31);
+        ensure!(run("status --all")?.matches("  covered\n").count() == 31);
         Ok(())
     })
 }

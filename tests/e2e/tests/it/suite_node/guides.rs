@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::mirror::Mirror;
 use serde_json::json;
-use testkit::wait;
+use testkit::{Kubectl, wait};
 
 use super::folder::Folder;
 use super::load::Load;
@@ -19,10 +19,11 @@ pub(super) const ADMISSION_KINDS: &str =
     "validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings";
 const ADMIN: &str = "kubernetes-super-admin";
 
-/// Returns the `helm install` command of a page.
-fn helm_install(page: &str) -> &str {
-    let mut lines = example(page, "helm install").lines();
-    lines.find(|line| line.starts_with("helm install")).unwrap()
+/// Returns the `helm install` command of a page, on one line.
+pub(super) fn helm_install(page: &str) -> String {
+    let block = example(page, "helm install").replace("\\\n", "");
+    let command = block.lines().find(|line| line.starts_with("helm install"));
+    command.unwrap().split(" #").next().unwrap().to_owned()
 }
 
 pub(super) fn install(site: &Site) -> Result<()> {
@@ -134,10 +135,13 @@ pub(super) fn uninstall(site: &Site, load: &mut Load) -> Result<()> {
         folder.names()? == documents,
         "documents were added or removed"
     );
+    check_nothing_is_left(&site.admin)
+}
+
+pub(super) fn check_nothing_is_left(admin: &Kubectl) -> Result<()> {
     let kinds = "apiservices,crds,clusterroles,clusterrolebindings,roles,rolebindings";
-    let names = site.kubectl(&format!(
-        "get {kinds},{ADMISSION_KINDS} --all-namespaces -o name"
-    ))?;
+    let kinds = format!("{kinds},{ADMISSION_KINDS}");
+    let names = admin.run(&["get", &kinds, "--all-namespaces", "-o", "name"])?;
     let is_ours = |name: &&str| name.contains(RELEASE) || name.contains("configbutler.ai");
     let left: Vec<&str> = names.lines().filter(is_ours).collect();
     ensure!(left.is_empty(), "{left:?} are left");

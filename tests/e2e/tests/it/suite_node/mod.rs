@@ -2,7 +2,7 @@
 //!
 //! `site` is the cluster with its Git host and Redis, `guides` follows the manual, and `pods` finds the operator.
 //! `matrix` lists the restarts; `load` edits objects during each, and `folder` checks what Git has afterwards.
-//! `applications`, `authors` and `charts` are tests of their own, on nodes without audit flags.
+//! `applications`, `authors`, `charts` and `tasks` are tests of their own, on nodes without audit flags.
 #![allow(
     clippy::print_stdout,
     reason = "the suite reports its progress and measurements"
@@ -18,12 +18,13 @@ mod load;
 mod matrix;
 mod pods;
 mod site;
+mod tasks;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use testkit::node;
+use testkit::node::{self, Node};
 
 use self::load::Load;
 use self::matrix::Selection;
@@ -37,11 +38,16 @@ fn step<T>(name: &str, run: impl FnOnce() -> Result<T>) -> Result<T> {
     result
 }
 
-/// Runs a test on a new node. One node runs at a time: two would starve each other into webhook timeouts.
+/// Runs a test on a new node with the image, a Git host and Redis.
 fn on_a_node(variables: &[&str], test: impl FnOnce(&Site) -> Result<()>) -> Result<()> {
+    on_a_bare_node(variables, |node| test(&step("image", || Site::new(node))?))
+}
+
+/// Runs a test on a new node. One node runs at a time: two would starve each other into webhook timeouts.
+fn on_a_bare_node(variables: &[&str], test: impl FnOnce(&Node) -> Result<()>) -> Result<()> {
     static RUNNING: Mutex<()> = Mutex::new(());
     let _guard = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
-    node::run_test(variables, |node| test(&step("image", || Site::new(node))?))
+    node::run_test(variables, test)
 }
 
 #[test]

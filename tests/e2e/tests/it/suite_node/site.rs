@@ -19,6 +19,8 @@ use crate::manual::Terminal;
 pub(super) const RELEASE: &str = "gitops-reverser";
 /// The file, in the terminal's directory, with the values that make the operator trust the Git host.
 pub(super) const TRUST_VALUES: &str = "trust.json";
+/// The image's CA roots, and the CA of the Git host.
+pub(super) const CA_BUNDLE: &str = "/var/lib/ca-certificates.crt";
 /// A second tag of the image.
 pub(super) const NEXT_TAG: &str = "next";
 
@@ -34,9 +36,8 @@ pub(super) struct Site<'a> {
 
 impl<'a> Site<'a> {
     pub(super) fn new(node: &'a Node) -> Result<Self> {
-        let archive = operator::program()?.with_extension("oci.tar");
-        let roots = image::check_archive(&archive)?;
-        node.load_image(&archive)?;
+        let authority = Authority::new("git-ca")?;
+        let trust = load_image(node, &authority)?;
         node.tag_image(
             image::NAME,
             &format!("localhost/gitops-reverser:{NEXT_TAG}"),
@@ -44,22 +45,14 @@ impl<'a> Site<'a> {
 
         let access = Access::basic(GIT_USER, GIT_PASSWORD);
         let git = GitServer::builder().access(access).tls().start()?;
-        let authority = Authority::new("git-ca")?;
         git.serve_certificate(&authority.issue_server(&["git.example.com"])?)?;
         let git_route = Forwarder::at((node::ADDRESS, 443), &git.address().to_string())?;
         let redis = Redis::start()?;
         let redis_route = Forwarder::at((node::ADDRESS, 6379), &redis.address())?;
 
-        // No Secret has a `ca.crt`, so a push works only if the operator reads the file that the image ships.
-        let bundle = "/var/lib/ca-certificates.crt";
-        fs::write(bundle, roots + &authority.certificate())?;
-        let trust = json!({
-            "volumes": [{"name": "roots", "hostPath": {"path": bundle, "type": "File"}}],
-            "volumeMounts": [{"name": "roots", "mountPath": format!("/{}", image::CA_ROOTS), "readOnly": true}],
-        });
         let terminal = Terminal::new(env::var_os("PATH").context("no PATH")?, &node.admin())?;
         terminal.home.write(TRUST_VALUES, trust.to_string())?;
-        terminal.run(&format!("git config --global http.sslCAInfo {bundle}"))?;
+        terminal.run(&format!("git config --global http.sslCAInfo {CA_BUNDLE}"))?;
 
         let admin = node.kubectl(&node.admin());
         admin.apply_all(&[local_volume()?])?;
@@ -117,6 +110,20 @@ impl<'a> Site<'a> {
         ))?;
         pods::settled_leader(self).map(drop)
     }
+}
+
+/// Checks and imports the image, and returns the values that add a CA to its roots.
+///
+/// No Secret then needs a `ca.crt`, so a push works only if the operator reads the file that the image ships.
+pub(super) fn load_image(node: &Node, authority: &Authority) -> Result<Value> {
+    let archive = operator::program()?.with_extension("oci.tar");
+    let roots = image::check_archive(&archive)?;
+    node.load_image(&archive)?;
+    fs::write(CA_BUNDLE, roots + &authority.certificate())?;
+    Ok(json!({
+        "volumes": [{"name": "roots", "hostPath": {"path": CA_BUNDLE, "type": "File"}}],
+        "volumeMounts": [{"name": "roots", "mountPath": format!("/{}", image::CA_ROOTS), "readOnly": true}],
+    }))
 }
 
 /// Returns the values that connect the operator to Redis.
