@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use e2e::env::{GIT_PASSWORD, GIT_USER};
 use testkit::wait;
 
-use super::site::{RELEASE, Site};
+use super::site::{CA_BUNDLE, RELEASE, Site};
 use super::{guides, on_a_node, step};
 use crate::applications::recorded;
 
@@ -51,7 +51,7 @@ fn one_command_covers_every_application() -> Result<()> {
         let program = e2e::operator::program()?;
         let run = |arguments: &str| {
             site.terminal.run(&format!(
-                "cd repository; GIT_USERNAME={GIT_USER} GIT_TOKEN={GIT_PASSWORD} '{}' {arguments}",
+                "cd repository; GIT_SSL_CAINFO={CA_BUNDLE} GIT_USERNAME={GIT_USER} GIT_TOKEN={GIT_PASSWORD} '{}' {arguments}",
                 program.display()
             ))
         };
@@ -80,8 +80,10 @@ fn one_command_covers_every_application() -> Result<()> {
             );
             Ok(())
         })?;
-        // The root is covered too.
-        ensure!(run("status --all")?.matches("  covered\n").count() == 31);
+        // The root deploys only appliers, whose edits need a flag.
+        let status = run("status --all")?;
+        ensure!(status.matches("  covered\n").count() == 30, "{status}");
+        ensure!(status.contains("init --apply --appliers"), "{status}");
         Ok(())
     })
 }

@@ -94,7 +94,10 @@ pub(super) fn one_team(platform: &Platform) -> Result<()> {
             "kubectl scale deployment/cache -n data --replicas={count}"
         ))
     };
-    lacks(&scale(2)?, &["Warning"])?;
+    let credential = "kubectl set env deployment/cache -n data DB_PASSWORD=hunter2";
+    lacks(&bob.run(credential)?, &["Warning"])?;
+    bob.run("kubectl set env deployment/cache -n data DB_PASSWORD-")?;
+    scale(2)?;
     alice.run("kubectl set env deployment/worker -n shop LOG_LEVEL=first-team")?;
     platform.commit_by("alice", "main", "first-team")?;
     let cache = platform
