@@ -24,7 +24,7 @@ use super::target::{DesiredValue, Edit, FileLocation, Target};
 use super::{DesiredChange, in_place, marker, position, route_changes, text};
 use crate::graph::graph_of;
 use crate::merge::is_delete;
-use crate::node::{Node, Supplier};
+use crate::node::{ImagePart, Node, Supplier};
 use crate::overlay::Overlay;
 use crate::remove::alone;
 use crate::{BuildError, Cache, Id, PatchMode, Render, build_with};
@@ -277,9 +277,12 @@ impl<'a> Author<'a> {
             && !merged
                 .iter()
                 .any(|delta| matches!(delta.difference, Difference::Items(..)));
+        // In a person's patch, the new image would replace the name by which releases reach it, and leave no record.
+        let ends_releases = self.scope.is_owned && merged.iter().any(is_released_patch_image);
         if self.own.is_empty()
             && base.aliases.entries.is_empty()
             && only_sets_values
+            && !ends_releases
             && let Some(files) = self.extend_existing(&merged, cache)?
             && let Some(files) = self.complete(files, desired, cache)?
         {
@@ -485,6 +488,23 @@ impl<'a> Author<'a> {
         );
         Ok(rest.refused.is_empty().then_some(files))
     }
+}
+
+/// Whether a difference is that of an image which a patch names, and an `images` entry gives a version.
+fn is_released_patch_image(delta: &Delta<'_>) -> bool {
+    let Difference::Other(
+        Node {
+            supplier: Supplier::Image(parts),
+            ..
+        },
+        _,
+    ) = delta.difference
+    else {
+        return false;
+    };
+    let mut versions = parts.tag.iter().chain(&parts.digest);
+    matches!(parts.original, Supplier::Patch(_))
+        && versions.any(|part| matches!(part, ImagePart::Entry(_)))
 }
 
 /// The live value of what is secret or not known must not be written, also not as part of a new item.

@@ -57,7 +57,8 @@ impl Route<'_, '_> {
         };
         let pinned = entry_of(&parts.tag).or(entry_of(&parts.digest));
         // A new name in the document would leave the entry matching nothing, so it goes to the entry. If that changes
-        // other objects, the document supplies all parts instead.
+        // other objects, the document supplies all parts instead. Where people release by that entry, it has to be a
+        // patch of ours, which records the image that it hides.
         if let Some(ImagePart::Before(_)) = differing
             .iter()
             .find(|part| part.part == Part::Name)
@@ -67,6 +68,9 @@ impl Route<'_, '_> {
             let can_rename = self.router.renames_in_entry && self.router.is_writable(site);
             let loses_version = after.tag.is_none() && after.digest.is_none();
             if !can_rename || loses_version {
+                if self.router.scope.is_owned {
+                    return Err(self.pinned(site, way)?);
+                }
                 return self.document_image(way, wanted);
             }
             self.router.has_renamed_in_entry = true;

@@ -16,6 +16,8 @@ use crate::{BuildError, Cache, Id, Render};
 
 /// The first line of a patch that is ours.
 pub const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
+/// Keeps a reviewer from reading a new variable as a removed one.
+const APPENDED: &str = "# An item that is deleted here and added by the next patch is new. That keeps it last, and never twice in its list.\n";
 
 /// The place of an object's patches in one kustomization.
 pub(super) struct OwnPatches<'a> {
@@ -124,7 +126,9 @@ impl<'a> OwnPatches<'a> {
             .collect();
         let mut ours = Vec::new();
         if let Some(merge) = content.merge {
-            let text = format!("{HEADER}{}", yaml::canonical(merge.as_object()?));
+            let body = yaml::canonical(merge.as_object()?);
+            let may_append = !content.operations.is_empty() && body.contains("$patch: delete");
+            let text = [HEADER, if may_append { APPENDED } else { "" }, &body].concat();
             ours.push(self.entry(Form::Merge, text, style, &mut files)?);
         }
         if !content.operations.is_empty() {

@@ -245,7 +245,9 @@ impl Planner<'_, '_> {
         match self.try_with(SharedFiles::Edit, ids)? {
             // A base that other builds read is overridden, like one outside the folder.
             Err(refusal) if ids.len() == 1 && refusal.issue == Some(IssueKind::WriteFanIn) => {
-                Ok(self.try_with(SharedFiles::Override, ids)?.or(Err(refusal)))
+                let overridden = self.try_with(SharedFiles::Override, ids)?;
+                Ok(overridden
+                    .map_err(|obstacle| Box::new(refuse::not_overridden(*refusal, *obstacle))))
             }
             tried => Ok(tried),
         }

@@ -197,9 +197,19 @@ impl Planner<'_, '_> {
             return None;
         }
         if let Some(other) = self.folder.other_reader_of(file) {
+            let is_namesake = self
+                .folder
+                .appliers()
+                .iter()
+                .any(|own| own.reach.build.owner == other.owner);
+            let place = if is_namesake {
+                " of another cluster"
+            } else {
+                ""
+            };
             return Some(Refusal {
                 message: format!(
-                    "another deployment, by {}, reads the same file and would change too",
+                    "another deployment, by {}{place}, reads the same file and would change too",
                     other.owner
                 ),
                 ..refuse::shared_file(file)

@@ -127,6 +127,48 @@ fn our_digest_or_name_is_stale_once_the_overlay_has_another_tag() {
 }
 
 #[test]
+fn a_fix_that_leaves_a_shared_entry_is_stale_once_the_entry_has_another_tag() {
+    let worker = WEB.replace("name: web", "name: worker");
+    let in_document = (
+        "resources: [web.yaml, worker.yaml]\nimages:\n- {name: nginx, newTag: v2}\n",
+        "nginx:v2",
+        "other:v2",
+    );
+    let in_patch = (
+        "resources: [../base, worker.yaml]\npatchesStrategicMerge: [web.yaml]\nimages:\n- {name: nginx, newName: example.com/nginx, newTag: v2}\n",
+        "example.com/nginx:v2",
+        "example.com/nginx:fix",
+    );
+    for (kustomization, released, fix) in [in_document, in_patch] {
+        let mut site = Site::new();
+        site.repo.put(OVERLAY, kustomization);
+        site.repo.put("apps/web/production/web.yaml", WEB);
+        site.repo.put("apps/web/production/worker.yaml", &worker);
+        site.live = WEB.replace("nginx:v1", released);
+        site.edit(released, fix);
+        assert_eq!(site.repo.text("apps/web/production/web.yaml"), WEB);
+        assert_eq!(site.stale(), [""; 0]);
+
+        site.push(OVERLAY, "newTag: v2", "newTag: v3");
+        assert_eq!(site.stale().len(), 1, "{fix}");
+    }
+}
+
+#[test]
+fn an_automated_image_of_a_shared_base_is_refused_for_its_automation() {
+    let mut site = Site::new();
+    site.push(
+        BASE,
+        "nginx:v1",
+        r#"nginx:v1 # {"$imagepolicy": "flux-system:web"}"#,
+    );
+    let fix = edit(&site.repo, WEB, &WEB.replace("nginx:v1", "nginx:v2"));
+    let outcome = site.repo.apply(&event(fix));
+    let refusal = outcome.refusals().next().unwrap();
+    assert!(refusal.message.contains("image automation"), "{refusal}");
+}
+
+#[test]
 fn a_copied_list_stays_stale_through_later_edits_until_its_comment_goes() {
     let mut site = Site::new();
     site.edit("threads=4", "threads=8");

@@ -152,6 +152,19 @@ pub(crate) fn automated(at: &Location) -> Refusal {
     }
 }
 
+/// A shared file would need an override, which has an `obstacle`. If that is one of the build, such as image automation,
+/// its remedy is the right one: editing the shared file would change other deployments.
+pub(crate) fn not_overridden(shared: Refusal, obstacle: Refusal) -> Refusal {
+    if obstacle.issue != Some(IssueKind::KustomizeRenderRefused) {
+        return shared;
+    }
+    Refusal {
+        message: format!("{}; {}", shared.message, obstacle.message),
+        remedy: obstacle.remedy,
+        ..shared
+    }
+}
+
 /// Several builds outside the folder would change with the edit.
 pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
     let mut refusal = fan_in(kustomization);
@@ -240,10 +253,16 @@ pub(crate) fn no_single_application(id: &ResourceId, paths: &[&FolderPath]) -> R
             "{id} is new, and no single application fits it and its path; its namespace has {named}"
         ),
     };
+    let remedy = match paths {
+        [] => "add it in Git, for a chart as a template or through its values",
+        _ => {
+            "give it the label app or app.kubernetes.io/name of one application, refer to it from there, or add its document in Git"
+        }
+    };
     Refusal {
         actor: Actor::Author,
         message,
-        remedy: "give it the label app or app.kubernetes.io/name of one application, refer to it from there, or add its document in Git".to_owned(),
+        remedy: remedy.to_owned(),
         ..ambiguous(id, &[])
     }
 }
