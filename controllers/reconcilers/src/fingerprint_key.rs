@@ -17,7 +17,7 @@ use tokio::sync::OnceCell;
 use crate::failure::Failure;
 
 /// The name of the Secret.
-const SECRET: &str = "gitops-reverser-fingerprint-key";
+const SECRET: &str = model::sanitize::FINGERPRINT_KEY_SECRET;
 /// The entry that holds the key.
 const ENTRY: &str = "fingerprint.key";
 

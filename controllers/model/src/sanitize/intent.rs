@@ -7,6 +7,9 @@ use crate::capture::controllers::is_listed;
 use crate::object::{LeftOut, LiveObject};
 use crate::resource::ResourceId;
 
+/// The Secret that the operator creates in its own namespace once a target encrypts.
+pub const FINGERPRINT_KEY_SECRET: &str = "gitops-reverser-fingerprint-key";
+
 /// Returns why the object is left out, or `None` when it is mirrored.
 pub(super) fn left_out(
     live: &LiveObject,
@@ -55,6 +58,7 @@ fn generated(
         {
             Some("release record of Helm")
         }
+        ("", "secrets") if name == FINGERPRINT_KEY_SECRET => Some("key of GitOps Reverser"),
         ("", "configmaps" | "endpoints") if leader => Some("leader-election record"),
         ("", "endpoints") if is_generated_endpoints(live, metadata) => {
             Some("endpoints of a Service")

@@ -13,7 +13,7 @@ use serde_json::Value;
 use sops::{EncryptedBytes, EncryptedDocument, Identities, Recipient};
 
 use super::planner::Planner;
-use super::{ListLive, Outcome, Policy};
+use super::{ListLive, Omission, Outcome, Policy};
 
 /// Returns the policy with the public keys of the appliers that would read an outcome's new encrypted documents.
 /// `None` if none of them can be had.
@@ -54,8 +54,9 @@ fn public_keys(secret: &DesiredObject) -> Option<BTreeSet<Recipient>> {
 }
 
 impl Planner<'_, '_> {
-    /// Refuses a new document for a Secret that an applier needs in order to read that document.
-    pub(super) fn refuse_credential(&self, object: &DesiredObject) -> Option<Refusal> {
+    /// Leaves out a Secret that an applier would need in order to read its document. That is how every cluster is set
+    /// up, so it is no difference to repair.
+    pub(super) fn leave_out_credential(&self, object: &DesiredObject) -> Option<Omission> {
         let id = object.id();
         if !object.is_sensitive() || self.folder.contains(id) {
             return None;
@@ -67,24 +68,11 @@ impl Planner<'_, '_> {
             _ => build.git_credential.as_ref() == Some(id),
         };
 
-        let (what, owner) =
-            self.policy
-                .applier_builds()
-                .iter()
-                .find_map(|build| match &build.decryption {
-                    Decryption::WithSecret(key) if key == id => {
-                        Some(("decryption key", &build.owner))
-                    }
-                    _ => is_credential_of(build).then_some(("Git credential", &build.owner)),
-                })?;
-        Some(refusal(
-            RefusalCode::ApplierCredential,
-            id,
-            format!(
-                "{id} gets no document, because it is a {what} that {owner} may need to read the repository"
-            ),
-            "keep a copy outside of Git, and list the Secret in spec.exclude",
-        ))
+        let is_key_of = |build: &ApplierBuild| matches!(&build.decryption, Decryption::WithSecret(key) if key == id);
+
+        let mut builds = self.policy.applier_builds().iter();
+        let build = builds.find(|build| is_key_of(build) || is_credential_of(build))?;
+        Some(Omission::ApplierCredential(build.owner.clone()))
     }
 
     /// Refuses a new encrypted file that one of its appliers is known not to decrypt.

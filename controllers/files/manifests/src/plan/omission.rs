@@ -48,6 +48,8 @@ pub enum Omission {
     NoDocument(NoDocumentReason),
     /// No covered applier deploys to its namespace.
     NoApplication,
+    /// It is a Secret that this applier needs in order to read the repository.
+    ApplierCredential(ApplierOwner),
 }
 
 impl Omission {
@@ -64,6 +66,7 @@ impl Omission {
             Self::NotApplied(_) => "NotApplied",
             Self::NoDocument(_) => "NoDocument",
             Self::NoApplication => "NoApplication",
+            Self::ApplierCredential(_) => RefusalCode::ApplierCredential.as_str(),
         }
     }
 
@@ -85,6 +88,7 @@ impl Omission {
                 format!("change {path} with sops, or undo the change in the cluster")
             }
             Self::KeyUnavailable(_) => "give sops access to a key of the file".to_owned(),
+            Self::ApplierCredential(_) => "keep a copy outside of Git".to_owned(),
             Self::NoApplication => "add an application for its namespace in Git".to_owned(),
             Self::NoDocument(NoDocumentReason::RunsOnce) => {
                 "add its document in Git, if the applier should run it".to_owned()
@@ -116,6 +120,7 @@ impl Omission {
             | Self::KeyUnavailable(_)
             | Self::NotApplied(_)
             | Self::NoApplication
+            | Self::ApplierCredential(_)
             | Self::NoDocument(_) => None,
         }
     }
@@ -150,6 +155,10 @@ impl fmt::Display for Omission {
                 "its file cannot be compared without the private key: {why}"
             ),
             Self::NoDocument(cause) => write!(f, "it has no document, and {cause}"),
+            Self::ApplierCredential(owner) => write!(
+                f,
+                "it is a decryption key or a Git credential that {owner} may need to read the repository"
+            ),
             Self::NoApplication => write!(f, "no covered application is in its namespace"),
             Self::NotApplied(path) => write!(
                 f,

@@ -35,8 +35,8 @@ impl<'a> Planner<'a, '_> {
         if let Some(decision) = self.refuse_placement(id, object)? {
             return Ok(Some(decision));
         }
-        if let Some(refusal) = self.refuse_credential(object) {
-            return Ok(Some(Decision::refused(refusal)));
+        if let Some(why) = self.leave_out_credential(object) {
+            return Ok(Some(Decision::LeftOut { why }));
         }
         // An object that has a document is placed to be encrypted.
         if self.policy.applications().is_none() || !self.folder.made(id).is_empty() {

@@ -54,7 +54,17 @@ fn plan(mut repo: TestRepo, name: &str, key: Option<&NewIdentity>) -> Option<Ref
         outcome = repo.plan(&intents, Mode::Apply);
     }
 
-    let code = outcome.refusals().next().map(|refusal| refusal.code);
+    let is_credential = outcome.decisions.iter().any(|it| {
+        matches!(
+            it.decision,
+            manifests::plan::Decision::LeftOut {
+                why: manifests::plan::Omission::ApplierCredential(_)
+            }
+        )
+    });
+    let refusal = outcome.refusals().next().map(|refusal| refusal.code);
+    assert!(!is_credential || (refusal.is_none() && outcome.differences.omitted.is_empty()));
+    let code = refusal.or(is_credential.then_some(ApplierCredential));
     assert_eq!(outcome.edits.is_empty(), code.is_some());
     code
 }
