@@ -366,6 +366,9 @@ fn inventory_types(coverage: &Coverage, catalog: &TypeCatalog) -> BTreeSet<TypeI
     let kinds = coverage.deployed().filter(is_default);
     let known = kinds.filter_map(|deployed| catalog.find(&deployed.group, &deployed.kind));
 
+    // The result of a sync has a namespace for cluster-scoped objects too.
+    let known = known.filter(|known| known.namespaced);
+
     let mut types = BTreeSet::from_iter(known.map(|known| known.type_id.clone()));
     types.retain(|type_id| !is_never_mirrored(type_id));
     types.extend(

@@ -366,7 +366,9 @@ impl Contents {
                 kind: kind.to_owned(),
                 namespace: namespace.to_owned(),
             };
-            *contents.counts.entry(deployed).or_default() += 1;
+            if !is_created_namespace(applier, kind, name) {
+                *contents.counts.entry(deployed).or_default() += 1;
+            }
             if kind == OCI_REPOSITORY {
                 contents
                     .oci_repositories
@@ -456,6 +458,14 @@ impl std::fmt::Display for Name {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.kind, self.key())
     }
+}
+
+/// Argo CD's `CreateNamespace` puts a Namespace without a document into a sync's result, and not into the comparison.
+fn is_created_namespace(applier: &Value, kind: &str, name: &str) -> bool {
+    let is_compared = |resource: &Value| resource["kind"] == kind && resource["name"] == name;
+    kind == "Namespace"
+        && applier["kind"] == APPLICATION.kind
+        && !items(&applier["status"]["resources"]).any(is_compared)
 }
 
 pub(crate) fn local_release(object: &Value) -> Option<(Name, Contents)> {

@@ -171,8 +171,13 @@ fn has_new_source(application: &Value, index: Option<usize>) -> bool {
 }
 
 fn argocd_entry(resource: &Value) -> String {
-    let part = |key: &str| resource[key].as_str().unwrap_or_default();
-    Inventory::entry(part("group"), part("kind"), part("namespace"), part("name"))
+    let [group, kind, namespace, name] =
+        ["group", "kind", "namespace", "name"].map(|key| part(resource, key));
+    Inventory::entry(group, kind, namespace, name)
+}
+
+fn part<'r>(resource: &'r Value, key: &str) -> &'r str {
+    resource[key].as_str().unwrap_or_default()
 }
 
 fn argocd_reading(application: &Value, index: Option<usize>) -> Reading {
@@ -246,17 +251,30 @@ fn argocd_created(inventory: &Inventory, status: &Value) -> Inventory {
 
 /// The comparison lags behind a sync, so the sync's result counts too.
 pub(crate) fn argocd_inventory(compared: &[Value], state: &Value) -> Inventory {
+    // A result has the destination's namespace for a cluster-scoped object too. The comparison knows better.
+    let type_of = |resource| ["group", "kind"].map(|key| part(resource, key));
+    let cluster_scoped = compared
+        .iter()
+        .filter(|resource| part(resource, "namespace").is_empty());
+    let cluster_scoped = std::collections::BTreeSet::from_iter(cluster_scoped.map(type_of));
+    let result_entry = |result| match type_of(result) {
+        [group, kind] if cluster_scoped.contains(&[group, kind]) => {
+            Inventory::entry(group, kind, "", part(result, "name"))
+        }
+        _ => argocd_entry(result),
+    };
+
     let is_pruned =
         |result: &&Value| result["status"] == "Pruned" || result["status"] == "PruneSkipped";
     let (pruned, synced): (Vec<_>, Vec<_>) =
         items(&state["syncResult"]["resources"]).partition(is_pruned);
-    let pruned: std::collections::BTreeSet<_> = pruned.into_iter().map(argocd_entry).collect();
+    let pruned: std::collections::BTreeSet<_> = pruned.into_iter().map(result_entry).collect();
     let compared = compared
         .iter()
         .filter(|resource| resource["requiresPruning"] != true);
     compared
-        .chain(synced)
         .map(argocd_entry)
+        .chain(synced.into_iter().map(result_entry))
         .filter(|entry| !pruned.contains(entry))
         .collect()
 }
@@ -279,6 +297,19 @@ mod tests {
             name: ObjectName::new(name).unwrap(),
         };
         reading.inventory.as_ref().unwrap().contains(&id, "Role")
+    }
+
+    #[test]
+    fn a_cluster_scoped_object_is_in_the_inventory_once() {
+        let role = |namespace| json!({"group": "rbac.authorization.k8s.io", "kind": "ClusterRole", "namespace": namespace, "name": "reader"});
+        let inventory = argocd_inventory(
+            &[role("")],
+            &json!({"syncResult": {"resources": [role("shop")]}}),
+        );
+        assert_eq!(
+            Vec::from_iter(inventory.objects()),
+            [["rbac.authorization.k8s.io", "ClusterRole", "", "reader"]]
+        );
     }
 
     #[test]

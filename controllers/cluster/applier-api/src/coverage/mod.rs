@@ -1,5 +1,6 @@
 //! Decides which appliers a target with `spec.appliers` covers. The operator and `init` both ask here. Pure.
 
+mod generated;
 mod lineage;
 mod objects;
 #[cfg(test)]
@@ -232,8 +233,10 @@ impl Rules<'_> {
             .collect()
     }
 
-    fn row(&self, shape: &Shape, descent: Option<&Descent>) -> Row {
-        let gap = self.gap(shape, descent);
+    fn row(&self, shape: &Shape, descent: Option<&Descent>, lacks_values_file: bool) -> Row {
+        let gap = self
+            .gap(shape, descent)
+            .or_else(|| lacks_values_file.then(|| generated::NO_VALUES_FILE.to_owned()));
         let has_release = shape.has_chart
             || shape
                 .contents
@@ -296,6 +299,7 @@ impl Coverage {
             ..Self::default()
         };
 
+        let without_values_file = generated::without_values_file(census, rules);
         let oci_sources = BTreeSet::from_iter(
             census
                 .appliers
@@ -303,8 +307,11 @@ impl Coverage {
                 .filter_map(|listed| listed.shape.oci_source()),
         );
         for shape in census.appliers.iter().map(|listed| &listed.shape) {
-            let descent = descents.get(&Name::from(&shape.applier));
-            let row = rules.deploys_here(shape).then(|| rules.row(shape, descent));
+            let name = Name::from(&shape.applier);
+            let descent = descents.get(&name);
+            let row = rules
+                .deploys_here(shape)
+                .then(|| rules.row(shape, descent, without_values_file.contains(&name)));
             match row.as_ref().filter(|row| row.is_covered) {
                 Some(row) => coverage.add_namespaces(shape, row, descent),
                 // Otherwise anybody could stop the edits of a folder by naming it.
@@ -459,7 +466,7 @@ impl Coverage {
             row.has_shared_files = other.is_some();
             row.problem = other.map(|other| {
                 let place = if other.owner == row.owner { " of another cluster" } else { "" };
-                format!("another deployment, by {}{place}, has the same files, so edits are written only with spec.kustomize.sharedFiles: Edit", other.owner)
+                format!("another deployment, by {}{place}, has the same files, so edits are written only with spec.kustomize.sharedFiles: Edit, which init --apply --shared sets", other.owner)
             });
         }
     }

@@ -396,3 +396,38 @@ fn the_kinds_of_a_covered_release_are_deployed_kinds() {
     case.edits_helm_values = true;
     assert_eq!(kinds(&case), ["HelmRelease", "Ingress"]);
 }
+
+#[test]
+fn a_generated_application_of_a_shared_chart_needs_a_values_file() {
+    let chart = |name, path, children, helm| {
+        with(
+            generated(application(name, path, children)),
+            "/spec/source/helm",
+            helm,
+        )
+    };
+    let inline = json!({"values": "replicas: 2"});
+    let mut case = Case::of([
+        chart(
+            "root",
+            "apps",
+            &["inline", "file", "alone"],
+            json!({"releaseName": "root"}),
+        ),
+        chart("inline", "charts/web", &[], inline.clone()),
+        chart(
+            "file",
+            "charts/web",
+            &[],
+            json!({"valueFiles": ["/values/file.yaml"]}),
+        ),
+        chart("alone", "charts/mail", &[], inline),
+    ]);
+    case.edits_helm_values = true;
+    case.assert(&[
+        ("root", None),
+        ("inline", Some("no values file")),
+        ("file", None),
+        ("alone", None),
+    ]);
+}

@@ -37,6 +37,15 @@ impl<'a> Known<'a> {
             );
             paths.insert(path, value);
         }
+        let through_variables = Vec::from_iter(
+            chart
+                .templates
+                .iter()
+                .flat_map(|template| named_through_variables(template, &paths)),
+        );
+        for path in through_variables {
+            paths.entry(path).or_insert(&Value::Null);
+        }
         // Helm overwrites a subchart's globals with those of its parent.
         paths.retain(|path, _| {
             path.iter()
@@ -96,4 +105,48 @@ fn named_in(template: &Template) -> Vec<Path> {
         }
     }
     paths
+}
+
+/// Returns the paths that `$values.autoscaling.maxReplicas` may name: that key in each known map that ends like this.
+fn named_through_variables(template: &Template, known: &BTreeMap<Path, &Value>) -> Vec<Path> {
+    let is_in_name = |letter: char| letter.is_alphanumeric() || "._".contains(letter);
+    let names = template.text.split('$').skip(1);
+    let names = BTreeSet::from_iter(
+        names.filter_map(|rest| rest.split(|letter| !is_in_name(letter)).next()),
+    );
+
+    let mut paths = Vec::new();
+    for name in names {
+        let keys = Path::from_iter(name.split('.').skip(1).map(str::to_owned));
+        let Some((key, parent @ [_, ..])) = keys.split_last() else {
+            continue;
+        };
+        let maps = known
+            .iter()
+            .filter(|(path, held)| held.is_object() && path.ends_with(parent));
+        paths.extend(maps.map(|(path, _)| join(path, key)));
+    }
+    paths
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_key_behind_a_variable_is_known_in_the_map_of_its_parent() {
+        let template = Template {
+            keys: Vec::new(),
+            path: "templates/hpa.yaml".into(),
+            text: "{{ $v := .Values.java }}maxReplicas: {{ $v.autoscaling.maxReplicas | default 4 }} {{ $v.other }}".into(),
+        };
+        let map = json!({"enabled": true});
+        let known = BTreeMap::from([(vec!["java".to_owned(), "autoscaling".to_owned()], &map)]);
+        assert_eq!(
+            named_through_variables(&template, &known),
+            [["java", "autoscaling", "maxReplicas"]]
+        );
+    }
 }

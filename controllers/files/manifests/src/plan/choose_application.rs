@@ -26,6 +26,8 @@ struct Candidate<'a> {
     is_eligible: bool,
     /// Whether it runs a workload in the object's namespace.
     has_workload: bool,
+    /// Whether those are only Jobs, as in a folder of migrations.
+    runs_only_jobs: bool,
     affinity: Affinity,
 }
 
@@ -41,11 +43,18 @@ impl<'a> Candidate<'a> {
         let has_workload = id.namespace.is_some() && beside.iter().any(is_workload);
         let is_application = id.namespace.is_none() || has_workload;
 
+        let runs_only_jobs = has_workload
+            && beside
+                .iter()
+                .filter(|object| is_workload(object))
+                .all(|object| object["kind"] == "Job");
+
         let affinity = Affinity::of(live, beside);
         Self {
             home,
             is_eligible: is_local || (is_application && affinity != Affinity::default()),
             has_workload,
+            runs_only_jobs,
             affinity,
         }
     }
@@ -71,6 +80,15 @@ impl<'a> Planner<'a, '_> {
         candidates.extend(self.directory_candidates(id, live)?);
         let all = Vec::from_iter(candidates.iter().map(|candidate| candidate.home.clone()));
 
+        // Beside an application that keeps running, a folder of Jobs takes only what belongs to them.
+        if candidates
+            .iter()
+            .any(|candidate| candidate.has_workload && !candidate.runs_only_jobs)
+        {
+            candidates.retain(|candidate| {
+                !candidate.runs_only_jobs || candidate.affinity != Affinity::default()
+            });
+        }
         if candidates.iter().any(|candidate| candidate.is_eligible) {
             candidates.retain(|candidate| candidate.is_eligible);
         } else {

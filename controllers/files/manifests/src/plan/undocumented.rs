@@ -35,12 +35,15 @@ impl Planner<'_, '_> {
             return None;
         }
         // These may be its document, and have their own remedies.
-        let has_template = matches!(
-            self.leave_out_unknown(object),
-            Some(Decision::LeftOut {
-                why: Omission::TokenInName(_)
-            })
-        );
+        // Under `spec.appliers`, what a template has given has an applier's mark.
+        let may_be_deployed = object.applier().is_some() || self.policy.applications().is_none();
+        let has_template = may_be_deployed
+            && matches!(
+                self.leave_out_unknown(object),
+                Some(Decision::LeftOut {
+                    why: Omission::TokenInName(_)
+                })
+            );
         if has_template || self.folder.unresolved(id, &object.served().kind).is_some() {
             return None;
         }

@@ -228,6 +228,24 @@ fn a_build_of_several_namespaces_without_a_workload_takes_no_new_object() {
 }
 
 #[test]
+fn a_folder_of_jobs_leaves_a_new_object_to_the_application_that_keeps_running() {
+    let workload = |version: &str, kind: &str| {
+        format!(
+            "apiVersion: {version}\nkind: {kind}\nmetadata: {{name: work, namespace: demo}}\nspec: {{template: {{}}}}\n"
+        )
+    };
+    let mut repo = company()
+        .with(
+            "apps/mail/other.yaml",
+            &config("quota", "k: one").replace("demo", "other"),
+        )
+        .with("apps/mail/work.yaml", &workload("apps/v1", "Deployment"))
+        .with("apps/jobs/work.yaml", &workload("batch/v1", "Job"));
+    cover(&mut repo, &["apps/mail", "apps/jobs"], |_| ());
+    assert_writes_below(&create(&mut repo, &config("a", "k: one")), "apps/mail/");
+}
+
+#[test]
 fn nothing_is_planned_before_the_appliers_are_known() {
     let mut repo = company();
     cover(&mut repo, &[], |applications| {
@@ -300,5 +318,23 @@ fn a_file_is_not_written_while_argo_cd_skips_it() {
     assert_writes_below(
         &change(&mut repo, "mail", "apps/mail"),
         "apps/mail/mail.yaml",
+    );
+}
+
+#[test]
+fn a_controllers_object_is_not_taken_for_the_output_of_a_template() {
+    let mut repo = company().with("apps/mail/team.yaml", &config("'${TEAM}'", "k: one"));
+    repo.policy.kustomize.keep_substitutions = true;
+    let created = "  managedFields:\n  - {manager: kube-controller-manager, operation: Update, time: '2026-01-01T00:00:00Z', fieldsV1: {'f:data': {'f:k': {}}}}\n";
+    let live = config("generated", "k: one").replacen(
+        "metadata:\n",
+        &format!("metadata:\n  creationTimestamp: '2026-01-01T00:00:00Z'\n{created}"),
+        1,
+    );
+
+    let outcome = repo.apply(&event(edit(&repo, &live, &live)));
+    assert!(
+        outcome.refusals().next().is_none() && outcome.differences.omitted.is_empty(),
+        "{outcome:?}"
     );
 }

@@ -1,0 +1,36 @@
+//! Finds the Applications of a chart whose values have no file that an edit could go to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Rules;
+use crate::census::{Census, Name, Shape};
+
+pub(super) const NO_VALUES_FILE: &str = "a chart or an ApplicationSet generates it, and it has no values file in the repository; give it one in helm.valueFiles";
+
+/// Such an Application has no document for inline values. Its chart's defaults take an edit only if nobody shares them.
+pub(super) fn without_values_file(census: &Census, rules: &Rules<'_>) -> BTreeSet<Name> {
+    let is_only_chart = |shape: &&Shape| shape.has_chart && rules.documents_of(shape).is_empty();
+    let charts = census.appliers.iter().map(|listed| &listed.shape);
+    let charts = Vec::from_iter(charts.filter(is_only_chart));
+    let rendered = BTreeSet::from_iter(charts.iter().flat_map(|shape| &shape.contents.children));
+
+    let mut readers = BTreeMap::<_, usize>::new();
+    for build in charts.iter().flat_map(|shape| rules.own_builds(shape)) {
+        *readers.entry(&build.path).or_default() += 1;
+    }
+
+    let lacks_file = |shape: &&&Shape| {
+        let is_generated =
+            shape.generator.is_some() || rendered.contains(&Name::from(&shape.applier));
+        let has_values_file = shape
+            .values_files
+            .iter()
+            .any(|file| (rules.is_own_source)(&file.source));
+        let has_own_defaults = rules
+            .own_builds(shape)
+            .any(|build| rules.edits_shared_files || readers[&build.path] == 1);
+        is_generated && !has_values_file && !has_own_defaults
+    };
+    let lacking = charts.iter().filter(lacks_file);
+    lacking.map(|shape| Name::from(&shape.applier)).collect()
+}
