@@ -254,6 +254,7 @@ fn status(row: &Row, content: Content, is_copy: bool) -> Status {
         ChangeState::NotWritten { cause, .. } => (State::NotWritten, Some(cause)),
     };
     let cause = cause.map(|cause| match is_copy {
+        true if matches!(state, State::Pending) => Cause::for_waiting_editor(&cause.reason),
         true => Cause::for_editor(&cause.reason),
         false => Cause::clone(cause),
     });

@@ -17,6 +17,19 @@ impl Cause {
             remedy: remedy.to_owned(),
         }
     }
+
+    /// The same for an edit that is tried again.
+    pub fn for_waiting_editor(reason: &str) -> Self {
+        match reason {
+            "HelmValues" => Self {
+                reason: reason.to_owned(),
+                message: "its chart cannot be fetched or rendered at the moment".to_owned(),
+                remedy: "if that lasts, ask an administrator to run kubectl reverser status"
+                    .to_owned(),
+            },
+            _ => Self::for_editor(reason),
+        }
+    }
 }
 
 #[rustfmt::skip]
@@ -26,17 +39,18 @@ fn texts(reason: &str) -> (&'static str, &'static str) {
         "SubstitutedSecret" => ("it may contain a value that comes from a Secret", "refer to the Secret, or make the change in Git"),
         "SubstitutedValue" | "RenderDoesNotMatchLive" | "TokenInName" => ("Git has a variable or a reference in place of the value", "change the value where it is defined"),
         "NewSubstitutionToken" => ("the applier would substitute its ${…} token", "escape the token, and commit it yourself"),
-        "SuppliedByApplier" => ("the Kustomization or Application sets this value itself", "change it there"),
+        "SuppliedByApplier" => ("the Kustomization or Application sets or substitutes this value", "change it there, or where its variable is defined"),
         "AppliedElsewhere" => ("the object comes from a chart or a source that is not covered", "change it in its values or its source"),
         "NotWatched" => ("edits of this object are not watched, as is usual for Secrets, cluster-scoped objects and appliers", IN_GIT),
-        "HelmValues" => ("it could not be turned into values of the chart", "change the values or the chart in Git"),
-        "WriteBoundaryRefused" => ("no file takes it without changing something else, such as another cluster", IN_GIT),
+        "HelmValues" => ("it could not be written to the values of the chart", "change the values or the chart in Git"),
+        "WriteBoundaryRefused" => ("no file takes it without changing something else, such as another cluster or the updates by image automation", IN_GIT),
         "AmbiguousLayout" | "AmbiguousTarget" | "UnrenderedPlacement" | "UnknownOrigin" => ("it is not clear which application the object belongs to", "give it the app label of its application, or add it in Git"),
         "NoDocument" | "ControllerOwned" | "ClusterGenerated" => ("Git has no document for the object", "add it with kubectl reverser pull --new, if it belongs there"),
-        "EncryptionNotConfigured" | "ApplierCannotDecrypt" | "ApplierCredential" | "EncryptedInput" | "EncryptedBase" => ("the object has to be encrypted in a way that the operator cannot provide", "make the change in Git, with sops"),
+        "EncryptionNotConfigured" | "ApplierCannotDecrypt" | "EncryptedInput" | "EncryptedBase" => ("the object has to be encrypted in a way that the operator cannot provide", "make the change in Git, with sops"),
+        "ApplierCredential" => ("Flux or Argo CD needs this Secret to read Git", "keep a copy outside of Git"),
         "SecretInAnnotation" => ("an annotation repeats a secret value, and is left out", "remove the annotation"),
         "Autoscaled" => ("an autoscaler sets the replica count", "edit the autoscaler"),
-        "Paused" => ("the object is paused", "undo the edit, then run kubectl reverser resume"),
+        "Paused" => ("the object was paused", "if it still is, undo the edit, then run kubectl reverser resume"),
         "Suspended" => ("commits are suspended, as during a trial", "it is committed without your name if it is still live when they resume; otherwise make it in Git"),
         "Excluded" => ("the object is excluded from commits", IN_GIT),
         "PruneNever" | "PruneLimitExceeded" | "RemovalWithheld" | "DocumentChanged" => ("the removal stays out of Git, so the applier can undo it", "remove it in Git"),

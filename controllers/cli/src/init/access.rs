@@ -137,8 +137,17 @@ fn reachable(
 ) -> Result<RepositoryUrl, Problem> {
     let mut failures = Vec::new();
     for url in forms {
-        match try_git(arguments, url, token)? {
+        match try_git(
+            arguments,
+            url,
+            token,
+            ca_certificates(arguments)?.as_deref(),
+        )? {
             None => return Ok(url.clone()),
+            // The address is right, so the others would only hide the remedy.
+            Some(denial @ (Denial::Right | Denial::Certificate)) => {
+                return Err(anyhow!("nothing was changed: {}", denial.describe(url)).into());
+            }
             Some(denial) => failures.push(denial.describe(url)),
         }
     }
@@ -174,6 +183,7 @@ pub(super) fn try_git(
     arguments: &Arguments,
     url: &RepositoryUrl,
     token: &Secret<String>,
+    ca: Option<&str>,
 ) -> anyhow::Result<Option<Denial>> {
     if !may_send_token(url) {
         return Ok(Some(Denial::Unreachable(
@@ -208,12 +218,11 @@ pub(super) fn try_git(
         .args(["-c", HELPER, "-c", "http.followRedirects=false"])
         .env("LOGIN_USER", Login::username())
         .env("LOGIN_TOKEN", token.expose());
-    command.envs(
-        arguments
-            .ca_file
-            .iter()
-            .map(|file| ("GIT_SSL_CAINFO", file)),
-    );
+    if let Some(ca) = ca {
+        let file = directory.path().join("ca.crt");
+        std::fs::write(&file, ca).context("cannot write the certificates for git")?;
+        command.env("GIT_SSL_CAINFO", file);
+    }
     match arguments.trial {
         true => command.args(["ls-remote", "--heads", "--", url.as_str()]),
         false => command.args([

@@ -133,7 +133,11 @@ impl Run<'_> {
         let mut entries = Value::Null;
         if !tokens.is_empty() || arguments.replace_token {
             let token = login.token(&mirror.url, access::rights(arguments, &mirror.url))?;
-            self.try_token(token, ca.as_deref())?;
+            let stored_ca = stored
+                .as_ref()
+                .and_then(Token::stored)
+                .and_then(|login| login.ca);
+            self.try_token(token, ca.as_deref().or(stored_ca.as_deref()))?;
             entries = json!({"username": Login::username(), "password": token.expose()});
         } else if std::env::var_os("GIT_TOKEN").is_some() {
             complain(
@@ -164,7 +168,7 @@ impl Run<'_> {
         }
         // A stored Secret may have the CA.
         let may_be_trusted = self.existing.is_some() && ca.is_none();
-        let denial = access::try_git(self.arguments, url, token)?;
+        let denial = access::try_git(self.arguments, url, token, ca)?;
         match denial {
             None => {}
             Some(ref denial @ Denial::Unreachable(_)) => {

@@ -91,7 +91,10 @@ fn event(row: &Row) -> Option<PendingEvent> {
 
     let (warning, message) = match (
         &report.state,
-        cause.map(|cause| Cause::for_editor(&cause.reason)),
+        cause.map(|cause| match report.state {
+            ChangeState::Pending => Cause::for_waiting_editor(&cause.reason),
+            _ => Cause::for_editor(&cause.reason),
+        }),
         url,
     ) {
         (ChangeState::Unchanged, ..) => return None,

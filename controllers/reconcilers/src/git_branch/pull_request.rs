@@ -243,11 +243,14 @@ pub(super) fn event(object: &GitBranch, after: &GitBranchStatus) -> Option<Pendi
     })
 }
 
-/// Returns the advice to append to the error of a direct push. Hosts have no common wording for a protected branch.
+/// Returns the advice to append to the error of a push. Hosts have no common wording for a protected branch.
 pub(crate) fn hint(view: &BranchView, fault: PublicationErrorKind) -> &'static str {
     match (fault, &view.pull_request) {
         (PublicationErrorKind::PushRefused, None) => {
-            "; if the branch is protected, write to another one through a GitBranch with spec.pullRequest"
+            "; if the branch is protected, write to another one through a GitBranch with spec.pullRequest, as kubectl reverser init --apply --pull-request sets up"
+        }
+        (PublicationErrorKind::Credential, _) => {
+            "; replace the credential in its Secret, as kubectl reverser init --apply --replace-token does"
         }
         _ => "",
     }

@@ -120,6 +120,28 @@ fn later_kinds_are_committed_or_reported(company: &Company) -> Result<()> {
         .map(drop)
 }
 
+fn she_hears_of_an_outage(company: &Company) -> Result<()> {
+    company.env.git.set_read_only(true);
+    company.run_as("ada", &format!("kubectl {}", recolor(0, "delayed")))?;
+    company.wait_to_read(
+        ADA,
+        &events_of("configmap/app-0"),
+        "cannot push at the moment",
+    )?;
+    company.wait_to_read(ADA, &format!("{STATUS} configmap/app-0"), "exit 3")?;
+
+    company.env.git.set_read_only(false);
+    company.wait_for_commit("delayed", "apps/app-0/")
+}
+
+/// Does what the chart value `rbac.watchTypes.mode=selected` does.
+fn forbid_watching_secrets(company: &Company) -> Result<()> {
+    company.run(
+        r#"types=$(kubectl api-resources --verbs=watch -o name | cut -d. -f1 | grep -vx secrets | sed 's/.*/"&"/' | paste -sd,)
+        kubectl patch clusterrole gitops-reverser-watch --type=json -p "[{\"op\":\"replace\",\"path\":\"/rules/0/resources\",\"value\":[$types]}]""#,
+    ).map(drop)
+}
+
 fn another_tenant_learns_nothing(company: &Company) -> Result<()> {
     company.add_user("tenant")?;
     company.run("kubectl create namespace other; kubectl create rolebinding tenant -n other --clusterrole=edit --user=tenant")?;
@@ -156,10 +178,17 @@ fn an_editor_is_told_what_became_of_each_edit() -> Result<()> {
         a_credential_is_refused_and_not_kept(&company)?;
         a_reverted_edit_keeps_its_lines(&company)?;
         later_kinds_are_committed_or_reported(&company)?;
+        she_hears_of_an_outage(&company)?;
         another_tenant_learns_nothing(&company)?;
 
         let commits = company.our_commits()?;
+        forbid_watching_secrets(&company)?;
         company.restart()?;
+        company.wait_to_read(
+            None,
+            "kubectl reverser status",
+            "Not reported: edits of secrets",
+        )?;
         company.wait_to_read(ADA, STATUS, "reverted, not committed")?;
         ensure!(company.our_commits()? == commits);
         Ok(())
