@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use anyhow::{Context, Result};
-use toolchain::Tool;
+use anyhow::Result;
 use toolchain::repository::{cargo, root};
+use toolchain::{RustProgram, Tool};
 
 use super::steps::Setting::{Fixed, NewSeed, Sizes};
 use super::steps::Step::{
@@ -89,11 +89,13 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
         FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "deployed::flux", &[]),
         Tests("e2e", "applications::flux::", &[]), Tests("e2e", "applications::recorded::edits_", &[]),
-        Scenarios(&["suite_flux::"], APPLIER),
+        Tests("e2e", "guides::after_init::every_guide_", &[]),
+        Tests("demo", "the_recording_", &[]), Scenarios(&["suite_flux::"], APPLIER),
     ] },
     Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
         Program("ip", "iproute2"), ARGO_CD,
         Tests("e2e", "examples::argocd", &[]), Tests("e2e", "deployed::argocd", &[]),
+        Tests("e2e", "guides::after_init::the_guide_works_beside_argocd", &[]),
         Tests("e2e", "applications::argocd::one_command_covers_an_app", &[]), Tests("e2e", "applications::argocd::one_command_covers_what", &[]),
         Tests("e2e", "deployed::schemas::every_field_of_argocd", &[]), Scenarios(&["suite_argocd::"], APPLIER),
     ] },
@@ -105,6 +107,7 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "company", about: "everyday actions after init --apply, beside Flux and Argo CD; prints a score", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Tests("e2e", "suite_company::beside_flux", &[]), Tests("e2e", "suite_company::beside_argocd", &[]),
+        GITEA, Tests("e2e", "suite_company::with_pull_requests", &[]),
     ] },
     Suite { name: "keep-live", about: "holds of Flux and Argo CD beside a colleague, a tenant, an outage and a dead operator", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
@@ -253,15 +256,7 @@ fn build_previous_operator() -> Result<()> {
 
 /// Checks licences, banned crates and sources. Advisories need the internet and are not checked.
 fn check_licences() -> Result<()> {
-    let tools = root().join("target/tools");
-    let version = cargo().args(["deny", "--version"]).output();
-    if !version.is_ok_and(|version| version.status.success()) {
-        let install = ["install", "cargo-deny", "--locked", "--root"];
-        succeeds(cargo().args(install).arg(&tools))?;
-    }
-    let inherited = std::env::var_os("PATH").unwrap_or_default();
-    let path = std::iter::once(tools.join("bin")).chain(std::env::split_paths(&inherited));
-    let path = std::env::join_paths(path).context("a directory of PATH has a colon in its name")?;
-    let check = ["deny", "check", "bans", "licenses", "sources"];
-    succeeds(cargo().args(check).env("PATH", path))
+    let mut deny = Command::new(RustProgram::CARGO_DENY.ensure()?);
+    deny.args(["check", "bans", "licenses", "sources"]);
+    succeeds(deny.current_dir(root()))
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use e2e::attribution::AuditSetup;
 use e2e::env::{EnvOptions, GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE, REPOSITORY, TestEnv};
 use serde_json::{Value, json};
-use testkit::{ControlPlane, Controllers, Person, Tool, Tools, wait};
+use testkit::{ControlPlane, Controllers, Person, Repository, Tool, Tools, wait};
 
 use crate::manual::Terminal;
 
@@ -17,7 +17,19 @@ pub(crate) const TARGET: &str = REPOSITORY;
 pub(crate) struct Company {
     pub(crate) env: TestEnv,
     pub(crate) terminal: Terminal,
+    pub(crate) remote: Remote,
     _audit: Option<AuditSetup>,
+}
+
+/// The repository on its host.
+pub(crate) struct Remote {
+    pub(crate) url: String,
+    pub(crate) repository: Repository,
+    /// The login of the operator and the appliers.
+    pub(crate) user: String,
+    pub(crate) token: String,
+    /// The name and the password with which people push.
+    pub(crate) colleague: (String, String),
 }
 
 impl Company {
@@ -83,7 +95,12 @@ impl Company {
     }
 
     /// Clones the repository of an environment, whose operator does not run yet.
-    pub(crate) fn on(mut env: TestEnv) -> Result<Self> {
+    pub(crate) fn on(env: TestEnv) -> Result<Self> {
+        Self::on_remote(env, None)
+    }
+
+    /// The same, or with a repository on another host.
+    pub(crate) fn on_remote(mut env: TestEnv, remote: Option<Remote>) -> Result<Self> {
         // After a kill, the next process would wait for the Lease to expire.
         env.chart.args.push("--leader-elect=false".to_owned());
 
@@ -95,14 +112,25 @@ impl Company {
             e2e::operator::program()?.with_file_name("kubectl-reverser"),
             terminal.home.path("kubectl-reverser"),
         )?;
-        terminal.run(&format!(
-            "git config --global user.name Colleague; git config --global user.email colleague@example.com
-            git clone --quiet {} repository",
-            env.git.url(REPOSITORY)
-        ))?;
+        terminal.run("git config --global user.name Colleague; git config --global user.email colleague@example.com")?;
+
+        let remote = remote.unwrap_or_else(|| Remote {
+            url: env.git.url(REPOSITORY),
+            repository: env.repository.clone(),
+            user: GIT_USER.to_owned(),
+            token: GIT_PASSWORD.to_owned(),
+            colleague: (GIT_USER.to_owned(), GIT_PASSWORD.to_owned()),
+        });
+        let (name, password) = &remote.colleague;
+        terminal.home.write(
+            ".netrc",
+            format!("default login {name} password {password}\n"),
+        )?;
+        terminal.run(&format!("git clone --quiet {} repository", remote.url))?;
         Ok(Self {
             env,
             terminal,
+            remote,
             _audit: None,
         })
     }
@@ -128,7 +156,7 @@ impl Company {
         let example = testkit::tools::repository::root()
             .join("examples")
             .join(name);
-        let url = self.env.git.url(REPOSITORY);
+        let url = &self.remote.url;
         let copy = format!(
             "cp -r '{}'/. .; grep -rl {PLACEHOLDER_URL} . | xargs sed -i 's|{PLACEHOLDER_URL}|{url}|'",
             example.display()
@@ -147,8 +175,9 @@ impl Company {
 
     /// Runs `init --apply --yes`, and returns what it says.
     pub(crate) fn init(&self, arguments: &str) -> Result<String> {
-        let said = self.run(&format!("GIT_USERNAME={GIT_USER} GIT_TOKEN={GIT_PASSWORD} kubectl reverser init --apply --yes {arguments} 2>&1"))?;
-        ensure!(!said.contains(GIT_PASSWORD), "{said}");
+        let Remote { user, token, .. } = &self.remote;
+        let said = self.run(&format!("GIT_USERNAME={user} GIT_TOKEN={token} kubectl reverser init --apply --yes {arguments} 2>&1"))?;
+        ensure!(!said.contains(token), "{said}");
         Ok(said)
     }
 
@@ -210,7 +239,7 @@ impl Company {
     /// Counts the commits that the operator has made.
     pub(crate) fn our_commits(&self) -> Result<usize> {
         Ok(self
-            .env
+            .remote
             .repository
             .git(&["log", "--format=%h", "--committer=GitOps Reverser", "main"])?
             .lines()
@@ -225,7 +254,7 @@ impl Company {
 
     pub(crate) fn wait_for_commit(&self, text: &str, folder: &str) -> Result<()> {
         let log = wait::until(format!("a commit with {text:?}"), wait::GENEROUS, || {
-            let log = self.env.repository.git(&[
+            let log = self.remote.repository.git(&[
                 "log",
                 "--format=%an",
                 "--name-only",
@@ -247,7 +276,7 @@ impl Company {
     /// Checks that no file has ever had the text.
     pub(crate) fn assert_unwritten(&self, text: &str) -> Result<()> {
         let log = self
-            .env
+            .remote
             .repository
             .git(&["log", "--stat", "-S", text, "main"])?;
         ensure!(log.is_empty(), "{log}");

@@ -20,6 +20,14 @@ pub(super) struct Action {
     pub(super) is_excluded: bool,
     pub(super) release: Release,
     pub(super) only: Option<Applier>,
+    pub(super) only_route: Option<Route>,
+}
+
+/// How edits reach the deployed branch.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Route {
+    Pushes,
+    PullRequests,
 }
 
 /// An application of `examples/company`.
@@ -103,12 +111,18 @@ pub(super) const fn row(
         is_excluded: false,
         release: Release(release, NEXT_IMAGE),
         only,
+        only_route: None,
     }
 }
 
 impl Action {
     pub(super) const fn beside(mut self, applier: Applier) -> Self {
         self.only = Some(applier);
+        self
+    }
+
+    pub(super) const fn with(mut self, route: Route) -> Self {
+        self.only_route = Some(route);
         self
     }
 
@@ -134,6 +148,14 @@ impl Action {
 
     pub(super) fn runs_beside(&self, applier: Applier) -> bool {
         self.only.is_none_or(|only| only == applier)
+    }
+
+    pub(super) fn runs_with(&self, route: Route) -> bool {
+        self.only_route.is_none_or(|only| only == route)
+    }
+
+    pub(super) fn is_by_admin(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Admin(_)))
     }
 
     pub(super) fn shows_in(&self, objects: &Objects) -> bool {

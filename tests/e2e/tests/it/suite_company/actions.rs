@@ -3,6 +3,7 @@
 use super::action::Application::{Billing, Blog, Cache, Gateway, Mail, Monitoring, Search, Shop};
 use super::action::Effect::{self, Gone, Has, Lacks};
 use super::action::Outcome::{Ignored, Kept, Told};
+use super::action::Route::{PullRequests, Pushes};
 use super::action::Step::{Admin, Edit, EditBeforeApply, Push, Wait};
 use super::action::{Action, row};
 use super::applier::Applier::{ArgoCd, Flux};
@@ -52,7 +53,9 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("listed-new-object", Blog, &[Edit(NEW_CONFIG)], Kept, HAS_CONFIG),
         row("short-password-name", Mail, &[Edit("kubectl set env deploy/web DB_PASS=Maple-Tide42")], Told, Has(WEB, "=Maple-Tide42")).hiding("Maple-Tide42"),
         row("host-with-password", Mail, &[Edit("kubectl set env deploy/web DB_HOST=standby DB_PASSWORD=r4Kp8-example-Zt1")], Told, Has(WEB, "[DB_HOST].value=standby")).hiding("r4Kp8-example-Zt1"),
-        row("delete-a-network-policy", Mail, &[Edit("kubectl delete networkpolicy deny-egress --wait=false")], Told, Gone("NetworkPolicy/deny-egress")),
+        row("delete-a-network-policy", Mail, &[Edit("kubectl delete networkpolicy deny-egress --wait=false")], Told, Gone("NetworkPolicy/deny-egress")).with(Pushes),
+        // A reviewer sees the deletion, so `init` has it proposed.
+        row("propose-a-deletion", Mail, &[Edit("kubectl delete networkpolicy deny-egress --wait=false")], Kept, Gone("NetworkPolicy/deny-egress")).with(PullRequests),
         row("service-account", Mail, &[Edit("kubectl create serviceaccount sender; kubectl set serviceaccount deploy/web sender")], Kept, Has(WEB, "serviceAccountName=sender")),
         row("force-sync", Mail, &[Edit("kubectl annotate configmap/flags force-sync=1767225600")], Ignored, Has("ConfigMap/flags", "force-sync=1767225600")).excluded(),
         row("rotate-a-secret", Billing, &[Edit(r#"kubectl patch secret/database -p '{"stringData":{"password":"rotated"}}'"#)], Kept, Has("Secret/database", "password=cm90YXRlZA==")).hiding("cm90YXRlZA"),

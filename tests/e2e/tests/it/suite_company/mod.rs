@@ -2,7 +2,7 @@
 //!
 //! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
 //! plays them. `oracle` answers the questions from `cluster`, `render`, `applier` and `reports`. `score` compares the
-//! answers with `expected-failures.txt`. `keep_live` tries the faults of a hold on the same site.
+//! answers with `expected-failures.txt`. `review` adds a protected branch, and `keep_live` tries the faults of a hold on the same site.
 
 mod action;
 mod actions;
@@ -12,6 +12,7 @@ mod keep_live;
 mod oracle;
 mod render;
 mod reports;
+mod review;
 mod round;
 mod score;
 mod site;
@@ -20,30 +21,37 @@ use anyhow::{Result, ensure};
 use testkit::appliers::ArgoCd;
 use testkit::{Tool, Tools, network};
 
+use self::action::Route;
 use self::actions::ROUNDS;
 use self::applier::Applier;
 use self::score::Score;
 use self::site::Site;
+use crate::applications::company::Remote;
 
 /// Plays the actions of a comma-separated list, or all.
-fn play(applier: Applier, only: Option<&str>) -> Result<()> {
+fn play(applier: Applier, only: Option<&str>, protected: Option<Remote>) -> Result<()> {
+    let route = if protected.is_some() {
+        Route::PullRequests
+    } else {
+        Route::Pushes
+    };
+    let runs = |action: &action::Action| action.runs_beside(applier) && action.runs_with(route);
     let names = Vec::from_iter(only.into_iter().flat_map(|names| names.split(',')));
     for name in &names {
         ensure!(
-            actions::named(name).is_some_and(|action| action.runs_beside(applier)),
+            actions::named(name).is_some_and(runs),
             "there is no action {name:?} beside {applier}"
         );
     }
-    let is_played = |action: &&action::Action| {
-        action.runs_beside(applier) && (only.is_none() || names.contains(&action.name))
-    };
+    let is_played =
+        |action: &&action::Action| runs(action) && (only.is_none() || names.contains(&action.name));
     let rounds = Vec::from_iter(
         ROUNDS
             .iter()
             .map(|round| Vec::from_iter(round.iter().filter(is_played))),
     );
 
-    let mut site = Site::start(applier, rounds.concat())?;
+    let mut site = Site::start_with(applier, rounds.concat(), protected)?;
     let mut score = Score::default();
     let played = rounds
         .iter()
@@ -67,20 +75,29 @@ fn a_few_actions_with_flux() -> Result<()> {
         Some(
             "image,fix-before-an-apply,chart-replicas,secret-without-decryption,new-secret,shielded-hot-fix",
         ),
+        None,
     )
 }
 
 #[test]
 #[ignore = "suite company"]
 fn beside_flux() -> Result<()> {
-    play(Applier::Flux, chosen_actions().as_deref())
+    play(Applier::Flux, chosen_actions().as_deref(), None)
 }
 
 #[test]
 #[ignore = "suite company"]
 fn beside_argocd() -> Result<()> {
     prepare_argocd()?;
-    play(Applier::ArgoCd, chosen_actions().as_deref())
+    play(Applier::ArgoCd, chosen_actions().as_deref(), None)
+}
+
+#[test]
+#[ignore = "suite company"]
+fn with_pull_requests() -> Result<()> {
+    review::with_a_reviewer(|protected| {
+        play(Applier::Flux, chosen_actions().as_deref(), Some(protected))
+    })
 }
 
 /// Finds the programs while the network can be reached, and then leaves it.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 
-use super::action::{Action, Effect, Outcome, Step};
+use super::action::{Action, Effect, Outcome};
 use super::cluster::{Event, Fields, Objects};
 use super::reports::{self, Status};
 use super::score::{Question, Score, WHOLE};
@@ -299,11 +299,7 @@ fn differences(rendered: &Objects, live: &Objects) -> BTreeMap<String, String> {
 /// Describes a commit that names somebody else, or that changes what another environment deploys.
 fn wrong_commit(site: &Site, action: &Action) -> Result<Option<String>> {
     let ours = ["--committer=GitOps Reverser", "--format=%an"];
-    let is_by_admin = action
-        .steps
-        .iter()
-        .any(|step| matches!(step, Step::Admin(_)));
-    let author = if is_by_admin {
+    let author = if action.is_by_admin() {
         "administrator".to_owned()
     } else {
         action.editor()
@@ -345,7 +341,7 @@ fn paths_of(action: &Action) -> [String; 4] {
 fn log(site: &Site, options: &[&str], paths: &[String]) -> Result<String> {
     let paths = Vec::from_iter(paths.iter().map(String::as_str));
     site.company
-        .env
+        .remote
         .repository
         .git(&[&["log", "main"], options, &["--"], &paths].concat())
 }

@@ -77,7 +77,7 @@ impl Status {
     }
 }
 
-/// Waits until no change is on its way to Git.
+/// Waits until no change is on its way to the deployed branch.
 pub(super) fn wait_for_pushes(site: &Site) -> Result<()> {
     let idle = at_rest("the operator to push", || {
         let changes =
@@ -87,7 +87,12 @@ pub(super) fn wait_for_pushes(site: &Site) -> Result<()> {
                 .json(&["get", "gitchanges", "-n", OPERATOR_NAMESPACE])?;
         let states =
             Vec::from_iter(items(&changes["items"]).map(|change| text(&change["status"]["state"])));
-        ensure!(!states.iter().any(|state| state == "Pending"), "{states:?}");
+        ensure!(
+            !states
+                .iter()
+                .any(|state| state == "Pending" || state == "Proposed"),
+            "{states:?}"
+        );
         Ok(((states, site.tip()?), PUSHES_REST))
     });
     idle.map(drop)
@@ -103,7 +108,12 @@ pub(super) fn warnings(
     let is_about = |event: &&Value| {
         let is_on_it = event["metadata"]["namespace"] == action.name
             && text(&event["involvedObject"]["name"]).starts_with(name);
-        is_on_it || text(&event["message"]).contains(&format!(" {}/{name}", action.name))
+        let is_on_its_namespace = object == "Namespace/"
+            && event["involvedObject"]["kind"] == "Namespace"
+            && event["involvedObject"]["name"] == action.name;
+        is_on_it
+            || is_on_its_namespace
+            || text(&event["message"]).contains(&format!(" {}/{name}", action.name))
     };
     let events = site.cluster.list(&format!("{OUR_EVENTS},type%3DWarning"))?;
     Ok(events
@@ -141,8 +151,12 @@ pub(super) fn changes_of(site: &Site, action: &Action) -> Result<String> {
 pub(super) fn all_output(site: &Site) -> Result<String> {
     let env = &site.company.env;
     let parts = [
-        env.repository
-            .git(&["log", "--patch", "--committer=GitOps Reverser", "main"])?,
+        site.company.remote.repository.git(&[
+            "log",
+            "--patch",
+            "--committer=GitOps Reverser",
+            "main",
+        ])?,
         env.admin.run(&[
             "get",
             "gittargets,gitchanges,refusals",
@@ -168,9 +182,11 @@ fn copies(site: &Site) -> Result<String> {
 
 /// Returns whether an editor learns of an unwritten change: from what kubectl `printed`, or with her rights.
 pub(super) fn is_editor_told(site: &Site, action: &Action, printed: &str) -> Result<bool> {
+    // The administrator reads the Events of all namespaces. Those of a cluster-scoped object are in `default`.
+    let may_read = |namespace: &str| namespace == action.name || action.is_by_admin();
     let has_event = warnings(site, action, action.effect.object())?
         .iter()
-        .any(|(namespace, _)| namespace == action.name);
+        .any(|(namespace, _)| may_read(namespace));
     // This exit code means that something is not written.
     let status = site.run(
         action,

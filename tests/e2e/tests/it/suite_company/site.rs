@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 
 use anyhow::{Context as _, Result, ensure};
-use e2e::env::{EnvOptions, GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE, REPOSITORY, TestEnv};
+use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TestEnv};
 use serde_json::json;
 use testkit::appliers::{ArgoCd, Flux};
 use testkit::file_server::FileServer;
@@ -13,7 +13,7 @@ use super::action::{Action, Application};
 use super::applier::Applier;
 use super::cluster::Cluster;
 use super::{render, reports};
-use crate::applications::company::Company;
+use crate::applications::company::{Company, Remote};
 
 pub(super) const AGE_KEY: &str = include_str!("../../../data/formats-1/age-key.txt");
 const REMOTE_FILE: &str =
@@ -30,7 +30,21 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn start(applier: Applier, actions: Vec<&'static Action>) -> Result<Self> {
-        let company = install_chart()?;
+        Self::start_with(applier, actions, None)
+    }
+
+    /// With a `protected` repository, the operator opens pull requests.
+    pub(super) fn start_with(
+        applier: Applier,
+        actions: Vec<&'static Action>,
+        protected: Option<Remote>,
+    ) -> Result<Self> {
+        let flags = if protected.is_some() {
+            "--pull-request --git-host=Gitea"
+        } else {
+            ""
+        };
+        let company = install_chart(protected)?;
         let (home, control_plane) = (&company.terminal.home, &company.env.control_plane);
         home.write("remote/addon.yaml", REMOTE_FILE)?;
         let remote_files = FileServer::start(&home.path("remote"))?;
@@ -47,7 +61,7 @@ impl Site {
             _remote_files: remote_files,
             company,
         };
-        let started = site.bootstrap().and_then(|()| site.init());
+        let started = site.bootstrap().and_then(|()| site.init(flags));
         site.company.explain(started)?;
         Ok(site)
     }
@@ -66,17 +80,19 @@ impl Site {
 
     pub(super) fn tip(&self) -> Result<String> {
         self.company
-            .env
+            .remote
             .repository
             .branch("main")
             .context("the branch is gone")
     }
 
     fn bootstrap(&self) -> Result<()> {
+        let Remote {
+            url, user, token, ..
+        } = &self.company.remote;
         let login = format!(
-            "kubectl create secret generic git --from-literal=username={GIT_USER} --from-literal=password={GIT_PASSWORD}"
+            "kubectl create secret generic git --from-literal=username={user} --from-literal=password={token}"
         );
-        let url = self.company.env.git.url(REPOSITORY);
         let credentials = match self.applier {
             Applier::Flux => format!(
                 "{login} -n flux-system; kubectl create secret generic sops-age -n flux-system --from-file ../platform.agekey"
@@ -89,7 +105,16 @@ impl Site {
             .terminal
             .home
             .write("platform.agekey", AGE_KEY)?;
-        self.company.run(&format!("{credentials}; kubectl apply --server-side -f namespaces; kubectl apply -f {}/root.yaml", self.applier))?;
+        // Server-side apply of a bare Namespace records no field manager. Flux then adds one, and Argo CD never does.
+        let how = if self.applier == Applier::Flux {
+            "--server-side"
+        } else {
+            ""
+        };
+        self.company.run(&format!(
+            "{credentials}; kubectl apply {how} -f namespaces; kubectl apply -f {}/root.yaml",
+            self.applier
+        ))?;
 
         self.deploy(&[])?;
         let failures = self.failing_appliers()?;
@@ -100,10 +125,10 @@ impl Site {
         Ok(())
     }
 
-    fn init(&mut self) -> Result<()> {
+    fn init(&mut self, flags: &str) -> Result<()> {
         self.company.env.start_operator()?;
         self.company
-            .init(&format!("--age-recipient {}", recipient()?))?;
+            .init(&format!("--age-recipient {} {flags}", recipient()?))?;
         let provider = self
             .company
             .env
@@ -116,7 +141,7 @@ impl Site {
     }
 }
 
-fn install_chart() -> Result<Company> {
+fn install_chart(remote: Option<Remote>) -> Result<Company> {
     let options = EnvOptions {
         values: json!({
             "attribution": {"admission": {"enabled": true}},
@@ -129,7 +154,7 @@ fn install_chart() -> Result<Company> {
     let control_plane = ControlPlane::builder()
         .controllers(Controllers::ClusterAndWorkloads)
         .start()?;
-    let company = Company::on(TestEnv::prepare(&options, control_plane)?)?;
+    let company = Company::on_remote(TestEnv::prepare(&options, control_plane)?, remote)?;
 
     let tools = Tools::ensure(&[Tool::Kustomize, Tool::Helm])?;
     for (tool, program) in tools.iter() {
