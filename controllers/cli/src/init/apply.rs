@@ -139,6 +139,8 @@ impl Run<'_> {
                 .and_then(|login| login.ca);
             self.try_token(token, ca.as_deref().or(stored_ca.as_deref()))?;
             entries = json!({"username": Login::username(), "password": token.expose()});
+        } else if let Some(ca) = &ca {
+            self.try_ca(ca)?;
         } else if std::env::var_os("GIT_TOKEN").is_some() {
             complain(
                 "GIT_TOKEN is not used, because a credential is stored already; --replace-token stores it.",
@@ -159,6 +161,17 @@ impl Run<'_> {
             secrets.public_key = Some(key.public);
         }
         Ok(secrets)
+    }
+
+    /// A wrong file would replace the CA that works. The handshake comes before any login, so no token is needed.
+    fn try_ca(&self, ca: &str) -> Result<(), Problem> {
+        let (url, no_token) = (&self.mirror.url, "none".to_owned().into());
+        match access::try_git(self.arguments, url, &no_token, Some(ca))? {
+            Some(Denial::Certificate) => {
+                Err(anyhow!("nothing was changed: --ca-file does not have the CA of {url}").into())
+            }
+            _ => Ok(()),
+        }
     }
 
     fn try_token(&self, token: &model::Secret<String>, ca: Option<&str>) -> Result<(), Problem> {

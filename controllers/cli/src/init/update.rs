@@ -70,8 +70,8 @@ pub(super) fn changes(
         if upgrades || starts_pull_requests {
             fill(spec, &mirror.target.spec, "/clusterName");
         }
-        // Since `init` writes `watch`, it writes `helm` too. So only --no-helm has left that out.
-        if upgrades && spec.pointer("/appliers/watch").is_none() {
+        // Since `init` writes `allowSaves`, it writes `helm` too. So only --no-helm has left that out.
+        if upgrades && spec.pointer("/appliers/allowSaves").is_none() {
             fill(spec, &mirror.target.spec, "/helm");
         }
         if upgrades {

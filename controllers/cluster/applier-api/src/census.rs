@@ -47,6 +47,7 @@ pub struct Shape {
     /// The namespace of the object that names its repository.
     pub source_namespace: String,
     pub has_chart: bool,
+    pub has_inline_values: bool,
     pub values_files: Vec<ValuesFile>,
     pub is_terminating: bool,
     /// The ApplicationSet that it names as its owner.
@@ -304,6 +305,9 @@ impl Unresolved {
             applier,
             flux_scope: kustomization.as_ref().map(flux_scope).unwrap_or_default(),
             has_chart: application.as_ref().is_some_and(Application::has_chart),
+            has_inline_values: application
+                .as_ref()
+                .is_some_and(Application::has_inline_values),
             values_files: application
                 .iter()
                 .flat_map(Application::values_files)

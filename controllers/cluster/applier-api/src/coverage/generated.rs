@@ -2,13 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::FileTree;
+
 use super::Rules;
 use crate::census::{Census, Name, Shape};
 
-pub(super) const NO_VALUES_FILE: &str = "a chart or an ApplicationSet generates it, and it has no values file in the repository; give it one in helm.valueFiles";
+pub(super) const NO_VALUES_FILE: &str = "a chart or an ApplicationSet generates it, and it has no values file in the repository; add one that its helm.valueFiles names";
 
-/// Such an Application has no document for inline values. Its chart's defaults take an edit only if nobody shares them.
-pub(super) fn without_values_file(census: &Census, rules: &Rules<'_>) -> BTreeSet<Name> {
+/// Such an Application has no document for inline values. Its chart's defaults take an edit only if nobody shares
+/// them, and no inline values lie above them.
+pub(super) fn without_values_file(
+    census: &Census,
+    rules: &Rules<'_>,
+    tree: FileTree<'_>,
+) -> BTreeSet<Name> {
     let is_only_chart = |shape: &&Shape| shape.has_chart && rules.documents_of(shape).is_empty();
     let charts = census.appliers.iter().map(|listed| &listed.shape);
     let charts = Vec::from_iter(charts.filter(is_only_chart));
@@ -19,17 +26,20 @@ pub(super) fn without_values_file(census: &Census, rules: &Rules<'_>) -> BTreeSe
         *readers.entry(&build.path).or_default() += 1;
     }
 
+    // With `ignoreMissingValueFiles`, a template names a file for each Application, which only some have.
+    let may_exist =
+        |path: &model::RepoPath| path.as_str().contains('*') || tree.files.get(path).is_some();
     let lacks_file = |shape: &&&Shape| {
         let is_generated =
             shape.generator.is_some() || rendered.contains(&Name::from(&shape.applier));
         let has_values_file = shape
             .values_files
             .iter()
-            .any(|file| (rules.is_own_source)(&file.source));
+            .any(|file| (rules.is_own_source)(&file.source) && may_exist(&file.path));
         let has_own_defaults = rules
             .own_builds(shape)
             .any(|build| rules.edits_shared_files || readers[&build.path] == 1);
-        is_generated && !has_values_file && !has_own_defaults
+        is_generated && !has_values_file && (shape.has_inline_values || !has_own_defaults)
     };
     let lacking = charts.iter().filter(lacks_file);
     lacking.map(|shape| Name::from(&shape.applier)).collect()

@@ -299,7 +299,7 @@ impl Coverage {
             ..Self::default()
         };
 
-        let without_values_file = generated::without_values_file(census, rules);
+        let without_values_file = generated::without_values_file(census, rules, tree);
         let oci_sources = BTreeSet::from_iter(
             census
                 .appliers

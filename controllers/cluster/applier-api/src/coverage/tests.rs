@@ -398,7 +398,7 @@ fn the_kinds_of_a_covered_release_are_deployed_kinds() {
 }
 
 #[test]
-fn a_generated_application_of_a_shared_chart_needs_a_values_file() {
+fn a_generated_application_needs_a_values_file_or_a_chart_of_its_own() {
     let chart = |name, path, children, helm| {
         with(
             generated(application(name, path, children)),
@@ -406,28 +406,43 @@ fn a_generated_application_of_a_shared_chart_needs_a_values_file() {
             helm,
         )
     };
-    let inline = json!({"values": "replicas: 2"});
     let mut case = Case::of([
         chart(
             "root",
             "apps",
-            &["inline", "file", "alone"],
+            &["inline", "file", "missing", "alone"],
             json!({"releaseName": "root"}),
         ),
-        chart("inline", "charts/web", &[], inline.clone()),
+        chart(
+            "inline",
+            "charts/blog",
+            &[],
+            json!({"values": "replicas: 2"}),
+        ),
         chart(
             "file",
             "charts/web",
             &[],
             json!({"valueFiles": ["/values/file.yaml"]}),
         ),
-        chart("alone", "charts/mail", &[], inline),
+        chart(
+            "missing",
+            "charts/web",
+            &[],
+            json!({"valueFiles": ["/values/missing.yaml"]}),
+        ),
+        chart("alone", "charts/mail", &[], json!({"releaseName": "mail"})),
     ]);
+    case.documents
+        .push(("values/file.yaml", json!({"replicas": 2})));
     case.edits_helm_values = true;
+
+    let no_file = Some("no values file");
     case.assert(&[
         ("root", None),
-        ("inline", Some("no values file")),
+        ("inline", no_file),
         ("file", None),
+        ("missing", no_file),
         ("alone", None),
     ]);
 }

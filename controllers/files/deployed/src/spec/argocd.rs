@@ -178,6 +178,16 @@ impl Application {
         })
     }
 
+    /// Returns whether it sets Helm values itself, above all files.
+    pub fn has_inline_values(&self) -> bool {
+        let mut all = self
+            .sources()
+            .filter_map(|(_, source)| source.helm.as_ref());
+        all.any(|helm| {
+            helm.values.is_some() || !helm.values_object.is_null() || !helm.parameters.is_empty()
+        })
+    }
+
     /// Resolves an entry of a source's `valueFiles`. Returns `None` for a URL, and for a file of a packaged chart.
     pub fn values_file(&self, index: Option<usize>, name: &str) -> Option<ValuesFile> {
         if name.contains("://") {

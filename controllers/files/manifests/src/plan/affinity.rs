@@ -25,9 +25,17 @@ impl Affinity {
             let other = other.borrow();
             let metadata = &other["metadata"];
             affinity.is_referred_to |= metadata["name"] == *name || refers_to(other, name);
-            affinity.has_same_label |= APP_LABELS
-                .iter()
-                .any(|key| labels[key].is_string() && labels[key] == metadata["labels"][key]);
+            // Many workloads have the label only on their Pods.
+            let others_labels = [
+                &metadata["labels"],
+                &other["spec"]["template"]["metadata"]["labels"],
+            ];
+            affinity.has_same_label |= APP_LABELS.iter().any(|key| {
+                labels[key].is_string()
+                    && others_labels
+                        .iter()
+                        .any(|others| labels[key] == others[key])
+            });
             affinity.selects |= selects(object, other);
             affinity.refers |= refers_to(object, &metadata["name"]);
         }

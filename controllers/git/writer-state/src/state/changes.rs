@@ -367,7 +367,8 @@ impl Changes {
         let last_delayed_id = std::mem::replace(&mut self.last_delayed_id, self.last_id);
         let newest_first = self.open.values_mut().rev();
         let new = newest_first.take_while(|open| open.report.id > last_delayed_id);
-        let silent = Vec::from_iter(new.filter(|open| open.waits_silently));
+        let silent =
+            Vec::from_iter(new.filter(|open| open.waits_silently && open.plan.cause.is_none()));
         if !silent.is_empty() {
             let cause = Arc::new(cause());
             self.reports

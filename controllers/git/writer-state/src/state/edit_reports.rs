@@ -3,8 +3,9 @@
 use std::collections::{HashSet, VecDeque};
 
 use manifests::text_check::{TextCheck, all_text, passwords};
+use model::applier_build::Decryption;
 use model::fields::MIN_SECRET_LENGTH;
-use model::{ApplierOwner, Edit, FieldPath, RefusalCode, TargetKey};
+use model::{ApplierBuild, ApplierOwner, Edit, FieldPath, RefusalCode, TargetKey};
 use serde_json::{Value, json};
 use status_store::{ChangeReport, ChangeState, ChangeSubject};
 
@@ -107,14 +108,24 @@ fn complete<'a, C: std::ops::Deref<Target = TargetConfig> + 'a>(
     }
 }
 
-/// Only a Kustomization's mark shows that an object is neither a chart's output nor has substituted values.
+/// Only an applier's mark shows that an object is neither a chart's output nor has substituted values.
 fn may_have_secrets(config: &TargetConfig, edit: &Edit) -> bool {
     match (edit.applier(), config.applications()) {
         _ if edit.other_applier().is_some() => true,
         (Some(flux @ ApplierOwner::Flux { .. }), Some(all)) if all.are_known => {
             all.substituting.contains(flux)
         }
-        (Some(ApplierOwner::ArgoCd { .. }), _) => true,
+        // Only a plugin or a chart can bring a value that is not in Git.
+        (Some(argocd @ ApplierOwner::ArgoCd { .. }), _) => {
+            let sharing = config.coordination.iter().map(|it| &it.sharing);
+            let mut builds = sharing
+                .flat_map(|sharing| &sharing.builds)
+                .filter(|build| build.owner == *argocd);
+            let is_plain = |build: &ApplierBuild| {
+                build.decryption == Decryption::Off && build.unmodelled.is_none()
+            };
+            !builds.next().is_some_and(is_plain) || !builds.all(is_plain)
+        }
         _ => config.may_name_secrets(),
     }
 }

@@ -314,16 +314,22 @@ impl Targets {
             });
             let is_named = |id: &ResourceId| text.contains(&format!("\"{}\"", id.name));
 
-            for target in self.states.values_mut() {
-                let ambiguous = target
-                    .record
-                    .of_reason(UnwrittenKind::Refused, model::RefusalCode::AmbiguousTarget);
-                for id in Vec::from_iter(
-                    ambiguous
+            let named = |target: &TargetState, code| {
+                let refused = target.record.of_reason(UnwrittenKind::Refused, code);
+                Vec::from_iter(
+                    refused
                         .filter_map(|entry| entry.refusal.object.clone())
                         .filter(is_named),
-                ) {
+                )
+            };
+
+            for target in self.states.values_mut() {
+                for id in named(target, model::RefusalCode::AmbiguousTarget) {
                     target.request_snapshot_of(&id);
+                }
+                // Otherwise Git would have a Deployment that refers to a ConfigMap which it lacks.
+                for id in named(target, model::RefusalCode::AmbiguousLayout) {
+                    target.request_write_of(&id);
                 }
             }
         }

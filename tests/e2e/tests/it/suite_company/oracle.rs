@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use testkit::wait;
 
 use super::action::{Action, Effect, Outcome};
 use super::cluster::{Event, Fields, Objects};
@@ -30,10 +31,16 @@ pub(super) struct Observation {
 
 impl Observation {
     pub(super) fn take(site: &Site) -> Result<Self> {
+        // Flux may revert an edit while the status comes to rest. Both have to be of the same moment.
+        let (status, live) = wait::until_ok("the cluster to rest", 3 * wait::GENEROUS, || {
+            let (before, status) = (site.cluster.objects()?, Status::at_rest(site)?);
+            anyhow::ensure!(site.cluster.objects()? == before, "objects keep changing");
+            Ok((status, before))
+        })?;
         let mut observation = Self {
-            status: Status::at_rest(site)?,
+            status,
             failing: site.failing_appliers()?,
-            live: site.cluster.objects()?,
+            live,
             rendered: BTreeMap::new(),
             warnings: BTreeMap::new(),
         };
