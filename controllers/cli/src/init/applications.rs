@@ -197,6 +197,8 @@ pub(super) fn target(
             &releases,
             &options.catalog,
             &options.provider_namespace,
+            // A chart that renders an applier must not turn on what --appliers does.
+            |group, kind| coverage.opt_in_for(group, kind, true).is_none(),
             script,
         )?;
         types.extend(

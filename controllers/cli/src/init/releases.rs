@@ -61,11 +61,13 @@ impl<'a> Releases<'a> {
     }
 
     /// Returns the namespaces and types of the releases' objects, except Secrets, whose edits never become values.
+    /// `is_wanted` gets the group and the kind.
     pub(super) fn collections(
         &self,
         releases: &[Release],
         catalog: &TypeCatalog,
         own: &Namespace,
+        is_wanted: impl Fn(&str, &str) -> bool,
         script: &mut Script,
     ) -> Result<BTreeSet<(Option<Namespace>, TypeId)>, Problem> {
         let (mut found, mut unknown) = (BTreeSet::new(), Vec::new());
@@ -85,7 +87,7 @@ impl<'a> Releases<'a> {
             found.extend(kinds.iter().filter_map(|[group, kind, namespace]| {
                 let known = catalog
                     .find(group, kind)
-                    .filter(|it| it.type_id != secrets())?;
+                    .filter(|it| it.type_id != secrets() && is_wanted(group, kind))?;
                 let namespace = Namespace::new(namespace).unwrap_or_else(|_| home.clone());
                 Some((known.namespaced.then_some(namespace), known.type_id.clone()))
             }));

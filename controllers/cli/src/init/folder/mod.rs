@@ -127,7 +127,7 @@ pub(super) fn target(
     let mut watched = watched(
         &folder,
         deployed
-            .map(|it| it.collections(&releases, &joining.catalog, &namespace, script))
+            .map(|it| it.collections(&releases, &joining.catalog, &namespace, |_, _| true, script))
             .transpose()?
             .unwrap_or_default(),
         &joining.catalog,

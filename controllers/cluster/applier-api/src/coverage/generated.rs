@@ -21,8 +21,15 @@ pub(super) fn without_values_file(
     let charts = Vec::from_iter(charts.filter(is_only_chart));
     let rendered = BTreeSet::from_iter(charts.iter().flat_map(|shape| &shape.contents.children));
 
+    let is_generated =
+        |shape: &Shape| shape.generator.is_some() || rendered.contains(&Name::from(&shape.applier));
+
+    // One that has deployed nothing does not count, or anybody could uncover a chart by naming it.
+    let reading = charts
+        .iter()
+        .filter(|shape| shape.contents.has_objects || is_generated(shape));
     let mut readers = BTreeMap::<_, usize>::new();
-    for build in charts.iter().flat_map(|shape| rules.own_builds(shape)) {
+    for build in reading.flat_map(|shape| rules.own_builds(shape)) {
         *readers.entry(&build.path).or_default() += 1;
     }
 
@@ -30,16 +37,14 @@ pub(super) fn without_values_file(
     let may_exist =
         |path: &model::RepoPath| path.as_str().contains('*') || tree.files.get(path).is_some();
     let lacks_file = |shape: &&&Shape| {
-        let is_generated =
-            shape.generator.is_some() || rendered.contains(&Name::from(&shape.applier));
         let has_values_file = shape
             .values_files
             .iter()
             .any(|file| (rules.is_own_source)(&file.source) && may_exist(&file.path));
         let has_own_defaults = rules
             .own_builds(shape)
-            .any(|build| rules.edits_shared_files || readers[&build.path] == 1);
-        is_generated && !has_values_file && (shape.has_inline_values || !has_own_defaults)
+            .any(|build| rules.edits_shared_files || readers.get(&build.path) == Some(&1));
+        is_generated(shape) && !has_values_file && (shape.has_inline_values || !has_own_defaults)
     };
     let lacking = charts.iter().filter(lacks_file);
     lacking.map(|shape| Name::from(&shape.applier)).collect()

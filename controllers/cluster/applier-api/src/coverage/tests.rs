@@ -433,6 +433,12 @@ fn a_generated_application_needs_a_values_file_or_a_chart_of_its_own() {
         ),
         chart("alone", "charts/mail", &[], json!({"releaseName": "mail"})),
     ]);
+    let stray = chart("stray", "charts/mail", &[], json!({"releaseName": "stray"}));
+    case.census.appliers.push(Listed::of(
+        ApplierKind::ArgoCd,
+        &stray,
+        &FluxSource::default(),
+    ));
     case.documents
         .push(("values/file.yaml", json!({"replicas": 2})));
     case.edits_helm_values = true;
@@ -444,5 +450,6 @@ fn a_generated_application_needs_a_values_file_or_a_chart_of_its_own() {
         ("file", None),
         ("missing", no_file),
         ("alone", None),
+        ("stray", Some("descends from none")),
     ]);
 }
