@@ -238,7 +238,12 @@ impl Recorder {
         };
         let earliest = match &report.state {
             ChangeState::Pending => {
-                if report.held_by.is_some() {
+                // That reason only tells the editor of an outage. The change keeps its place, and is not set aside.
+                if report
+                    .held_by
+                    .as_ref()
+                    .is_some_and(|cause| cause.reason != "PushFailing")
+                {
                     self.mark_late(&report.resource_version, tip);
                 }
                 return;
