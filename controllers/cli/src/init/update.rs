@@ -10,8 +10,9 @@ use super::mirror::Mirror;
 use super::objects::{self, items, text};
 use super::{Arguments, rules};
 
-/// The settings of a target whose change makes no snapshot write.
-const QUIET: [&str; 4] = ["keepLive", "prune", "clusterName", "suspend"];
+/// The settings of a target that can change without a snapshot committing old differences. For any other, `init`
+/// suspends the target and shows its preview first.
+const SETTINGS_WITHOUT_WRITE: [&str; 4] = ["keepLive", "prune", "clusterName", "suspend"];
 
 /// One object's spec, before and after.
 pub(super) struct Change {
@@ -19,7 +20,9 @@ pub(super) struct Change {
     pub(super) spec: Value,
 }
 
-/// Returns the changes in the order in which to make them. `upgrades` adds what a new target gets.
+/// Returns the changes in the order in which to make them: the GitProvider has to grant a branch before the GitBranch
+/// uses it. `mirror` has what a first run would create, and `installation` what exists. With `upgrades` (`--upgrade`),
+/// the target also gets the settings and kinds that it lacks.
 pub(super) fn changes(
     arguments: &Arguments,
     upgrades: bool,
@@ -67,10 +70,12 @@ pub(super) fn changes(
             }),
     );
     changes.extend(change(&installation.target, &|spec| {
+        // The branch of a pull request has the cluster's name, so that two clusters do not share one.
         if upgrades || starts_pull_requests {
             fill(spec, &mirror.target.spec, "/clusterName");
         }
-        // Since `init` writes `allowSaves`, it writes `helm` too. So only --no-helm has left that out.
+        // A missing `helm` means --no-helm, or a target from an older `init`. `allowSaves` tells them apart, because
+        // both defaults came in the same version. A target for one folder never has `allowSaves`.
         if upgrades && spec.pointer("/appliers/allowSaves").is_none() {
             fill(spec, &mirror.target.spec, "/helm");
         }
@@ -95,6 +100,8 @@ pub(super) fn changes(
 }
 
 fn edit_target(arguments: &Arguments, wanted: &Value, spec: &mut Value) {
+    // These take the value that a new target would get. If it would get none, as with --no-helm, the setting is
+    // removed.
     let copied = [
         (arguments.keep_live || arguments.no_keep_live, "/keepLive"),
         (arguments.prune_created, "/prune/mode"),
@@ -172,6 +179,7 @@ fn edit_rule(
     if arguments.all_namespaces {
         namespaces.push("*");
     }
+    // Without a flag for namespaces, only the added entries get the stored ones. With one, all entries move to them.
     if namespaces.is_empty() {
         entries.extend(in_namespaces(
             added,
@@ -248,17 +256,17 @@ impl Change {
 
     /// Returns whether the operator then commits differences that it has left alone so far.
     pub(super) fn may_write(&self) -> bool {
-        let has_loud_setting = || {
+        let has_writing_setting = || {
             self.patch()
                 .as_object()
                 .into_iter()
                 .flatten()
-                .any(|(key, _)| !QUIET.contains(&key.as_str()))
+                .any(|(key, _)| !SETTINGS_WITHOUT_WRITE.contains(&key.as_str()))
         };
-        self.kind() == "WatchRule" || (self.kind() == "GitTarget" && has_loud_setting())
+        self.kind() == "WatchRule" || (self.kind() == "GitTarget" && has_writing_setting())
     }
 
-    /// Returns whether it is one that `init` has always made without a question.
+    /// Returns whether it needs no confirmation. That is so for --keep-live, --no-keep-live and --prune-created.
     pub(super) fn is_unasked(&self) -> bool {
         let is_unasked = |(key, value): (&String, &Value)| {
             key == "keepLive" || *value == json!({"mode": super::prune::CREATED})

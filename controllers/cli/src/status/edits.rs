@@ -30,6 +30,7 @@ pub(super) struct RefusalStatus {
     pub(super) remedy: String,
     #[serde(default)]
     fields: Vec<String>,
+    /// Set for a gap in the watch history. Only its presence is read.
     pub(super) period: Option<serde::de::IgnoredAny>,
 }
 
@@ -105,6 +106,7 @@ impl Edit {
             pull_request_url: status.pull_request_url.clone(),
             deployed: status.deployed,
             lost: status.lost,
+            // A pending edit with a cause is held up, for example by a failing push or a build that cannot be read.
             differs: status.state == "Pending" && status.cause.is_some(),
             diff: status.diff.clone(),
             ..Self::new(change, status.cause.as_ref())?
@@ -143,6 +145,7 @@ impl Edit {
             (NOT_WRITTEN, _) if self.lost && self.commit.is_some() => {
                 format!("partly committed as {commit}, the rest reverted")
             }
+            // An edit of an unwatched object counts as lost too, but may still be live.
             (NOT_WRITTEN, _) if self.lost && self.reason.as_deref() != Some("NotWatched") => {
                 "reverted, not committed".to_owned()
             }
@@ -204,6 +207,8 @@ pub(super) fn of_trial(changes: &[View<ChangeStatus>], previews: &[Preview]) -> 
             (edit.message, edit.remedy) = (None, None);
         }
     }
+    // The remaining remedies are those of `Suspended`, which is no news in a trial. A refusal from a preview has none,
+    // so its message stays.
     for edit in edits.iter_mut().filter(|edit| edit.remedy.is_some()) {
         (edit.message, edit.remedy) = (None, None);
     }

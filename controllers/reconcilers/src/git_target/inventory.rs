@@ -1,7 +1,8 @@
 //! The types that `spec.appliers.watch` takes from the inventories of the covered appliers. Pure.
 //!
 //! The status keeps them, so that a restart begins with the same watches before the appliers are listed. A type stays
-//! when its last object goes, since a new watch would write what it finds.
+//! when its last object goes, since the first snapshot of a new watch would commit the objects that people have created
+//! in the meantime, without their authors.
 
 use std::collections::BTreeSet;
 
@@ -46,6 +47,8 @@ fn deployed(observed: &Observed) -> Option<(&Coverage, Vec<&ServedType>)> {
     Some((coverage, types))
 }
 
+/// Returns the types to watch: those in the status and those deployed now, without the ones that lack their opt-in.
+/// Until the appliers and the served types are known, it returns those in the status.
 fn followed(observed: &Observed) -> Types {
     let Some(settings) = settings(observed) else {
         return Types::new();
@@ -102,6 +105,7 @@ pub(super) fn record(observed: &Observed, sharing: &mut Sharing) {
         )
     };
     (sharing.inventory_types, sharing.cluster_inventory_types) = (names(true), names(false));
+    // The types whose metadata watch fails, for example for lack of RBAC.
     sharing.unreported_types = Vec::from_iter(observed.unreported.iter().map(ToString::to_string));
 }
 
@@ -174,6 +178,7 @@ pub(super) fn unwatched(observed: &Observed, grant: &SourceScope) -> Vec<(Served
         let is_watched = watches.0.iter().any(|(group, kind, _)| {
             (*group, *kind) == (&*served.type_id.group, served.kind.as_str())
         });
+        // A followed cluster-scoped type may lack its grant, and then never gets a watch.
         let is_about_to_be =
             served.namespaced && followed.contains(&(served.type_id.clone(), true));
         let scopes = match served.namespaced {

@@ -11,9 +11,13 @@ pub enum Gap {
     NotOptedIn(OptIn),
     /// Nothing in its namespace is watched.
     Namespace,
+    /// Its kind is not watched in its namespace, although others are.
     NotWatched,
+    /// It is a HelmRelease or a chart's output, and the target does not edit Helm values.
     HelmValues,
+    /// Another deployment has the same files, and `kustomize.sharedFiles` is not `Edit`.
     SharedFiles,
+    /// It is watched, but the folder has no document for it.
     NoDocument,
 }
 
@@ -92,7 +96,8 @@ impl Coverage {
         let is_applier = match (group, kind) {
             ("", "Secret") => return Some(OptIn::Secrets),
             _ if !is_namespaced => return Some(OptIn::ClusterScoped),
-            // The sources of charts have their versions.
+            // The source of a chart has the chart's version, which people edit, so it needs no opt-in. But if a
+            // Kustomization reads a deployed OCIRepository, all OCIRepositories count as appliers.
             ("source.toolkit.fluxcd.io", OCI_REPOSITORY) => self.has_oci_sources,
             ("source.toolkit.fluxcd.io", "HelmRepository" | "HelmChart") => false,
             (

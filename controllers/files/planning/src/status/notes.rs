@@ -1,4 +1,7 @@
-//! What is left of a note. It ends when its field agrees or changes again.
+//! Decides what is left of each note: the fields and the reason that an unwritten edit has left in the record.
+//!
+//! A note ends when its field agrees with Git or changes again. One with the code `NotApplied` is different: its edit
+//! is in Git, and the applier has reverted it anyway. So the applier owning the field does not end that one.
 
 use model::fields::{Ownership, diff};
 use model::{DesiredObject, FieldPath, RefusalCode};
@@ -43,6 +46,7 @@ impl<'a> Notes<'a> {
     fn weigh(&mut self, note: &Note, name: impl Fn(&FieldPath) -> String) -> NoteResult {
         let sides = self.sides;
         match (&sides.case, sides.subject.live.as_deref()) {
+            // The object is excluded, or agrees with the base of the pull request. The default result ends a note.
             (Case::Settled, _) => NoteResult::default(),
             // The build has been repaired.
             (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => NoteResult::default(),
@@ -52,6 +56,7 @@ impl<'a> Notes<'a> {
             {
                 NoteResult::default()
             }
+            // The deleted object is back. In a result, an empty list of fields stands for the whole object.
             (_, Some(_)) if note.is_deletion => NoteResult {
                 differing: None,
                 reverted: Some(Vec::new()),
@@ -77,6 +82,7 @@ impl<'a> Notes<'a> {
             let open = open_fields(fields, note, &owners);
             differing.retain(|name| open.iter().any(|field| field.may_be_named(name)));
 
+            // A note names at most `NAMED_FIELDS`, so a full one also explains the fields that had no room.
             let names_only_some = note.fields.len() >= NAMED_FIELDS && !differing.is_empty();
             let is_named = |field: &&FieldPath| {
                 names_only_some || differing.iter().any(|name| field.may_be_named(name))
@@ -127,7 +133,10 @@ impl<'a> Notes<'a> {
         }
     }
 
+    /// Keeps a note about a whole object that has no document to compare with, such as the output of a chart. If the
+    /// object has changed since, only a plan can tell whether the note still applies.
     fn weigh_undocumented(&mut self, live: &DesiredObject) -> NoteResult {
+        // The empty name is the whole object.
         let noted = self.sides.subject.noted_states.get("");
         self.needs_plan |=
             live.applier().is_some() && noted.is_some_and(|noted| noted.digest() != live.digest());
@@ -146,6 +155,8 @@ impl<'a> Notes<'a> {
                 .any(|field| field.overlaps_text(name))
     }
 
+    /// Returns whether the field has changed since its note. That is a revert, because an editor's later change has
+    /// already replaced the note in the branch writer.
     fn has_changed_again(&self, name: &str, live: &DesiredObject, owners: &Ownership) -> bool {
         let Some(noted) = self.sides.subject.noted_states.get(name) else {
             return false;
@@ -161,6 +172,7 @@ impl<'a> Notes<'a> {
 /// Returns whether Git still has what a deletion was meant to remove.
 fn keeps_deletion(case: &Case, note: &Note) -> bool {
     match case {
+        // If `prune.mode` keeps the document, nothing is left to write.
         Case::OnlyInGit { is_kept, .. } => !is_kept,
         Case::Uncomparable | Case::Unreadable => true,
         // The output of a chart has no document.

@@ -1,4 +1,7 @@
-//! Decides each difference. The first row that matches a field wins, and existence is the root field.
+//! Decides each difference by the table in `docs/reference/outcomes.md`, "In a folder that people own".
+//!
+//! The first row that matches a field wins. The empty field path stands for whether the object exists.
+//! `sides.applied.document` is `None` if the applier's commit is the tip or unknown, not if it lacks the document.
 
 use std::collections::BTreeMap;
 
@@ -48,6 +51,8 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         _ => Vec::new(),
     };
 
+    // The next comparison gets this as `had_document`. It stays true for an object whose document Git has removed, so
+    // that the object is still known as a leftover after the base commit has moved on.
     let has_document = match sides.case {
         Case::Both(_) => true,
         Case::OnlyLive => rows.iter().any(|(_, row)| !matches!(row, Row::InSync)),
@@ -93,6 +98,7 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
             _ => left.map(leftover).collect(),
         },
         reports: reports::of(&subject.id, differing, name),
+        // The variants of `Unknown` are in the order of their priority.
         unknown: unknown.into_iter().min(),
         keeps_reports: matches!(sides.case, Case::Unreadable) && live.is_some(),
         has_document,
@@ -159,6 +165,7 @@ fn rows_of_fields(
     notes: &Notes<'_>,
     policy: &Policy,
 ) -> Vec<(FieldPath, Row)> {
+    // If the applier's commit still has this generation, the new one is only waiting to be applied.
     let is_applied_generation = sides.applied.document.is_some() && !sides.applied.is_superseded;
     if fields.is_superseded && !is_applied_generation {
         // An old generation of a generated object stays as it was.
@@ -196,6 +203,9 @@ struct Object<'a> {
 impl Object<'_> {
     fn row(&self, field: &FieldPath, evidence: &Evidence) -> Row {
         if self.is_ahead(field) {
+            // The base commit of a folder without an applier waits for `NotApplied`, but not for `NotRemoved`, which
+            // may never end. `kubectl apply` does remove a field that only it has written, so that one is worth the
+            // wait.
             let may_stay = field.get(&self.fields.document).is_none()
                 && !self.owners.is_applied_by_kubectl(field);
             return Row::Unknown(if may_stay {
@@ -252,6 +262,8 @@ impl Object<'_> {
         }
     }
 
+    /// Returns the editor or unknown program that owns a field together with the applier. `Author::Operator` stands for
+    /// "no author known": a comparison has only field managers.
     fn co_owner(&self, field: &FieldPath) -> Option<Origin> {
         let capture = &self.policy.capture;
         let origin = capture.origin(&Author::Operator, self.live, &self.owners, field);

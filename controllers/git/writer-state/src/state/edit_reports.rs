@@ -12,7 +12,7 @@ use status_store::{ChangeReport, ChangeState, ChangeSubject};
 use super::BranchState;
 use crate::message::TargetConfig;
 
-/// How many pushed edits wait for their applier. The change log lists no more.
+/// How many pushed edits of the branch wait for their applier. Older ones are never marked as deployed.
 const MAX_UNDEPLOYED: usize = 200;
 const MAX_DIFF_BYTES: usize = 8 << 10;
 const HIDDEN: &str = "(hidden)";
@@ -39,6 +39,8 @@ impl BranchState {
         }
 
         let config = |target: &TargetKey| self.targets.get(target).map(|state| &state.config);
+        // `may_name_secrets` is a risk, not a permission: a field name may contain a secret. Such names are masked,
+        // also if the target is gone.
         let taken = self
             .changes
             .take_reports(|target| config(target).is_none_or(|it| it.may_name_secrets()));
@@ -46,6 +48,7 @@ impl BranchState {
         let mut reports = Vec::new();
         for (mut report, edit) in taken {
             complete(&mut report, edit.as_deref(), config);
+            // Only a Kustomization or an Application reports a commit, so an edit with another mark is not tracked.
             let applier = report.applier.as_ref().filter(|it| it.kind().is_some());
             if let (ChangeState::Pushed(_), Some(applier), Some(_)) =
                 (&report.state, applier, &report.edit)
@@ -77,6 +80,8 @@ impl BranchState {
     }
 }
 
+/// Adds the diff of an unwritten edit, so that its editor can repeat it. A report keeps its `edit` part only with
+/// `capture: Edits`.
 fn complete<'a, C: std::ops::Deref<Target = TargetConfig> + 'a>(
     report: &mut ChangeReport,
     edit: Option<&Edit>,
@@ -124,6 +129,7 @@ fn may_have_secrets(config: &TargetConfig, edit: &Edit) -> bool {
             let is_plain = |build: &ApplierBuild| {
                 build.decryption == Decryption::Off && build.unmodelled.is_none()
             };
+            // Without a known build, assume that it has secrets.
             !builds.next().is_some_and(is_plain) || !builds.all(is_plain)
         }
         _ => config.may_name_secrets(),
@@ -172,6 +178,8 @@ fn diff(edit: &Edit, names: &[String], may_have_secrets: bool) -> String {
     let old_runs = HashSet::from_iter(old_text.as_bytes().windows(MIN_SECRET_LENGTH));
 
     let mut text = String::new();
+    // `names` has the same fields in the same order, possibly masked. It ends after `NAMED_FIELDS`, and so does the
+    // diff.
     let fields = edit.changed_fields().unwrap_or_default().iter();
     for (field, name) in fields
         .filter(|field| **field != FieldPath::default())

@@ -7,7 +7,7 @@ use model::capture::Origin;
 use model::{Author, Capture, ResourceId};
 use serde_json::Value;
 
-/// The annotations with which people ask Flux or Argo CD for a run, and the one that kubectl keeps.
+/// The annotations that are no edit: those with which people ask Flux or Argo CD for a run, and those of kubectl.
 const TRIGGERS: [&str; 4] = [
     "f:reconcile.fluxcd.io/",
     "f:argocd.argoproj.io/refresh",
@@ -27,7 +27,9 @@ pub(super) struct Edits {
 #[derive(Default, PartialEq)]
 struct Owned {
     fields: BTreeSet<String>,
-    /// Left out beside a trigger, which changes the time of its manager's other fields too.
+    /// When their managers last wrote. A new time shows a second edit of the same field. A manager has one time for all
+    /// of its fields, so it is left out if the manager also owns a trigger: a request for a run would look like an
+    /// edit.
     times: BTreeSet<Timestamp>,
 }
 
@@ -52,6 +54,7 @@ impl Edits {
     ) -> Option<Vec<String>> {
         let mut owned = Owned::default();
         for entry in managed_fields.as_array().into_iter().flatten() {
+            // `Author::Operator` stands for "no author known", so the field manager decides.
             let is_editor =
                 capture.writer(&Author::Operator, entry["manager"].as_str()) == Origin::Editor;
             let time = entry["time"]
@@ -96,6 +99,7 @@ fn fields(owned: &Value) -> (Vec<String>, bool) {
     let mut names = Vec::new();
     for key in keys(owned) {
         match key.as_str() {
+            // `operation` is how people ask an Argo CD Application for a sync.
             "f:status" | "f:operation" => {}
             "f:metadata" => {
                 names.extend((!annotations.is_empty()).then(|| ".metadata.annotations".to_owned()));
@@ -112,6 +116,8 @@ fn fields(owned: &Value) -> (Vec<String>, bool) {
             _ => names.push(format!(".{}", &key[2..])),
         }
     }
+    // kubectl's annotations are no trigger: `last-applied-configuration` changes with each real edit by `kubectl
+    // apply`.
     let has_trigger =
         triggers.iter().any(|key| !key.starts_with("f:kubectl")) || !owned["f:operation"].is_null();
     (names, has_trigger)

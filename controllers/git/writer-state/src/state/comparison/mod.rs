@@ -32,8 +32,10 @@ const WATCH_DELAY: Millis = 2_000;
 pub(crate) struct Comparisons {
     live: LiveObjects,
     pub(crate) undocumented: undocumented::Undocumented,
+    /// The objects to compare next.
     due: BTreeSet<ResourceId>,
-    /// The objects that were never compared, or not since Git or their applier has moved.
+    /// The objects that were never compared, or not since Git or their applier has moved. Unlike those that are only
+    /// `due`, they keep the base commit from moving, and count as uncompared in the status.
     outdated: BTreeSet<ResourceId>,
     /// The objects with a change whose resulting state has not arrived yet.
     behind: BTreeSet<ResourceId>,
@@ -60,6 +62,7 @@ impl Comparisons {
         }
     }
 
+    /// Returns one cause for the status: a failed comparison, else the first kind of `unknown`, else `outdated`.
     fn view(&self) -> Option<Uncompared> {
         let mut waiting = self.due.iter().chain(self.asked.keys());
         if let Some(first) = waiting.next().filter(|_| self.has_failed) {
@@ -127,6 +130,7 @@ impl TargetState {
         if self.is_compared() {
             return self.comparisons.view();
         }
+        // A mirror lists the objects whose documents others have changed.
         self.uncompared.first().map(|first| Uncompared {
             cause: UncomparedCause::NotApplied,
             count: self.uncompared.len(),
@@ -134,7 +138,8 @@ impl TargetState {
         })
     }
 
-    /// Takes the end of an apply. One that only moves on can end a wait, and any other can begin one.
+    /// Schedules the comparisons after an apply. A later commit can only end a difference or a wait, so the objects
+    /// that have one are enough. After a rollback, any object of that applier may differ.
     pub(super) fn note_apply(&mut self, now: Millis, apply: &super::applies::Apply) {
         let comparisons = &mut self.comparisons;
         let is_its = |id: &&ResourceId| comparisons.live.may_belong_to(id, apply.owner.as_ref());
@@ -172,7 +177,8 @@ impl TargetState {
         }
     }
 
-    /// Takes the objects that are due. One that is `waiting` for its plan becomes due again afterwards.
+    /// Takes the objects that are due. One that cannot be compared yet is dropped, not kept: what it waits for (its
+    /// state, the end of an apply, its plan or a snapshot) makes it due again.
     fn take_subjects(&mut self, is_waiting: impl Fn(&ResourceId) -> bool) -> Vec<Subject> {
         let mut subjects = Vec::new();
         while subjects.len() < BATCH

@@ -1,4 +1,5 @@
-//! The list of what no comparison shows: edits that were reverted before they reached Git, and gaps in the history.
+//! The list of what no comparison shows: edits that were reverted before they reached Git, edits of objects that are
+//! not watched, and gaps in the watch history. An entry with a `period` is a gap.
 
 use std::sync::Arc;
 
@@ -7,14 +8,15 @@ use status_store::Unwritten;
 
 /// How long an entry is listed.
 const LIFETIME: Millis = 86_400_000;
-/// How many are. The oldest edits make room, and those of unwatched objects displace at most half of the others.
+/// How many entries are listed. The oldest edit makes room, never a gap. It is one of an unwatched object if those are
+/// more than half of the list, and otherwise a reverted one. So many unwatched edits cannot displace all the others.
 const MAX_LISTED: usize = 20;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Lost {
     /// Oldest first.
     entries: Arc<[Unwritten]>,
-    /// The losses of this step.
+    /// The losses of this step, each of which becomes an Event.
     pub(in crate::state) news: Vec<crate::effect::Occurrence>,
 }
 
