@@ -15,7 +15,7 @@ use crate::build::succeeds;
 use crate::image;
 
 /// The commit that the suite `rolling-update` starts from.
-const PREVIOUS_COMMIT: &str = "ba733c36966d25eb9e90540418e2a376a2a22ec6";
+const PREVIOUS_COMMIT: &str = "f52f06eaa0dc97297e519d8d6df8ac5e5757bfed";
 
 /// Filters for the end-to-end tests that the default run leaves to the suite `end-to-end`. It keeps a path through each feature.
 #[rustfmt::skip]
@@ -122,8 +122,8 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "upgrade", about: "a Helm upgrade from the first release", steps: &[
         Tests("e2e", "suite_upgrade::", &[]),
     ] },
-    Suite { name: "rolling-update", about: "upgrades from an earlier commit: a rolling one, and one with unpushed edits", steps: &[
-        FLUX, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[("HELM_MAJOR", Fixed(3))]),
+    Suite { name: "rolling-update", about: "upgrades from an earlier commit: a rolling one, and others with unpushed edits, pauses and pull requests", steps: &[
+        FLUX, GITEA, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[("HELM_MAJOR", Fixed(3))]),
     ] },
     Suite { name: "admission", about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
         Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", NewSeed)]),
@@ -231,7 +231,7 @@ fn install_node() -> Result<()> {
     toolchain::node::install().map(drop)
 }
 
-/// Checks [`PREVIOUS_COMMIT`] out in `target/previous`, and builds its operator unless `PREVIOUS_OPERATOR` names one.
+/// Checks [`PREVIOUS_COMMIT`] out in `target/previous`, and builds its operator and plugin unless `PREVIOUS_OPERATOR` is set.
 fn build_previous_operator() -> Result<()> {
     let clone = root().join("target/previous");
     if !clone.exists() {
@@ -250,7 +250,12 @@ fn build_previous_operator() -> Result<()> {
     if std::env::var_os("PREVIOUS_OPERATOR").is_some() {
         return Ok(());
     }
-    let build = ["build", "--package=gitops-reverser", "--target-dir=target"];
+    let build = [
+        "build",
+        "--package=gitops-reverser",
+        "--package=kubectl-reverser",
+        "--target-dir=target",
+    ];
     succeeds(cargo().args(build).current_dir(clone))
 }
 

@@ -1,8 +1,8 @@
-//! Helm upgrades the chart, CRDs and operator of an earlier commit while that operator has unfinished work.
+//! An upgrade with a target for each folder: a mirror, a folder that Flux applies, and one with a pull request.
 
 use anyhow::{Result, ensure};
+use e2e::chart::overlay;
 use e2e::env::{FOLDER, GIT_PASSWORD, GIT_USER, TEAM};
-use e2e::metrics::Scrape;
 use e2e::mirror::Mirror;
 use e2e::operator;
 use serde_json::{Value, json};
@@ -11,7 +11,8 @@ use testkit::git::Repository;
 use testkit::pull_requests::{Host, Service, State, Stub};
 use testkit::{Access, GitServer, Kubectl, ports, wait};
 
-use super::installed::{Cluster, NAME};
+use super::journaled;
+use crate::chart::installed::Cluster;
 use crate::encrypted::{decrypted, private_key};
 use crate::previous;
 
@@ -52,20 +53,7 @@ fn an_upgrade_keeps_edits_checkpoints_and_pull_requests_and_commits_nothing_else
     review.wait("configmap/web", "jsonpath={.data.value}=first")?;
 
     git.stop();
-    let journalled =
-        || anyhow::Ok(Scrape::of(metrics)?.sum("journal_writes_total", &["outcome=\"kept\""]));
-    let accept = |site: &Site<'_>, line: &str| {
-        let before = journalled()?;
-        site.kubectl(line)?;
-        wait::until_ok(
-            format!("the journal to have `{line}`"),
-            wait::GENEROUS,
-            || {
-                ensure!(journalled()? > before);
-                Ok(())
-            },
-        )
-    };
+    let accept = |site: &Site<'_>, line: &str| journaled(metrics, || site.kubectl(line));
     for site in [&mirror, &shared] {
         accept(site, &edit("alice", "web", "second"))?;
         accept(site, &edit("bob", "web", "third"))?;
@@ -131,40 +119,14 @@ fn an_upgrade_keeps_edits_checkpoints_and_pull_requests_and_commits_nothing_else
 
 fn values(metrics: u16) -> Value {
     let grant = json!({"consumerNamespaces": {"from": "All"}, "sourceNamespaces": ["{consumer.namespace}"]});
-    json!({
-        "persistence": {"enabled": true},
-        "git": {"pushInterval": "1s"},
-        "servers": {"metrics": {"bindAddress": format!("127.0.0.1:{metrics}"), "port": metrics}},
-        "controllerManager": {"insecureAllowGitHTTP": true},
-        "kubeProvider": {"allowedGitTargets": [grant]},
-    })
+    let grants = json!({"kubeProvider": {"allowedGitTargets": [grant]}});
+    overlay(super::values(metrics), &grants)
 }
 
-/// Waits until this process has listed every collection, has pushed, and receives admission reviews.
 fn wait_working(metrics: u16, sites: [&Site<'_>; 3]) -> Result<()> {
-    for site in sites {
-        site.wait("gittarget/demo", "condition=Ready")?;
-        let total = site.kubectl("get gittarget/demo -o jsonpath={.status.streams.total}")?;
-        let total: f64 = total.parse()?;
-        let label = format!("gittarget_namespace=\"{}\"", site.mirror.namespace);
-        wait::until_ok(&label, wait::GENEROUS, || {
-            let scrape = Scrape::of(metrics)?;
-            ensure!(scrape.sum("watch_replay_duration_seconds_count", &[&label]) >= total);
-            ensure!(scrape.sum("admission_reviews_total", &["outcome=\"probe\""]) > 0.0);
-            ensure!(Scrape::of(metrics)?.sum("git_retained_writes", &[]) == 0.0);
-            Ok(())
-        })?;
-    }
-    let received = "--for=condition=AdmissionReviewsReceived";
-    let command = [
-        "wait",
-        "kubeprovider/local",
-        "-n",
-        NAME,
-        received,
-        "--timeout=2m",
-    ];
-    sites[0].admin.run(&command).map(drop)
+    sites.iter().try_for_each(|site| {
+        super::wait_working(site.admin, metrics, &site.mirror.namespace, "demo")
+    })
 }
 
 /// Returns the first objects of a namespace. The StatefulSet has fields that must cause no commit.
