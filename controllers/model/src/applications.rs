@@ -18,6 +18,10 @@ pub struct Applications {
     /// The covered appliers that substitute `${…}` tokens.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub substituting: BTreeSet<ApplierOwner>,
+    /// The covered appliers whose every source is a directory or a kustomization of the branch, without a chart, a
+    /// plugin or decryption.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub with_plain_sources: BTreeSet<ApplierOwner>,
     /// The namespaces to which a root or a descendant deploys, covered or not.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reached_namespaces: BTreeSet<String>,

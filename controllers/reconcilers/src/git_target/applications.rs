@@ -245,6 +245,8 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
             .flat_map(|row| row.builds.clone())
             .collect();
         applications.are_known = true;
+        let plain = coverage.rows.iter().filter(|row| row.has_plain_sources);
+        applications.with_plain_sources = plain.map(|row| row.owner.clone()).collect();
         applications.namespaces.clone_from(&coverage.namespaces);
         applications
             .reached_namespaces

@@ -9,6 +9,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use deployed::{Deployment, Index, Reach, Source, name_of};
+use model::applier_build::Decryption;
 use model::{ApplierBuild, ApplierOwner, CommitId, FileTree, Files, FolderPath, ReadError};
 
 pub use self::lineage::parentless;
@@ -80,6 +81,8 @@ pub struct Row {
     /// The number of its objects, by kind and namespace.
     pub counts: BTreeMap<Deployed, usize>,
     pub has_chart: bool,
+    /// Whether `builds` are all of its sources, and none of them runs a plugin or decrypts.
+    pub has_plain_sources: bool,
     /// Whether the target turns edits of a chart's output into values.
     pub edits_helm_values: bool,
     /// Whether another deployment has its files, which the target therefore leaves alone.
@@ -247,6 +250,18 @@ impl Rules<'_> {
             |deployment: &Deployment| self.is_own(deployment) && deployment.build.is_ok();
         let deployments = || shape.deployments.iter();
 
+        let builds = if gap.is_none() {
+            self.documents_of(shape)
+        } else {
+            Vec::new()
+        };
+        let is_plain = |build: &ApplierBuild| {
+            build.decryption == Decryption::Off && build.unmodelled.is_none()
+        };
+        let has_plain_sources = !builds.is_empty()
+            && builds.len() == shape.deployments.len()
+            && builds.iter().all(is_plain);
+
         Row {
             applier: shape.applier.clone(),
             owner: shape.owner.clone(),
@@ -259,11 +274,8 @@ impl Rules<'_> {
                 .own_builds(shape)
                 .next()
                 .map(|build| build.path.clone()),
-            builds: if gap.is_none() {
-                self.documents_of(shape)
-            } else {
-                Vec::new()
-            },
+            builds,
+            has_plain_sources,
             problem: gap.or_else(|| {
                 (has_release && !self.edits_helm_values).then(|| NEEDS_HELM.to_owned())
             }),
@@ -466,7 +478,7 @@ impl Coverage {
             row.has_shared_files = other.is_some();
             row.problem = other.map(|other| {
                 let place = if other.owner == row.owner { " of another cluster" } else { "" };
-                format!("another deployment, by {}{place}, has the same files, so edits are written only with spec.kustomize.sharedFiles: Edit, which init --apply --shared sets", other.owner)
+                format!("another deployment, by {}{place}, has the same files, so edits are not written. Give each an overlay, or run init --apply --shared, after which edits also change the shared bases of every application (spec.kustomize.sharedFiles: Edit)", other.owner)
             });
         }
     }

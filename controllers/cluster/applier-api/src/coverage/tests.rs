@@ -311,6 +311,30 @@ fn a_tenant_cannot_choose_the_value_of_a_token() {
 }
 
 #[test]
+fn a_chart_a_plugin_or_another_repository_among_the_sources_is_not_plain() {
+    let directory = json!({"repoURL": OURS, "path": "apps/more"});
+    let chart = json!({"repoURL": "https://charts.example.com", "chart": "cache"});
+    let plugin = json!({"repoURL": OURS, "path": "apps/more", "plugin": {"name": "vault"}});
+    let foreign = json!({"repoURL": THEIRS, "path": "apps/more"});
+    for (second, is_plain) in [
+        (directory, true),
+        (chart, false),
+        (plugin, false),
+        (foreign, false),
+    ] {
+        let sources = json!([{"repoURL": OURS, "path": "apps/web"}, second]);
+        let spec =
+            json!({"sources": sources, "destination": {"name": "in-cluster", "namespace": "shop"}});
+        let case = Case::of([with(application("root", "", &[]), "/spec", spec)]);
+        let row = &case.decide().rows[0];
+        assert!(
+            row.is_covered && row.has_plain_sources == is_plain,
+            "{sources}: {row:#?}"
+        );
+    }
+}
+
+#[test]
 fn what_cannot_be_written_is_named() {
     let hydrator = json!({"drySource": {"repoURL": OURS}, "syncSource": {"targetBranch": "main", "path": "hydrated"}});
     let mut case = Case::of([

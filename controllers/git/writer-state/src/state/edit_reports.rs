@@ -3,9 +3,8 @@
 use std::collections::{HashSet, VecDeque};
 
 use manifests::text_check::{TextCheck, all_text, passwords};
-use model::applier_build::Decryption;
 use model::fields::MIN_SECRET_LENGTH;
-use model::{ApplierBuild, ApplierOwner, Edit, FieldPath, RefusalCode, TargetKey};
+use model::{ApplierOwner, Edit, FieldPath, RefusalCode, TargetKey};
 use serde_json::{Value, json};
 use status_store::{ChangeReport, ChangeState, ChangeSubject};
 
@@ -121,16 +120,8 @@ fn may_have_secrets(config: &TargetConfig, edit: &Edit) -> bool {
             all.substituting.contains(flux)
         }
         // Only a plugin or a chart can bring a value that is not in Git.
-        (Some(argocd @ ApplierOwner::ArgoCd { .. }), _) => {
-            let sharing = config.coordination.iter().map(|it| &it.sharing);
-            let mut builds = sharing
-                .flat_map(|sharing| &sharing.builds)
-                .filter(|build| build.owner == *argocd);
-            let is_plain = |build: &ApplierBuild| {
-                build.decryption == Decryption::Off && build.unmodelled.is_none()
-            };
-            // Without a known build, assume that it has secrets.
-            !builds.next().is_some_and(is_plain) || !builds.all(is_plain)
+        (Some(argocd @ ApplierOwner::ArgoCd { .. }), all) => {
+            !all.is_some_and(|all| all.with_plain_sources.contains(argocd))
         }
         _ => config.may_name_secrets(),
     }
