@@ -139,12 +139,15 @@ impl Run<'_> {
                 .and_then(|login| login.ca);
             self.try_token(token, ca.as_deref().or(stored_ca.as_deref()))?;
             entries = json!({"username": Login::username(), "password": token.expose()});
-        } else if let Some(ca) = &ca {
-            self.try_ca(ca)?;
-        } else if std::env::var_os("GIT_TOKEN").is_some() {
-            complain(
-                "GIT_TOKEN is not used, because a credential is stored already; --replace-token stores it.",
-            );
+        } else {
+            if let Some(ca) = &ca {
+                self.try_ca(ca)?;
+            }
+            if std::env::var_os("GIT_TOKEN").is_some() {
+                complain(
+                    "GIT_TOKEN is not used, because a credential is stored already; --replace-token stores it.",
+                );
+            }
         }
         if let Some(ca) = ca {
             entries["ca.crt"] = ca.into();

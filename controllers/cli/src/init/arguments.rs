@@ -113,7 +113,8 @@ pub struct Arguments {
     /// its unpushed edits.
     #[arg(long)]
     pub(super) pull_request: bool,
-    /// Commit to a folder although it is deployed several times, and to files that several builds read.
+    /// Commit to a folder although it is deployed several times, and to files that several builds read. An edit of a
+    /// value from a shared base then changes the base, and so every environment.
     #[arg(long)]
     pub(super) shared: bool,
     /// The kind of a self-hosted Git server; Gitea also stands for Forgejo.
@@ -132,7 +133,7 @@ pub struct Arguments {
     /// The KubeProvider of this cluster.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = "gitops-reverser/local", value_parser = reference)]
     pub(super) kube_provider: Reference,
-    /// Mirror Secrets, encrypted for this age recipient (age1…). Defaults to those that .sops.yaml names for the folder's Secrets.
+    /// Mirror Secrets, encrypted for this age recipient (age1…). For one folder, defaults to those that .sops.yaml names for its Secrets.
     #[arg(long, value_name = "KEY")]
     pub(super) age_recipient: Vec<String>,
 }
