@@ -21,7 +21,7 @@ jobs:
         "test --suite journal", "test --suite wire", "test --suite contention", "test --suite branches",
         "test --suite sources", "test --suite soak", "test --suite differential", "test --suite properties",
         "test --suite planner", "test --suite kustomize", "test --suite corpus", "test --suite fuzz",
-        "test --suite licences"
+        "test --suite keep-live", "test --suite licences"
         ]
 
   advisories:
@@ -31,5 +31,5 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-      - run: cargo install cargo-deny --locked
+      - run: cargo install cargo-deny --locked --version 0.19.0
       - run: cargo deny check advisories
