@@ -88,7 +88,7 @@ struct Status {
     window: Option<Window>,
     /// The number of writes that have not been pushed yet.
     pending_writes: usize,
-    /// Objects in the open window and in pending writes.
+    /// Objects that are accepted and not on the remote.
     pending_objects: usize,
     /// When the oldest pending write was queued.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -395,7 +395,8 @@ fn conditions(view: &BranchView, status: &Status) -> Vec<Condition> {
         None if view.base.is_none() => not_checked("Ready"),
         None => condition("Ready", "True", "Succeeded", "the branch can be written"),
     };
-    let published = if view.window.is_some() || !view.pending.is_empty() || view.queued > 0 {
+    let is_writing = view.window.is_some() || !view.pending.is_empty() || view.queued > 0;
+    let published = if is_writing || status.pending_objects > 0 {
         let message = "accepted changes have not been pushed yet";
         condition("Published", "False", "Pending", message)
     } else if view.base.is_none() {
@@ -411,9 +412,15 @@ fn conditions(view: &BranchView, status: &Status) -> Vec<Condition> {
     vec![ready, published]
 }
 
-fn status(view: &BranchView) -> Status {
+/// The targets also count edits that wait, as for a broken build. The branch also has the writes of deleted targets.
+fn pending_objects(view: &BranchView) -> usize {
     let in_window = view.window.as_ref().map_or(0, |window| window.entries);
-    let waiting: usize = view.pending.iter().map(|write| write.objects).sum();
+    let in_writes: usize = view.pending.iter().map(|write| write.objects).sum();
+    let of_targets = view.targets.values().map(|target| target.pending_objects);
+    (in_window + in_writes).max(of_targets.sum())
+}
+
+fn status(view: &BranchView) -> Status {
     let mut status = Status {
         conditions: Vec::new(),
         ready: true,
@@ -444,7 +451,7 @@ fn status(view: &BranchView) -> Status {
             closes_at: text(window.closes_at),
         }),
         pending_writes: view.pending.len(),
-        pending_objects: in_window + waiting,
+        pending_objects: pending_objects(view),
         oldest_pending_at: view.pending.iter().map(|write| write.since).min().map(text),
         buffered_bytes: view.buffered_bytes,
         intake: match view.intake {

@@ -267,6 +267,24 @@ fn directory_of(writer: &Publisher<BranchView>) -> Directory {
     }
 }
 
+#[test]
+fn an_edit_that_waits_outside_of_a_window_is_not_published() {
+    let mut view = view(0);
+    let GitBranchKey { namespace, name } = view.key.clone();
+    let waiting = status_store::TargetView {
+        pending_objects: 2,
+        ..Default::default()
+    };
+    view.targets = [(TargetKey { namespace, name }, waiting)].into();
+
+    let directory = directory_of(&Publisher::new(view.clone()));
+    let object = crate::branch_status::project(&view.key, &directory.branches[&view.key], &view);
+    let status = &object.body["status"];
+    assert_eq!(status["pendingObjects"], 2);
+    assert_eq!(status["conditions"][1]["type"], "Published");
+    assert_eq!(status["conditions"][1]["status"], "False");
+}
+
 #[tokio::test]
 async fn the_status_store_is_projected_only_on_demand() {
     let (directory, writer) = (DirectoryWriter::new(), Publisher::new(view(0)));

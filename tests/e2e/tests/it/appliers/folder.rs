@@ -457,7 +457,11 @@ impl Folder {
     pub(super) fn wait_open_window(&self) {
         self.wait("an open commit window", || {
             let view = self.suite.client.get(&self.path(BRANCH_STATUS))?;
-            ensure!(view["status"]["pendingObjects"] != 0, "{view}");
+            let status = &view["status"];
+            ensure!(
+                status["window"].is_object() || status["pendingWrites"] != 0,
+                "{view}"
+            );
             Ok(())
         });
     }
