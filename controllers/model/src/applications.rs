@@ -18,8 +18,7 @@ pub struct Applications {
     /// The covered appliers that substitute `${…}` tokens.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub substituting: BTreeSet<ApplierOwner>,
-    /// The covered appliers whose every source is a directory or a kustomization of the branch, without a chart, a
-    /// plugin or decryption.
+    /// The covered Applications whose every source Argo CD reports as a directory or a kustomization of the branch.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub with_plain_sources: BTreeSet<ApplierOwner>,
     /// The namespaces to which a root or a descendant deploys, covered or not.

@@ -81,7 +81,7 @@ pub struct Row {
     /// The number of its objects, by kind and namespace.
     pub counts: BTreeMap<Deployed, usize>,
     pub has_chart: bool,
-    /// Whether `builds` are all of its sources, and none of them runs a plugin or decrypts.
+    /// Whether `builds` are all of its sources, and Argo CD renders each as a directory or a kustomization.
     pub has_plain_sources: bool,
     /// Whether the target turns edits of a chart's output into values.
     pub edits_helm_values: bool,
@@ -260,6 +260,7 @@ impl Rules<'_> {
         };
         let has_plain_sources = !builds.is_empty()
             && builds.len() == shape.deployments.len()
+            && deployments().all(|deployment| deployment.has_plain_type)
             && builds.iter().all(is_plain);
 
         Row {

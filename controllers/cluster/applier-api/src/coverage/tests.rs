@@ -316,16 +316,19 @@ fn a_chart_a_plugin_or_another_repository_among_the_sources_is_not_plain() {
     let chart = json!({"repoURL": "https://charts.example.com", "chart": "cache"});
     let plugin = json!({"repoURL": OURS, "path": "apps/more", "plugin": {"name": "vault"}});
     let foreign = json!({"repoURL": THEIRS, "path": "apps/more"});
-    for (second, is_plain) in [
-        (directory, true),
-        (chart, false),
-        (plugin, false),
-        (foreign, false),
+    for (second, reported_type, is_plain) in [
+        (&directory, "Directory", true),
+        (&directory, "", false),
+        (&chart, "Helm", false),
+        (&plugin, "Plugin", false),
+        (&foreign, "Directory", false),
     ] {
         let sources = json!([{"repoURL": OURS, "path": "apps/web"}, second]);
         let spec =
             json!({"sources": sources, "destination": {"name": "in-cluster", "namespace": "shop"}});
-        let case = Case::of([with(application("root", "", &[]), "/spec", spec)]);
+        let root = with(application("root", "", &[]), "/spec", spec);
+        let types = json!(["Kustomize", reported_type]);
+        let case = Case::of([with(root, "/status/sourceTypes", types)]);
         let row = &case.decide().rows[0];
         assert!(
             row.is_covered && row.has_plain_sources == is_plain,

@@ -21,6 +21,7 @@ impl Application {
             substitutes: false,
             decrypts: false,
             has_plugin: self.source_type(index) == "Plugin",
+            has_plain_type: matches!(self.source_type(index), "Directory" | "Kustomize"),
         };
 
         match &self.spec.hydrator {

@@ -43,6 +43,7 @@ impl Kustomization {
             substitutes: self.spec.post_build.is_some(),
             decrypts: self.spec.decryption.is_some(),
             has_plugin: false,
+            has_plain_type: false,
         }
     }
 

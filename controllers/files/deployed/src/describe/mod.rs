@@ -27,6 +27,8 @@ pub struct Deployment {
     pub decrypts: bool,
     /// Whether an Argo CD plugin renders it, which may fill in secrets.
     pub has_plugin: bool,
+    /// Whether Argo CD reports a directory or a kustomization. It reports no type while it cannot render the source.
+    pub has_plain_type: bool,
 }
 
 const OUTSIDE: &str = "its path leaves the repository";
