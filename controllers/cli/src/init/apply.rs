@@ -173,6 +173,11 @@ impl Run<'_> {
             Some(Denial::Certificate) => {
                 Err(anyhow!("nothing was changed: --ca-file does not have the CA of {url}").into())
             }
+            Some(ref denial @ Denial::Unreachable(_)) => {
+                let cause = denial.describe(url);
+                complain(&format!("Warning: --ca-file is stored untried: {cause}"));
+                Ok(())
+            }
             _ => Ok(()),
         }
     }
