@@ -214,7 +214,7 @@ impl Site<'_> {
 
     /// Follows the upgrade page.
     fn turn_on_what_is_new(&mut self) -> Result<()> {
-        self.upgrade("attribution.admission.enabled=true,rbac.keepLive=true,rbac.userRoles=true")?;
+        self.upgrade("attribution.admission.enabled=true,rbac.keepLive=true,rbac.userRoles=true,helmValues.enabled=true")?;
         self.start(&operator::program()?)?;
         self.init("--upgrade --keep-live --prune-created")?;
 
