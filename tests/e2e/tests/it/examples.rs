@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use testkit::appliers::{ArgoCd, Flux};
-use testkit::{ControlPlane, GitClone, GitServer, Kubectl, Tool, Tools, network, wait};
+use testkit::{ControlPlane, GitClone, GitServer, Kubectl, wait};
 
 use crate::pull::Cli;
 
@@ -184,9 +184,7 @@ fn flux_deploys_staging() -> Result<()> {
 #[test]
 #[ignore = "suite argocd"]
 fn argocd_deploys_every_application() -> Result<()> {
-    Tools::ensure(&[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl])?;
-    ArgoCd::prepare()?;
-    network::isolate()?;
+    ArgoCd::prepare_and_isolate()?;
     let example = Example::push("argocd")?;
     let argocd = ArgoCd::start(&example.control_plane)?;
     let _application_sets = argocd.start_application_sets(&example.admin)?;

@@ -31,20 +31,31 @@ impl ArgoCd {
     /// The namespace of Argo CD's settings. Applications may be in this or any other namespace.
     pub const NAMESPACE: &str = "argocd";
 
-    /// Builds and downloads what [`ArgoCd::start`] needs, which is not possible after [`network::isolate`].
-    pub fn prepare() -> Result<()> {
+    /// Gets what Argo CD and a test's cluster need while the network can be reached, then calls [`network::isolate`].
+    pub fn prepare_and_isolate() -> Result<()> {
+        use Tool::{Etcd, Helm, KubeApiserver, KubeControllerManager, Kubectl, Sops};
+
+        Tools::ensure(&[
+            Etcd,
+            KubeApiserver,
+            KubeControllerManager,
+            Kubectl,
+            Helm,
+            Sops,
+        ])?;
         Tools::ensure(&TOOLS)?;
         if machine::find("valkey-server").is_none() {
             machine::install("redis-server", "redis-server")?;
         }
-        crd("application").map(drop)
+        crd("application")?;
+        network::isolate()
     }
 
     /// Installs the CRDs and a project `default` that allows everything, and starts the components.
     pub fn start(control_plane: &ControlPlane) -> Result<Self> {
         ensure!(
             network::is_isolated(),
-            "Argo CD serves metrics on every interface: call network::isolate first"
+            "Argo CD serves metrics on every interface: call ArgoCd::prepare_and_isolate first"
         );
         let admin = control_plane.as_admin()?;
         admin.install_crds(&[crd("application")?, crd("appproject")?])?;

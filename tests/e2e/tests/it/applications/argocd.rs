@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use e2e::env::{GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE, REPOSITORY};
 use serde_json::{Value, json};
 use testkit::appliers::ArgoCd;
-use testkit::{ControlPlane, Controllers, Kubeconfig, Process, Tool, Tools, network};
+use testkit::{ControlPlane, Controllers, Kubeconfig, Process};
 
 use super::company::{Company, TARGET};
 
@@ -18,15 +18,7 @@ struct Deployer {
 }
 
 fn prepare() -> Result<Company> {
-    Tools::ensure(&[
-        Tool::Etcd,
-        Tool::KubeApiserver,
-        Tool::KubeControllerManager,
-        Tool::Kubectl,
-        Tool::Helm,
-    ])?;
-    ArgoCd::prepare()?;
-    network::isolate()?;
+    ArgoCd::prepare_and_isolate()?;
 
     let company = Company::start(&json!({"helmValues": {"enabled": true}}))?;
     company.copy_example("argocd")?;

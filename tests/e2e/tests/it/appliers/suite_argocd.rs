@@ -11,7 +11,7 @@ use e2e::chart::overlay;
 use e2e::env::{GIT_PASSWORD, GIT_USER};
 use serde_json::{Value, json};
 use testkit::appliers::ArgoCd;
-use testkit::{Controllers, Person, Tool, Tools, network, wait};
+use testkit::{Controllers, Person, wait};
 
 use super::client::{Resource, SECRET, USER};
 use super::folder::{Folder, Options};
@@ -38,17 +38,7 @@ static ARGO_CD: OnceLock<ArgoCd> = OnceLock::new();
 static SUITE: LazyLock<Suite> = LazyLock::new(|| start(Controllers::Cluster));
 
 pub(super) fn start(controllers: Controllers) -> Suite {
-    use Tool::{Etcd, KubeApiserver, KubeControllerManager, Kubectl};
-    Tools::ensure(&[
-        Etcd,
-        KubeApiserver,
-        KubeControllerManager,
-        Kubectl,
-        Tool::Helm,
-    ])
-    .unwrap();
-    ArgoCd::prepare().unwrap();
-    network::isolate().unwrap();
+    ArgoCd::prepare_and_isolate().unwrap();
     Suite::start("argocd", controllers, |env| {
         let argocd = ARGO_CD.get_or_init(|| ArgoCd::start(&env.control_plane).unwrap());
         let url = format!("http://{}", env.git.address());

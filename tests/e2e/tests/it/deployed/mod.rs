@@ -8,7 +8,7 @@ mod schemas;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use testkit::appliers::{ArgoCd, Flux};
-use testkit::{ControlPlane, GitClone, GitServer, Kubectl, Tool, Tools, network, wait};
+use testkit::{ControlPlane, GitClone, GitServer, Kubectl, wait};
 
 use self::case::{Applier, Case, Edit, SUPPLIED_TEXT};
 use crate::pull::Cli;
@@ -27,9 +27,7 @@ fn flux_deploys_what_we_compare() -> Result<()> {
 #[test]
 #[ignore = "suite argocd"]
 fn argocd_deploys_what_we_compare() -> Result<()> {
-    Tools::ensure(&[Tool::Etcd, Tool::KubeApiserver, Tool::Kubectl])?;
-    ArgoCd::prepare()?;
-    network::isolate()?;
+    ArgoCd::prepare_and_isolate()?;
 
     let control_plane = ControlPlane::start()?;
     let _argocd = ArgoCd::start(&control_plane)?;

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use e2e::env::{EnvOptions, GIT_PASSWORD, GIT_USER, REPOSITORY, TestEnv};
 use serde_json::json;
 use testkit::appliers::{ArgoCd, Flux};
-use testkit::{ControlPlane, Controllers, Tool, Tools, network, wait};
+use testkit::{ControlPlane, Controllers, wait};
 
 use crate::applications::company::Company;
 
@@ -227,15 +227,7 @@ fn follow_beside_flux(guides: &[&str]) -> Result<()> {
 #[test]
 #[ignore = "suite argocd"]
 fn the_guide_works_beside_argocd() -> Result<()> {
-    Tools::ensure(&[
-        Tool::Etcd,
-        Tool::KubeApiserver,
-        Tool::KubeControllerManager,
-        Tool::Kubectl,
-        Tool::Helm,
-    ])?;
-    ArgoCd::prepare()?;
-    network::isolate()?;
+    ArgoCd::prepare_and_isolate()?;
     let mut company = install("argocd")?;
     let argocd = ArgoCd::start(&company.env.control_plane)?;
     let _application_sets = argocd.start_application_sets(&company.env.admin)?;

@@ -19,7 +19,6 @@ mod site;
 
 use anyhow::{Result, ensure};
 use testkit::appliers::ArgoCd;
-use testkit::{Tool, Tools, network};
 
 use self::action::Route;
 use self::actions::ROUNDS;
@@ -88,7 +87,7 @@ fn beside_flux() -> Result<()> {
 #[test]
 #[ignore = "suite company"]
 fn beside_argocd() -> Result<()> {
-    prepare_argocd()?;
+    ArgoCd::prepare_and_isolate()?;
     play(Applier::ArgoCd, chosen_actions().as_deref(), None)
 }
 
@@ -98,18 +97,4 @@ fn with_pull_requests() -> Result<()> {
     review::with_a_reviewer(|protected| {
         play(Applier::Flux, chosen_actions().as_deref(), Some(protected))
     })
-}
-
-/// Finds the programs while the network can be reached, and then leaves it.
-fn prepare_argocd() -> Result<()> {
-    Tools::ensure(&[
-        Tool::Etcd,
-        Tool::KubeApiserver,
-        Tool::KubeControllerManager,
-        Tool::Kubectl,
-        Tool::Helm,
-        Tool::Sops,
-    ])?;
-    ArgoCd::prepare()?;
-    network::isolate()
 }

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use testkit::appliers::ArgoCd;
 use testkit::wait;
 
 use super::steps::application;
@@ -104,6 +105,6 @@ fn benchmark_flux() -> Result<()> {
 #[test]
 #[ignore = "bench keep-live"]
 fn benchmark_argocd() -> Result<()> {
-    crate::suite_company::prepare_argocd()?;
+    ArgoCd::prepare_and_isolate()?;
     compare(Applier::ArgoCd)
 }

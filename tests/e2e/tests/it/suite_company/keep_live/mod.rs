@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use testkit::appliers::ArgoCd;
 use testkit::wait;
 
 use self::steps::application;
@@ -229,6 +230,6 @@ fn holds_of_flux() -> Result<()> {
 #[test]
 #[ignore = "suite keep-live"]
 fn holds_of_argocd() -> Result<()> {
-    super::prepare_argocd()?;
+    ArgoCd::prepare_and_isolate()?;
     play(Applier::ArgoCd)
 }
