@@ -124,6 +124,23 @@ impl TargetState {
         self.compare(&id);
     }
 
+    /// Takes fields out of an object's matching notes, and ends a note with its last field.
+    pub(super) fn end_noted_fields(
+        &mut self,
+        id: &ResourceId,
+        names: &[String],
+        matches: impl Fn(&Unwritten) -> bool,
+    ) {
+        let names_one = |note: &Unwritten| note.fields.iter().any(|name| names.contains(name));
+        for note in self.record.resolve(id, |it| matches(it) && names_one(it)) {
+            let mut note = Arc::unwrap_or_clone(note);
+            note.fields.retain(|name| !names.contains(name));
+            if !note.fields.is_empty() {
+                self.record.insert(note);
+            }
+        }
+    }
+
     fn end_notes(&mut self, change: &Delivery, matches: impl Fn(&Unwritten) -> bool) {
         let is_whole = fields_of(&change.change) == [FieldPath::default()];
         let replaced = Replaced::by(&change.change);

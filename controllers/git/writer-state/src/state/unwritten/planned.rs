@@ -148,6 +148,9 @@ impl TargetState {
                     .map_or(&[][..], Vec::as_slice);
                 if !edited.iter().all(|name| written.contains(name)) {
                     edited.retain(|name| !written.contains(name));
+                    // While this change waited for its chart, its note named all of its fields.
+                    let waited = |note: &Unwritten| super::is_note(note) && note.refusal.waits;
+                    self.end_noted_fields(planned.id, written, waited);
                 }
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;

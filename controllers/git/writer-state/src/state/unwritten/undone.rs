@@ -58,16 +58,7 @@ impl TargetState {
         // A masked name may stand for several fields.
         undone.retain(|name| first.iter().all(|other| name_of(other) != *name));
 
-        for note in self.record.resolve(id, |entry| {
-            is_applied_elsewhere(entry) && !undone.is_empty()
-        }) {
-            let mut note = Unwritten::clone(&note);
-            let is_whole = note.fields.is_empty();
-            note.fields.retain(|name| !undone.contains(name));
-            if is_whole || !note.fields.is_empty() {
-                self.record.insert(note);
-            }
-        }
+        self.end_noted_fields(id, &undone, is_applied_elsewhere);
         !self.record.has(id, is_applied_elsewhere)
     }
 }

@@ -248,6 +248,29 @@ fn pushed_edits_are_not_committed_again_after_the_journal_is_lost() {
     }
 }
 
+#[test]
+fn a_value_that_is_written_after_a_wait_is_not_reported_with_a_refused_field() {
+    let setup = Setup {
+        layout: Layout::Helm,
+        ..Setup::default()
+    };
+    #[rustfmt::skip]
+    let steps = [Begin(Fault::UnavailableChart), edit("ann", WEB, "image=web:two; workingDir=/srv"), Flush];
+    let mut run = play(setup, &steps);
+    run.drain();
+
+    assert_eq!(
+        run.sim.git.objects(run.sim.git.tip())[WEB]["image"],
+        "web:two"
+    );
+    let unwritten = run.sim.target_view().unwritten;
+    let fields = Vec::from_iter(unwritten.entries.iter().flat_map(|entry| &entry.fields));
+    assert!(
+        matches!(fields[..], [field] if field.ends_with("workingDir")),
+        "{fields:?}"
+    );
+}
+
 /// Commits an edit, and has the applier skip a colleague's later commit of the same field. Also returns that commit.
 fn skip_a_release(setup: Setup, object: &'static str, field: &str) -> (Run, usize) {
     let mut run = play(
