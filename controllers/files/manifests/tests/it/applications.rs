@@ -158,6 +158,32 @@ fn a_broken_build_or_file_stops_only_its_application() {
 }
 
 #[test]
+fn an_override_stays_in_its_overlay_when_the_base_becomes_writable() {
+    let staging = build("apps/web/staging").owner;
+    let apply = |repo: &mut TestRepo, before: &str, after: &str| {
+        let changed = edit(repo, &config("web", before), &config("web", after));
+        repo.apply(&event(
+            changed.map_object(|object| object.with_applier(Some(staging.clone()))),
+        ))
+    };
+    let mut repo = company();
+    apply(&mut repo, "k: one", "k: staging-only");
+
+    repo.policy.kustomize.edit_shared_files = true;
+    apply(
+        &mut repo,
+        "k: staging-only",
+        "k: staging-only, l: everywhere",
+    );
+
+    let base = repo.text("apps/web/base/web.yaml");
+    assert!(
+        base.contains("everywhere") && !base.contains("staging-only"),
+        "{base}"
+    );
+}
+
+#[test]
 fn files_of_other_deployments_and_targets_are_not_written() {
     let mut repo = company();
     cover(&mut repo, &["apps/mail"], |applications| {
