@@ -1,6 +1,6 @@
 //! The report of `status` for a person: a summary, and then what needs attention. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crds::git_target::{Hold, UnwrittenChange};
 use jiff::Timestamp;
@@ -81,14 +81,17 @@ impl Layout {
         });
         let mut rows = table(["OBJECT", "CHANGE", "AUTHOR", "RESULT", "AGE"], cells).into_iter();
 
-        let (mut lines, mut explained) = (Vec::from_iter(rows.next()), BTreeSet::new());
+        let (mut lines, mut last_explanation) = (Vec::from_iter(rows.next()), String::new());
         for (row, edit) in rows.zip(&shown) {
             lines.push(row);
             let explanation =
                 Vec::from_iter(edit.message.iter().chain(&edit.remedy).map(String::as_str))
                     .join("; ");
-            if !explanation.is_empty() && explained.insert(explanation.clone()) {
+            if !explanation.is_empty() && explanation == last_explanation {
+                lines.push("  as above".to_owned());
+            } else if !explanation.is_empty() {
                 lines.extend(self.wrapped(vec![format!("  {explanation}")]));
+                last_explanation = explanation;
             }
             if self.shows_diffs || is_trial {
                 lines.extend(edit.diff.lines().map(|line| format!("    {line}")));
