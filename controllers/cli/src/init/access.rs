@@ -265,7 +265,7 @@ impl Denial {
             () if has(&["Authentication failed", "error: 401"]) => Self::Token,
             () if has(&["error: 403"]) => Self::Right,
             () if has(&["not found", "error: 404"]) => Self::Repository,
-            () if has(&["certificate"]) => Self::Certificate,
+            () if has(&["certificate", "SSL CA cert"]) => Self::Certificate,
             () => Self::Unreachable(
                 last.rsplit("': ")
                     .next()
