@@ -51,7 +51,7 @@ pub(super) struct Author<'a> {
 /// The differences that our patches take.
 #[derive(Clone, Copy)]
 enum Selection {
-    /// Those that no input takes in this mode, and those that our patches have already.
+    /// Those that no input takes in this mode.
     Unroutable(PatchMode),
     All,
 }
@@ -109,6 +109,10 @@ impl<'a> Author<'a> {
         }
         let Some(own) = chosen else {
             return Ok(None);
+        };
+        let scope = match own.is_empty() {
+            true => scope,
+            false => scope.for_patch_in(&own.reader.path),
         };
         Ok(Some(Self {
             tree,
@@ -254,20 +258,8 @@ impl<'a> Author<'a> {
             cache,
         )?;
         let unroutable = router.unroutable(self.at, deltas)?;
-
-        // A file may have become writable since. Moving an earlier override there would change its other readers.
-        let current = self
-            .has_patch()
-            .then(|| self.render.objects[self.at].written().to_value());
-        let overridden = current
-            .as_ref()
-            .map(|current| super::delta::deltas(stage.object(), current))
-            .unwrap_or_default();
-
         let is_selected = |delta: &&Delta<'n>| {
-            unroutable.contains(delta)
-                || stage.aliases.ways.contains(&delta.way)
-                || overridden.iter().any(|earlier| earlier.overlaps(delta))
+            unroutable.contains(delta) || stage.aliases.ways.contains(&delta.way)
         };
         Ok(deltas.iter().filter(is_selected).collect())
     }

@@ -17,17 +17,6 @@ pub(super) struct Delta<'n> {
     pub(super) difference: Difference<'n>,
 }
 
-impl Delta<'_> {
-    /// Whether two differences from one object concern the same value. The items of a list are apart from their fields.
-    pub(super) fn overlaps(&self, other: &Delta<'_>) -> bool {
-        let covers = |outer: &Delta<'_>, inner: &Delta<'_>| match outer.difference {
-            Difference::Items(..) => inner.way == outer.way,
-            _ => inner.way.starts_with(&outer.way),
-        };
-        covers(self, other) || covers(other, self)
-    }
-}
-
 /// How a value differs.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Difference<'n> {

@@ -326,7 +326,8 @@ impl Planner<'_, '_> {
                 .map(|(_, wish)| wish.clone())
                 .collect();
             let read_only = self.read_only_files(root, &render, shared)?;
-            let scope = scope(self.policy, root, shared, &read_only);
+            let writable_shared = self.writable_shared_files(root)?;
+            let scope = scope(self.policy, root, shared, &read_only).sharing(&writable_shared);
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
             let changed = change_render(overlay.tree(), of, scope, &desired_changes, self.cache);

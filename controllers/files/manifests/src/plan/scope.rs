@@ -57,4 +57,15 @@ impl Planner<'_, '_> {
         }
         Ok(read_only)
     }
+
+    /// Returns the inputs of other builds that `sharedFiles: Edit` opens in a folder that people own.
+    pub(super) fn writable_shared_files(
+        &mut self,
+        root: &FolderPath,
+    ) -> Result<BTreeSet<RepoPath>, ReadError> {
+        match self.policy.is_owned() && self.policy.kustomize.edit_shared_files {
+            true => self.inputs_of_other_builds(root, true),
+            false => Ok(BTreeSet::new()),
+        }
+    }
 }

@@ -158,7 +158,7 @@ fn a_broken_build_or_file_stops_only_its_application() {
 }
 
 #[test]
-fn an_override_stays_in_its_overlay_when_the_base_becomes_writable() {
+fn an_object_with_our_patch_leaves_a_shared_base_alone_that_becomes_writable() {
     let staging = build("apps/web/staging").owner;
     let apply = |repo: &mut TestRepo, before: &str, after: &str| {
         let changed = edit(repo, &config("web", before), &config("web", after));
@@ -170,16 +170,13 @@ fn an_override_stays_in_its_overlay_when_the_base_becomes_writable() {
     apply(&mut repo, "k: one", "k: staging-only");
 
     repo.policy.kustomize.edit_shared_files = true;
-    apply(
-        &mut repo,
-        "k: staging-only",
-        "k: staging-only, l: everywhere",
-    );
+    apply(&mut repo, "k: staging-only", "k: staging-only, l: later");
 
-    let base = repo.text("apps/web/base/web.yaml");
+    assert_eq!(repo.text("apps/web/base/web.yaml"), config("web", "k: one"));
     assert!(
-        base.contains("everywhere") && !base.contains("staging-only"),
-        "{base}"
+        repo.paths()
+            .iter()
+            .any(|path| repo.text(path).contains("l: later"))
     );
 }
 
