@@ -91,8 +91,8 @@ impl Layout {
                 lines.push("  as above".to_owned());
             } else if !explanation.is_empty() {
                 lines.extend(self.wrapped(vec![format!("  {explanation}")]));
-                last_explanation = explanation;
             }
+            last_explanation = explanation;
             if self.shows_diffs || is_trial {
                 lines.extend(edit.diff.lines().map(|line| format!("    {line}")));
             }
