@@ -52,8 +52,16 @@ impl Cluster {
     /// Starts the Pod that a Deployment or Job describes.
     fn start_pod(&self, program: &Path, workload: &Value, log: &str) -> Result<Process> {
         let pod = &workload["spec"]["template"]["spec"];
+        let mut args: Vec<String> = serde_json::from_value(pod["containers"][0]["args"].clone())?;
+        // The chart names the Helm of the image.
+        if let Some(flag) = args.iter_mut().find(|it| it.starts_with("--helm-program=")) {
+            *flag = format!(
+                "--helm-program={}",
+                testkit::tools::helm::program()?.display()
+            );
+        }
         let chart = RenderedChart {
-            args: serde_json::from_value(pod["containers"][0]["args"].clone())?,
+            args,
             ..render(&Helm::new()?, &Release::default(), &json!({}))?
         };
         let account = pod["serviceAccountName"].as_str().unwrap();

@@ -179,20 +179,22 @@ impl Site<'_> {
         self.run_as("alice", "set env deployment/worker LOG_LEVEL=level-pushed")?;
         self.expect_commits(1)?;
 
-        self.run_as("bob", "reverser pause deployment/web")?;
+        // The earlier plugin has no --as.
+        self.run("kubectl reverser pause deployment/web -n shop")?;
         self.run_as("bob", "set env deployment/web TRACE=paused-before")?;
 
         // This pause ends without an undo, so only its mark in the status keeps the value out of Git.
-        self.run_as("alice", "reverser pause hpa/web")?;
+        self.run("kubectl reverser pause hpa/web -n shop")?;
         self.run_as(
             "alice",
             r#"patch hpa/web -p '{"spec":{"maxReplicas":777}}'"#,
         )?;
-        self.run_as("alice", "reverser resume hpa/web")?;
+        self.run("kubectl reverser resume hpa/web -n shop")?;
         let marks = format!(
             "kubectl get gittarget/{REPOSITORY} -n {NAME} -o jsonpath={{.status.sharing.refusedFields}}"
         );
-        self.wait_to_read(&marks, "maxReplicas")
+        // That release masks the name of the field.
+        self.wait_to_read(&marks, "horizontalpodautoscalers")
     }
 
     fn leave_edits_unpushed(&self) -> Result<()> {
@@ -209,7 +211,10 @@ impl Site<'_> {
         self.run_as("bob", "set env deployment/web TRACE=paused-after")?;
         self.run_as("bob", "label hpa/web tier=after-a-pause")?;
         self.expect_commits(4)?;
-        self.wait_to_read("kubectl reverser status deployment/web -n shop", "Paused")
+        self.wait_to_read(
+            "kubectl reverser status deployment/web -n shop",
+            "values from a pause",
+        )
     }
 
     /// Follows the upgrade page.
@@ -233,7 +238,7 @@ impl Site<'_> {
             self.host
                 .merge(pulls[0].number, MergeMethod::Merge, false)?;
         }
-        self.run_as("bob", "reverser resume deployment/web")?;
+        self.run("kubectl reverser resume deployment/web -n shop")?;
         self.run("kubectl annotate --overwrite gitrepository/flux-system -n flux-system reconcile.fluxcd.io/requestedAt=last")?;
 
         let tip = self.host.repository().branch("main").context("no main")?;
