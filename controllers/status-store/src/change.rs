@@ -1,5 +1,6 @@
 //! The outcome of one change, as a branch writer reports it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{Author, Collection, CommitId, Millis, Operation, ResourceId, ServedType, TargetKey};
@@ -46,6 +47,14 @@ impl std::fmt::Debug for EditReport {
     }
 }
 
+/// The objects for which a pushed commit has added a document.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddedDocuments {
+    pub target: TargetKey,
+    pub commit: CommitId,
+    pub objects: BTreeSet<ResourceId>,
+}
+
 /// What was changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChangeSubject {
@@ -77,6 +86,14 @@ pub struct Cause {
     pub reason: String,
     pub message: String,
     pub remedy: String,
+}
+
+/// Whether a reason means only that no application or file could be chosen for a new object.
+pub(crate) fn is_unplaced(reason: &str) -> bool {
+    matches!(
+        reason,
+        "AmbiguousLayout" | "AmbiguousTarget" | "UnrenderedPlacement" | "UnknownOrigin"
+    )
 }
 
 impl From<&model::Refusal> for Cause {

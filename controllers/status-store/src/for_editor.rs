@@ -3,6 +3,7 @@
 //! The planner's own message may name files, appliers and objects of other namespaces, so these texts are fixed.
 
 use crate::Cause;
+use crate::change::is_unplaced;
 
 const IN_GIT: &str = "make the change in Git";
 const ASK: &str = "make the change in Git, or ask an administrator to run kubectl reverser status";
@@ -44,7 +45,7 @@ fn texts(reason: &str) -> (&'static str, &'static str) {
         "NotWatched" => ("edits of this object are not watched, as is usual for Secrets, cluster-scoped objects and appliers", IN_GIT),
         "HelmValues" => ("it could not be written to the values of the chart", "change the values or the chart in Git"),
         "WriteBoundaryRefused" => ("no file takes it without changing something else, such as another cluster or the updates by image automation", IN_GIT),
-        "AmbiguousLayout" | "AmbiguousTarget" | "UnrenderedPlacement" | "UnknownOrigin" => ("it is not clear which application the object belongs to", "give it the app label of its application, or add it in Git"),
+        _ if is_unplaced(reason) => ("it is not clear which application the object belongs to", "give it the app label of its application, or add it in Git"),
         "NoDocument" | "ControllerOwned" | "ClusterGenerated" => ("Git has no document for the object", "add it with kubectl reverser pull --new, if it belongs there"),
         "EncryptionNotConfigured" | "ApplierCannotDecrypt" | "EncryptedInput" | "EncryptedBase" => ("the object has to be encrypted in a way that the operator cannot provide", "make the change in Git, with sops"),
         "ApplierCredential" => ("Flux or Argo CD needs this Secret to read Git", "keep a copy outside of Git"),

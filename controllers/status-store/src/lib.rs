@@ -30,7 +30,7 @@ pub use branch_view::{
     LayoutView, ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind,
     PushView, Retention, StaleRecipients, TargetView, Unobserved, UnpublishedEdits, WindowView,
 };
-pub use change::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport};
+pub use change::{AddedDocuments, Cause, ChangeReport, ChangeState, ChangeSubject, EditReport};
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use publish::{Publisher, Reader};

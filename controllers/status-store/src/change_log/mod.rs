@@ -14,7 +14,7 @@ use std::sync::Arc;
 use model::{GitBranchKey, TargetKey};
 use tokio::sync::{mpsc, watch};
 
-use crate::ChangeReport;
+use crate::{AddedDocuments, ChangeReport};
 pub use proposal::{ProposalEvent, ProposalState, ProposedCommit};
 pub use rows::Row;
 use rows::Rows;
@@ -100,6 +100,11 @@ impl ChangeRecorder {
             is_deployed: false,
         };
         self.log.0.send_modify(|rows| rows.record(row));
+    }
+
+    /// Gives the commit of new documents to the earlier changes of their objects, which had found no place.
+    pub fn note_added(&self, added: &AddedDocuments) {
+        self.log.0.send_modify(|rows| rows.note_added(added));
     }
 
     /// Notes that the applier has the commit of a recorded change.

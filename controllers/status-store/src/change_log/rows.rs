@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use model::{Author, CommitId, GitBranchKey, Operation, ServedType, TargetKey};
+use model::{Author, CommitId, GitBranchKey, Operation, ResourceId, ServedType, TargetKey};
 use tokio::sync::mpsc;
 
 use super::{ProposalEvent, ProposedCommit};
-use crate::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, Unwritten};
+use crate::change::is_unplaced;
+use crate::{
+    AddedDocuments, Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, Unwritten,
+};
 
 /// How many changes of a target are listed.
 const MAX_ROWS: usize = 200;
@@ -158,6 +161,16 @@ impl Rows {
         self.keep_budget();
     }
 
+    pub(super) fn note_added(&mut self, added: &AddedDocuments) {
+        self.edit(added.target.clone(), |rows| {
+            for mut row in rows.unplaced(&added.objects) {
+                row.report.state = ChangeState::Pushed(added.commit.clone());
+                row.report.edit.iter_mut().for_each(|it| it.diff.clear());
+                rows.record(row);
+            }
+        });
+    }
+
     pub(super) fn note_deployed(&mut self, target: &TargetKey, key: RowKey) {
         let rows = self.targets.get_mut(target);
         // Beside a pull request, a later commit of the base need not have the edit.
@@ -305,6 +318,27 @@ impl TargetRows {
         {
             self.remove(oldest);
         }
+    }
+
+    /// Returns the changes of these objects that were not written for lack of a place. Those before a deletion belong
+    /// to an earlier object of that name.
+    fn unplaced(&self, objects: &BTreeSet<ResourceId>) -> Vec<Row> {
+        let mut deleted = BTreeSet::new();
+        let mut unplaced = Vec::new();
+        for row in self.ended.values().rev() {
+            match (&row.report.subject, &row.report.state) {
+                (ChangeSubject::Object(id, Operation::Delete), _) => drop(deleted.insert(id)),
+                (ChangeSubject::Object(id, _), ChangeState::NotWritten { cause, .. })
+                    if objects.contains(id)
+                        && !deleted.contains(id)
+                        && is_unplaced(&cause.reason) =>
+                {
+                    unplaced.push(Row::clone(row));
+                }
+                _ => {}
+            }
+        }
+        unplaced
     }
 
     fn find_interrupted(&self, report: &ChangeReport) -> Option<RowKey> {

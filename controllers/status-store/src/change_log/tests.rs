@@ -139,6 +139,50 @@ fn a_change_of_a_stopped_writer_is_not_written_until_the_next_recovers_it() {
 }
 
 #[test]
+fn a_new_document_completes_the_changes_of_its_object_that_had_no_place() {
+    let (log, recorder) = start();
+    let ChangeSubject::Object(web, _) = report("a", 0, Pending).subject else {
+        unreachable!()
+    };
+    let other = ResourceId {
+        name: key("other").name,
+        ..web.clone()
+    };
+    let history = [
+        (&web, Operation::Create, "AmbiguousLayout"),
+        (&web, Operation::Delete, "NoDocument"),
+        (&web, Operation::Create, "AmbiguousLayout"),
+        (&web, Operation::Update, "PasswordWithheld"),
+        (&web, Operation::Update, "AmbiguousLayout"),
+        (&other, Operation::Create, "AmbiguousLayout"),
+    ];
+    for (id, (object, operation, reason)) in (0..).zip(history) {
+        let state = NotWritten {
+            cause: Arc::new(crate::Cause::for_editor(reason)),
+            commit: None,
+        };
+        recorder.record(ChangeReport {
+            subject: ChangeSubject::Object(object.clone(), operation),
+            ..report("a", id, state)
+        });
+    }
+
+    recorder.note_added(&AddedDocuments {
+        target: key("a"),
+        commit: commit(7),
+        objects: [web].into(),
+    });
+
+    let mut pushed = rows(&log, "a");
+    assert_eq!(pushed.len(), 6);
+    pushed.retain(|row| row.report.state == Pushed(commit(7)));
+    assert_eq!(
+        Vec::from_iter(pushed.iter().map(|row| row.report.id)),
+        [2, 4]
+    );
+}
+
+#[test]
 fn two_commits_follow_their_pull_requests() {
     use ProposalEvent::{BranchGone, Ended, Open, Reverted};
     use ProposalState::{Merged, Withdrawn};

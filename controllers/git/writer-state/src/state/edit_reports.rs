@@ -1,4 +1,5 @@
-//! Adds to the report of an edit what its editor needs: the lines that were not written, and whether it is deployed.
+//! Adds to the report of an edit what its editor needs: the lines that were not written, whether a later commit has
+//! added its object, and whether it is deployed.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -6,9 +7,9 @@ use manifests::text_check::{TextCheck, all_text, passwords};
 use model::fields::MIN_SECRET_LENGTH;
 use model::{ApplierOwner, Edit, FieldPath, RefusalCode, TargetKey};
 use serde_json::{Value, json};
-use status_store::{ChangeReport, ChangeState, ChangeSubject};
+use status_store::{AddedDocuments, ChangeReport, ChangeState, ChangeSubject};
 
-use super::BranchState;
+use super::{BranchState, PendingWrite};
 use crate::message::TargetConfig;
 
 /// How many pushed edits of the branch wait for their applier. Older ones are never marked as deployed.
@@ -64,6 +65,21 @@ impl BranchState {
         let waiting = &mut self.undeployed.0;
         waiting.drain(..waiting.len().saturating_sub(MAX_UNDEPLOYED));
         reports
+    }
+
+    pub(super) fn note_added_documents(&mut self, pushed: &PendingWrite) {
+        if !pushed.added.is_empty() {
+            self.added_documents.push(AddedDocuments {
+                target: pushed.target.key.clone(),
+                commit: pushed.commit.clone(),
+                objects: pushed.added.clone(),
+            });
+        }
+    }
+
+    /// Returns the new documents that were pushed since the last call.
+    pub fn take_added_documents(&mut self) -> Vec<AddedDocuments> {
+        std::mem::take(&mut self.added_documents)
     }
 
     /// Returns the target and the report's id of each edit that its applier has applied since the last call.

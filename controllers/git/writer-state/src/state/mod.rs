@@ -155,6 +155,8 @@ pub struct BranchState {
     waiting: waiting::WaitingEdits,
     changes: changes::Changes,
     undeployed: edit_reports::Undeployed,
+    /// Those that the shell has not taken yet.
+    added_documents: Vec<status_store::AddedDocuments>,
     evictions: eviction::Evictions,
     search: refused::Search,
     held: refused::HeldObjects,
@@ -209,6 +211,7 @@ impl BranchState {
             waiting: waiting::WaitingEdits::default(),
             changes: changes::Changes::default(),
             undeployed: edit_reports::Undeployed::default(),
+            added_documents: Vec::new(),
             evictions: eviction::Evictions::default(),
             search: refused::Search::default(),
             held: refused::HeldObjects::default(),

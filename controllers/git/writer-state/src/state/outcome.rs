@@ -519,6 +519,7 @@ impl BranchState {
                 self.applies.note_write_settled(write.id, true);
                 self.advance_published(&write);
                 self.note_commit(&write);
+                self.note_added_documents(&write);
                 effects.push(Effect::Announce(Box::new(self.announce(&write))));
                 self.note_pushed_commit(&write);
                 let on_branch = write

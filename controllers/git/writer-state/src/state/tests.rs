@@ -520,6 +520,7 @@ fn made(draft: &Draft, kills: u64) -> PendingWrite {
     PendingWrite {
         window: None,
         was_fresh: false,
+        added: std::collections::BTreeSet::new(),
         message_fell_back: false,
         message_input: None,
         overwritten: Vec::new(),

@@ -94,6 +94,9 @@ pub struct PendingWrite {
     pub was_fresh: bool,
     /// The objects whose documents it changed.
     pub objects: Vec<ResourceId>,
+    /// Those of them that had no document before.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub added: BTreeSet<ResourceId>,
     pub source: WriteSource,
     /// The collections whose changes it contains.
     pub collections: Vec<Collection>,

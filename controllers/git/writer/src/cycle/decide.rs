@@ -280,6 +280,7 @@ impl Cycle<'_> {
             message_fell_back: message.fell_back.is_some(),
             numbers: super::charts::sent_numbers(&draft.numbers, &outcome),
             message_input,
+            added: added(&outcome),
             actions: outcome.decided,
             window: (draft.source() == writer_state::state::WriteSource::Live)
                 .then(|| Arc::clone(draft)),
@@ -454,6 +455,16 @@ pub(super) fn changed(outcome: &Outcome) -> Vec<ResourceId> {
         .decisions
         .iter()
         .filter(|one| changes(&one.decision))
+        .map(|one| one.id.clone())
+        .collect()
+}
+
+/// Returns the objects that get a new document.
+pub(super) fn added(outcome: &Outcome) -> BTreeSet<ResourceId> {
+    outcome
+        .decisions
+        .iter()
+        .filter(|one| matches!(one.decision, Decision::Created { .. }))
         .map(|one| one.id.clone())
         .collect()
 }

@@ -187,6 +187,7 @@ impl Cycle<'_> {
             was_fresh: is_fresh && write.target.coordination.is_some(),
             overwritten,
             objects: super::decide::changed(&outcome),
+            added: super::decide::added(&outcome),
             numbers: super::charts::sent_numbers(&write.numbers, &outcome),
             actions: outcome.decided,
             commit,

@@ -448,6 +448,7 @@ impl BranchActor {
             .as_ref()
             .map(|it| std::mem::take(&mut it.state().events));
         let reports = self.state.take_change_reports();
+        let added_documents = self.state.take_added_documents();
         let deployed = self.state.take_deployed();
         let Some(changes) = &self.changes else {
             return;
@@ -458,6 +459,9 @@ impl BranchActor {
         }
         for report in reports {
             changes.record(report);
+        }
+        for added in &added_documents {
+            changes.note_added(added);
         }
         for (target, id) in deployed {
             changes.note_deployed(&target, id);
