@@ -113,8 +113,8 @@ pub struct Arguments {
     /// its unpushed edits.
     #[arg(long)]
     pub(super) pull_request: bool,
-    /// Commit to a folder although it is deployed several times, and to files that several builds read. An edit of a
-    /// value from a shared base can then change the base, and so other clusters.
+    /// Commit to a folder although it is deployed several times, and to files that several builds read. An edit that
+    /// no overlay can take then changes the shared file, and so other clusters.
     #[arg(long)]
     pub(super) shared: bool,
     /// The kind of a self-hosted Git server; Gitea also stands for Forgejo.

@@ -479,7 +479,7 @@ impl Coverage {
             row.has_shared_files = other.is_some();
             row.problem = other.map(|other| {
                 let place = if other.owner == row.owner { " of another cluster" } else { "" };
-                format!("another deployment, by {}{place}, has the same files, so edits are not written. Give each an overlay, or run init --apply --shared, after which edits can also change the shared bases of every application (spec.kustomize.sharedFiles: Edit)", other.owner)
+                format!("another deployment, by {}{place}, has the same files, so edits are not written. Give each an overlay, or run init --apply --shared, after which an edit can change every deployment of its file (spec.kustomize.sharedFiles: Edit)", other.owner)
             });
         }
     }

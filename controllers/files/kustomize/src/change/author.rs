@@ -110,10 +110,6 @@ impl<'a> Author<'a> {
         let Some(own) = chosen else {
             return Ok(None);
         };
-        let scope = match own.is_empty() {
-            true => scope,
-            false => scope.for_patch_in(&own.reader.path),
-        };
         Ok(Some(Self {
             tree,
             root,

@@ -16,10 +16,6 @@ pub struct Scope<'s> {
     further: &'s BTreeSet<RepoPath>,
     /// Files in the folder whose values are overridden instead of edited.
     read_only: &'s BTreeSet<RepoPath>,
-    /// Files that may be written although other builds read them too.
-    shared: &'s BTreeSet<RepoPath>,
-    /// Whether those are overridden all the same.
-    overrides_shared: bool,
     /// Whether people go on editing the files. An override then goes to the innermost overlay, keeps the order of
     /// lists where it can, and records what it hides.
     pub(super) is_owned: bool,
@@ -36,8 +32,6 @@ impl<'s> Scope<'s> {
             patches,
             further: &NONE,
             read_only: &NONE,
-            shared: &NONE,
-            overrides_shared: false,
             is_owned: false,
             tried_overlays: 0,
         }
@@ -54,23 +48,6 @@ impl<'s> Scope<'s> {
         }
     }
 
-    /// Names the writable files that other builds read too.
-    #[must_use]
-    pub fn sharing(self, shared: &'s BTreeSet<RepoPath>) -> Self {
-        Self { shared, ..self }
-    }
-
-    /// Returns the scope for an object that has our patch in this kustomization.
-    ///
-    /// That patch is computed anew, so a writable base would take its overrides and pass them on to other builds.
-    /// Nor can the base take only the new edit, which may depend on an override, as a mount does on its volume.
-    pub(super) fn for_patch_in(self, kustomization: &RepoPath) -> Self {
-        Self {
-            overrides_shared: !self.shared.contains(kustomization),
-            ..self
-        }
-    }
-
     pub(super) fn with_patches(self, patches: PatchMode) -> Self {
         Self { patches, ..self }
     }
@@ -78,7 +55,6 @@ impl<'s> Scope<'s> {
     pub(super) fn contains(&self, file: &RepoPath) -> bool {
         (self.folder.contains(file) || self.further.contains(file))
             && !self.read_only.contains(file)
-            && !(self.overrides_shared && self.shared.contains(file))
     }
 
     /// Returns the kustomizations that can take an override of an object, innermost first.

@@ -187,12 +187,31 @@ impl Planner<'_, '_> {
         }
         if let Ok(tried) = self.try_changes(&ids)? {
             self.take_changes(tried)?;
-            return Ok(());
+        } else {
+            for id in &ids {
+                match self.try_changes(&BTreeSet::from([id.clone()]))? {
+                    Ok(tried) => self.take_changes(tried)?,
+                    Err(refusal) => self.refuse(id, *refusal),
+                }
+            }
         }
+        if self.shares_as_last_resort() {
+            self.write_refused_to_shared_files(ids)?;
+        }
+        Ok(())
+    }
+
+    /// An object that the shared files cannot take either keeps its first refusal.
+    fn write_refused_to_shared_files(
+        &mut self,
+        ids: BTreeSet<ResourceId>,
+    ) -> Result<(), ReadError> {
         for id in ids {
-            match self.try_changes(&BTreeSet::from([id.clone()]))? {
-                Ok(tried) => self.take_changes(tried)?,
-                Err(refusal) => self.refuse(&id, *refusal),
+            let is_refused = matches!(self.decisions.get(&id), Some(Decision::Refused(_)));
+            if is_refused
+                && let Ok(tried) = self.try_with(SharedFiles::LastResort, &BTreeSet::from([id]))?
+            {
+                self.take_changes(tried)?;
             }
         }
         Ok(())
@@ -326,8 +345,7 @@ impl Planner<'_, '_> {
                 .map(|(_, wish)| wish.clone())
                 .collect();
             let read_only = self.read_only_files(root, &render, shared)?;
-            let writable_shared = self.writable_shared_files(root)?;
-            let scope = scope(self.policy, root, shared, &read_only).sharing(&writable_shared);
+            let scope = scope(self.policy, root, shared, &read_only);
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
             let changed = change_render(overlay.tree(), of, scope, &desired_changes, self.cache);

@@ -186,16 +186,21 @@ impl Planner<'_, '_> {
             .collect())
     }
 
-    /// No kustomization shows that appliers share a file. The operator sees only those of its own objects, so it takes a
-    /// component beside an applier's path for shared.
+    /// Refuses a file of another target and, without `sharedFiles: Edit`, one that another applier reads.
     fn refuse_shared_by_appliers(&self, file: &RepoPath) -> Option<Refusal> {
-        let policy = self.policy;
         if let Some(folder) = self.folder.holder_of(file) {
             return Some(refuse::held(file, folder));
         }
-        if policy.kustomize.edit_shared_files {
+        if self.policy.kustomize.edit_shared_files {
             return None;
         }
+        self.refuse_other_applier(file)
+    }
+
+    /// No kustomization shows that appliers share a file. The operator sees only those of its own objects, so it takes a
+    /// component beside an applier's path for shared.
+    pub(super) fn refuse_other_applier(&self, file: &RepoPath) -> Option<Refusal> {
+        let policy = self.policy;
         if let Some(other) = self.folder.other_reader_of(file) {
             let is_namesake = self
                 .folder

@@ -19,6 +19,8 @@ pub(super) enum SharedFiles {
     /// It edits the file, and is refused later if that affects the other deployment.
     Edit,
     Override,
+    /// It edits the file, because no override could take the edit and `sharedFiles: Edit` allows that.
+    LastResort,
 }
 
 pub(super) fn scope<'s>(
@@ -27,11 +29,15 @@ pub(super) fn scope<'s>(
     shared: SharedFiles,
     read_only: &'s BTreeSet<RepoPath>,
 ) -> Scope<'s> {
-    let patches = policy.kustomize.patches;
+    let patches = match shared {
+        // Authoring computes our patch anew, which would move its earlier overrides into the shared file.
+        SharedFiles::LastResort => PatchMode::Edit,
+        SharedFiles::Edit | SharedFiles::Override => policy.kustomize.patches,
+    };
     match (policy.is_owned(), shared) {
         (true, _) => Scope::new(&policy.folder, patches).owned(&policy.own_inputs, read_only),
-        (false, SharedFiles::Edit) => Scope::new(&policy.folder, patches),
         (false, SharedFiles::Override) => Scope::new(root, patches),
+        (false, _) => Scope::new(&policy.folder, patches),
     }
 }
 
@@ -51,6 +57,9 @@ impl Planner<'_, '_> {
         if shared == SharedFiles::Override {
             read_only = self.read_by_others(root, render)?;
         }
+        if shared != SharedFiles::LastResort && self.shares_as_last_resort() {
+            read_only.extend(self.shared_below_overlay(root, render)?);
+        }
         if self.policy.kustomize.patches == PatchMode::Author {
             let is_generated = |file: &&RepoPath| GENERATED_BY_FLUX.contains(&file.file_name());
             read_only.extend(render.reads.files().filter(is_generated).cloned());
@@ -58,14 +67,23 @@ impl Planner<'_, '_> {
         Ok(read_only)
     }
 
-    /// Returns the inputs of other builds that `sharedFiles: Edit` opens in a folder that people own.
-    pub(super) fn writable_shared_files(
+    /// Whether `sharedFiles: Edit` opens a file only for an edit that no override can take.
+    pub(super) fn shares_as_last_resort(&self) -> bool {
+        let options = &self.policy.kustomize;
+        self.policy.is_owned() && options.edit_shared_files && options.patches == PatchMode::Author
+    }
+
+    /// Returns the inputs of a build that another deployment reads, unless the build has no other that could take an
+    /// override.
+    fn shared_below_overlay(
         &mut self,
         root: &FolderPath,
-    ) -> Result<BTreeSet<RepoPath>, ReadError> {
-        match self.policy.is_owned() && self.policy.kustomize.edit_shared_files {
-            true => self.inputs_of_other_builds(root, true),
-            false => Ok(BTreeSet::new()),
-        }
+        render: &Render,
+    ) -> Result<Vec<RepoPath>, ReadError> {
+        let theirs = self.inputs_of_other_builds(root, true)?;
+        let is_shared =
+            |file: &RepoPath| theirs.contains(file) || self.refuse_other_applier(file).is_some();
+        let (shared, own): (Vec<_>, Vec<_>) = render.reads.files().cloned().partition(is_shared);
+        Ok(if own.is_empty() { Vec::new() } else { shared })
     }
 }

@@ -157,27 +157,84 @@ fn a_broken_build_or_file_stops_only_its_application() {
     );
 }
 
-#[test]
-fn an_object_with_our_patch_leaves_a_shared_base_alone_that_becomes_writable() {
+fn change_staging(repo: &mut TestRepo, before: &str, after: &str) -> Outcome {
     let staging = build("apps/web/staging").owner;
-    let apply = |repo: &mut TestRepo, before: &str, after: &str| {
-        let changed = edit(repo, &config("web", before), &config("web", after));
-        repo.apply(&event(
-            changed.map_object(|object| object.with_applier(Some(staging.clone()))),
-        ))
+    let changed = edit(repo, before, after);
+    repo.apply(&event(
+        changed.map_object(|object| object.with_applier(Some(staging))),
+    ))
+}
+
+#[test]
+fn an_overlay_takes_its_edits_although_shared_files_may_be_edited() {
+    const EMPTY: &str = "resources: []\n";
+    type Step = fn(TestRepo) -> TestRepo;
+    let layouts: [(&str, Step, Step); 4] = [
+        ("two overlays", |repo| repo, |repo| repo),
+        (
+            "production deploys the base itself",
+            |repo| {
+                let mut repo = repo.with("apps/web/production/kustomization.yaml", EMPTY);
+                cover(&mut repo, &["apps/web/staging"], |applications| {
+                    applications.other_builds.push(build("apps/web/base"));
+                });
+                repo
+            },
+            |repo| repo,
+        ),
+        (
+            "the overlay has a person's patch",
+            |repo| {
+                let overlay = format!("{OVERLAY}patches:\n- path: web.yaml\n");
+                repo.with("apps/web/staging/kustomization.yaml", &overlay)
+                    .with("apps/web/staging/web.yaml", &config("web", "k: one"))
+            },
+            |repo| repo,
+        ),
+        (
+            "the layer with our patch becomes shared",
+            |repo| {
+                repo.with("apps/web/test/kustomization.yaml", OVERLAY).with(
+                    "apps/web/staging/kustomization.yaml",
+                    "resources: [../test]\n",
+                )
+            },
+            |repo| repo.with("apps/web/qa/kustomization.yaml", "resources: [../test]\n"),
+        ),
+    ];
+    let [first, second, third] =
+        ["k: one", "k: one, l: own", "k: one, l: own, m: later"].map(|data| config("web", data));
+
+    for (name, arrange, meanwhile) in layouts {
+        let mut repo = arrange(company());
+        change_staging(&mut repo, &first, &second);
+        let mut repo = meanwhile(repo);
+        repo.policy.kustomize.edit_shared_files = true;
+
+        let outcome = change_staging(&mut repo, &second, &third);
+
+        assert_eq!(repo.text("apps/web/base/web.yaml"), first, "{name}");
+        assert_writes_below(&outcome, "apps/web/staging/");
+    }
+}
+
+#[test]
+fn a_shared_base_takes_only_the_edit_that_no_override_can() {
+    let pod = |tag: &str, rest: &str| {
+        format!(
+            "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\n  namespace: demo\nspec:\n  containers:\n  - name: web\n    \
+             image: web:{tag} # {{\"$imagepolicy\": \"flux-system:web\"}}\n{rest}"
+        )
     };
-    let mut repo = company();
-    apply(&mut repo, "k: one", "k: staging-only");
-
+    let own = "    workingDir: /staging\n";
+    let mut repo = company().with("apps/web/base/web.yaml", &pod("1", ""));
     repo.policy.kustomize.edit_shared_files = true;
-    apply(&mut repo, "k: staging-only", "k: staging-only, l: later");
 
-    assert_eq!(repo.text("apps/web/base/web.yaml"), config("web", "k: one"));
-    assert!(
-        repo.paths()
-            .iter()
-            .any(|path| repo.text(path).contains("l: later"))
-    );
+    let overridden = change_staging(&mut repo, &pod("1", ""), &pod("1", own));
+    assert_writes_below(&overridden, "apps/web/staging/");
+
+    change_staging(&mut repo, &pod("1", own), &pod("2", own));
+    assert_eq!(repo.text("apps/web/base/web.yaml"), pod("2", ""));
 }
 
 #[test]
