@@ -147,12 +147,13 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Whether an overlay deletes the objects of a file with a patch, because another build of the folder needs them.
+    /// Whether an overlay deletes the objects of a file with a patch, because another build needs them.
     pub(super) fn is_shared_base(&self, root: &FolderPath, path: &RepoPath) -> bool {
         let mut others = self.folder.builds().keys().filter(|it| *it != root);
-        self.policy.kustomize.patches == PatchMode::Author
+        let is_shared_in_folder = self.policy.kustomize.patches == PatchMode::Author
             && !root.contains(path)
-            && others.any(|other| self.folder.graph().may_change(other, |it| it == path))
+            && others.any(|other| self.folder.graph().may_change(other, |it| it == path));
+        is_shared_in_folder || !self.protected_among(root, [path]).is_empty()
     }
 
     /// Removes built objects that have no document in the folder.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use model::fields::diff_by_name;
 use model::{Edit, FolderPath, IssueKind, Location, ReadError, Refusal, RepoPath, ResourceId};
 use serde_json::Value;
 
@@ -209,12 +210,25 @@ impl Planner<'_, '_> {
         for id in ids {
             let is_refused = matches!(self.decisions.get(&id), Some(Decision::Refused(_)));
             if is_refused
+                && self.differs_in_one_field(&id)
                 && let Ok(tried) = self.try_with(SharedFiles::LastResort, &BTreeSet::from([id]))?
             {
                 self.take_changes(tried)?;
             }
         }
         Ok(())
+    }
+
+    /// Of several fields, only one may have been refused. The others must not reach a shared file with it.
+    fn differs_in_one_field(&self, id: &ResourceId) -> bool {
+        self.folder.made(id).iter().all(|made| {
+            let desired = self.build_changes.get(&made.root).and_then(|it| it.get(id));
+            desired
+                .zip(self.folder.object(made))
+                .is_none_or(|(desired, (_, rendered))| {
+                    diff_by_name(&rendered.node.to_value(), &desired.wanted).len() == 1
+                })
+        })
     }
 
     pub(super) fn take_changes(&mut self, tried: Tried) -> Result<(), ReadError> {

@@ -126,6 +126,10 @@ impl<'a, 's> Planner<'a, 's> {
         desired_changes: &DesiredChanges,
         intents: &[Intent],
     ) -> Result<Outcome, ReadError> {
+        // The readers elsewhere then decide whether a deletion removes a document or adds a patch.
+        if self.shares_as_last_resort() {
+            self.has_readers()?;
+        }
         for intent in intents {
             if let Intent::Sweep { collection, .. } = intent {
                 self.swept.push(collection.clone());

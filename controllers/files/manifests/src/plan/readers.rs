@@ -169,21 +169,27 @@ impl Planner<'_, '_> {
         counts_elsewhere: bool,
     ) -> Result<BTreeSet<RepoPath>, ReadError> {
         self.has_readers()?;
+        Ok(self.other_inputs(root, counts_elsewhere).cloned().collect())
+    }
+
+    /// The same, once the readers are known. A file may be repeated.
+    pub(super) fn other_inputs<'s>(
+        &'s self,
+        root: &'s FolderPath,
+        counts_elsewhere: bool,
+    ) -> impl Iterator<Item = &'s RepoPath> {
         let folder = self.folder;
         let inside = folder.builds().keys().chain(folder.closed_builds());
         let outside = self
             .readers
             .iter()
-            .filter(|_| counts_elsewhere)
+            .filter(move |_| counts_elsewhere)
             .flat_map(|Readers { graph, roots }| roots.iter().map(move |other| (graph, other)));
-        let others = inside
-            .map(|other| (folder.graph(), other))
+        inside
+            .map(move |other| (folder.graph(), other))
             .chain(outside)
-            .filter(|(graph, other)| !graph.reached_from(other).contains(&root));
-        Ok(others
+            .filter(move |(graph, other)| !graph.reached_from(other).contains(&root))
             .flat_map(|(graph, other)| graph.inputs(other))
-            .cloned()
-            .collect())
     }
 
     /// Refuses a file of another target and, without `sharedFiles: Edit`, one that another applier reads.

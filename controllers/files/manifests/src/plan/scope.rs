@@ -57,8 +57,9 @@ impl Planner<'_, '_> {
         if shared == SharedFiles::Override {
             read_only = self.read_by_others(root, render)?;
         }
-        if shared != SharedFiles::LastResort && self.shares_as_last_resort() {
-            read_only.extend(self.shared_below_overlay(root, render)?);
+        if shared != SharedFiles::LastResort {
+            let protected = self.protected_among(root, render.reads.files());
+            read_only.extend(protected.into_iter().cloned());
         }
         if self.policy.kustomize.patches == PatchMode::Author {
             let is_generated = |file: &&RepoPath| GENERATED_BY_FLUX.contains(&file.file_name());
@@ -67,23 +68,34 @@ impl Planner<'_, '_> {
         Ok(read_only)
     }
 
-    /// Whether `sharedFiles: Edit` opens a file only for an edit that no override can take.
+    /// Whether `sharedFiles: Edit` opens a base of other builds only for a field that no override can hold.
     pub(super) fn shares_as_last_resort(&self) -> bool {
         let options = &self.policy.kustomize;
         self.policy.is_owned() && options.edit_shared_files && options.patches == PatchMode::Author
     }
 
-    /// Returns the inputs of a build that another deployment reads, unless the build has no other that could take an
-    /// override.
-    fn shared_below_overlay(
-        &mut self,
+    /// Returns those inputs of a build that get an override in spite of `sharedFiles: Edit`: another deployment reads
+    /// them without deploying this whole build. The readers must be known.
+    pub(super) fn protected_among<'f>(
+        &self,
         root: &FolderPath,
-        render: &Render,
-    ) -> Result<Vec<RepoPath>, ReadError> {
-        let theirs = self.inputs_of_other_builds(root, true)?;
-        let is_shared =
-            |file: &RepoPath| theirs.contains(file) || self.refuse_other_applier(file).is_some();
-        let (shared, own): (Vec<_>, Vec<_>) = render.reads.files().cloned().partition(is_shared);
-        Ok(if own.is_empty() { Vec::new() } else { shared })
+        inputs: impl IntoIterator<Item = &'f RepoPath>,
+    ) -> BTreeSet<&'f RepoPath> {
+        if !self.shares_as_last_resort() {
+            return BTreeSet::new();
+        }
+
+        let inputs = BTreeSet::from_iter(inputs);
+        let theirs = self.other_inputs(root, true);
+        let mut protected = BTreeSet::from_iter(theirs.filter_map(|it| inputs.get(it).copied()));
+
+        let has_other_applier = |file: &RepoPath| self.refuse_other_applier(file).is_some();
+        let build = self.folder.builds().get(root);
+        let is_deployed_twice =
+            build.is_some_and(|build| build.render.reads.files().all(has_other_applier));
+        if !is_deployed_twice {
+            protected.extend(inputs.iter().filter(|file| has_other_applier(file)));
+        }
+        protected
     }
 }

@@ -8,7 +8,7 @@ use model::applications::Applications;
 use model::{ApplierBuild, ApplierOwner, Edit, FolderPath, RefusalCode, Sharing};
 
 use crate::owned_folders::{config, edit, event};
-use crate::support::{TestRepo, decision};
+use crate::support::{TestRepo, decision, id};
 
 const OVERLAY: &str = "resources:\n- ../base\n";
 
@@ -169,7 +169,7 @@ fn change_staging(repo: &mut TestRepo, before: &str, after: &str) -> Outcome {
 fn an_overlay_takes_its_edits_although_shared_files_may_be_edited() {
     const EMPTY: &str = "resources: []\n";
     type Step = fn(TestRepo) -> TestRepo;
-    let layouts: [(&str, Step, Step); 4] = [
+    let layouts: [(&str, Step, Step); 5] = [
         ("two overlays", |repo| repo, |repo| repo),
         (
             "production deploys the base itself",
@@ -181,6 +181,16 @@ fn an_overlay_takes_its_edits_although_shared_files_may_be_edited() {
                 repo
             },
             |repo| repo,
+        ),
+        (
+            "another cluster deploys the overlay too",
+            |repo| repo,
+            |mut repo| {
+                cover(&mut repo, &["apps/web/staging"], |applications| {
+                    applications.other_builds.push(build("apps/web/staging"));
+                });
+                repo
+            },
         ),
         (
             "the overlay has a person's patch",
@@ -215,7 +225,44 @@ fn an_overlay_takes_its_edits_although_shared_files_may_be_edited() {
 
         assert_eq!(repo.text("apps/web/base/web.yaml"), first, "{name}");
         assert_writes_below(&outcome, "apps/web/staging/");
+
+        repo.policy.prune = manifests::PruneMode::OnEvent;
+        let id = id("", "configmaps", "web");
+        let deleted = repo.apply(&[manifests::Intent::Remove { id }]);
+
+        assert_eq!(repo.text("apps/web/base/web.yaml"), first, "{name}");
+        assert_writes_below(&deleted, "apps/web/staging/");
     }
+}
+
+#[test]
+fn a_folder_that_two_clusters_deploy_takes_a_whole_edit_once_it_may_be_shared() {
+    let [before, after] = ["k: one", "k: two, l: new"].map(|data| config("dns", data));
+    let mut repo = company()
+        .with(
+            "apps/platform/dns/kustomization.yaml",
+            "resources: [dns.yaml]\n",
+        )
+        .with("apps/platform/dns/dns.yaml", &before);
+    // Flux generates a kustomization for the path, which includes the one below it.
+    let mut platform = build("apps/platform");
+    platform.files.is_recursive = true;
+    platform.owner = ApplierOwner::Flux {
+        namespace: "flux-system".to_owned(),
+        name: "platform".to_owned(),
+    };
+    cover(&mut repo, &[], |applications| {
+        applications.other_builds.push(platform.clone());
+    });
+    repo.policy.sharing.as_mut().unwrap().builds = vec![platform.clone()];
+    repo.policy.kustomize.edit_shared_files = true;
+
+    let changed = edit(&repo, &before, &after);
+    let outcome = repo.apply(&event(
+        changed.map_object(|object| object.with_applier(Some(platform.owner))),
+    ));
+
+    assert_writes_below(&outcome, "apps/platform/dns/dns.yaml");
 }
 
 #[test]
@@ -232,6 +279,10 @@ fn a_shared_base_takes_only_the_edit_that_no_override_can() {
 
     let overridden = change_staging(&mut repo, &pod("1", ""), &pod("1", own));
     assert_writes_below(&overridden, "apps/web/staging/");
+
+    let more = format!("{own}    tty: true\n");
+    let mixed = change_staging(&mut repo, &pod("1", own), &pod("2", &more));
+    assert!(mixed.edits.is_empty() && mixed.refusals().next().is_some());
 
     change_staging(&mut repo, &pod("1", own), &pod("2", own));
     assert_eq!(repo.text("apps/web/base/web.yaml"), pod("2", ""));
