@@ -84,7 +84,7 @@ fn each_edit_reaches_its_own_folder(company: &Company) -> Result<()> {
     )?;
     company.edit(
         "scale deploy/cache -n data --replicas=17",
-        "17",
+        ": 17",
         "apps/cache/staging/",
     )?;
     company.edit(
@@ -348,7 +348,7 @@ fn an_apply_leaves_a_value_from_a_pause_unwritten(company: &mut Company) -> Resu
     )?;
     company.edit(
         "scale deploy/worker -n shop --replicas=41",
-        "41",
+        ": 41",
         "apps/worker/staging/",
     )?;
     company.restart()?;
