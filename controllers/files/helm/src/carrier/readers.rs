@@ -71,7 +71,17 @@ impl<'a> Readers<'a> {
         let mut roots = self.graph.roots(&FolderPath::root());
         roots.retain(|root| self.graph.may_change(root, |input| input == file));
         let shared = roots.iter().filter(|_| roots.len() > 1);
-        shared.map(|root| format!("the build {root}")).collect()
+        shared.map(|root| build_name(root)).collect()
+    }
+
+    /// Whether all these readers deploy the release's whole build, so that an override would reach them too.
+    pub(super) fn deploy_all_of(&self, release: &Release, readers: &BTreeSet<String>) -> bool {
+        let Some(own) = release.object.as_ref().and_then(|it| it.root.as_ref()) else {
+            return false;
+        };
+        let mut roots = self.graph.roots(&FolderPath::root());
+        roots.retain(|root| self.graph.reached_from(root).contains(&own));
+        readers.is_subset(&roots.into_iter().map(build_name).collect())
     }
 
     /// Whether a lower values file looks like one for several environments. No document shows a generated
@@ -132,6 +142,10 @@ impl<'a> Readers<'a> {
         };
         !is_manifest() && !is_declared() && !is_built()
     }
+}
+
+fn build_name(root: &FolderPath) -> String {
+    format!("the build {root}")
 }
 
 /// Whether a release, read from a document as it is written or from the cluster, is one of the folder.

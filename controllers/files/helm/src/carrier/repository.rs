@@ -33,6 +33,8 @@ pub(super) struct Object {
     pub(super) value: Value,
     /// The file of its document or generator. A live object has none.
     pub(super) file: Option<RepoPath>,
+    /// The build that makes it.
+    pub(super) root: Option<FolderPath>,
     /// The files that may supply its fields.
     pub(super) inputs: Arc<[RepoPath]>,
     /// The files that do, beginning with `file`.
@@ -52,6 +54,7 @@ impl Object {
         Arc::new(Self {
             names: vec![text(&value["metadata"]["name"]).to_owned()],
             namespaces: vec![text(&value["metadata"]["namespace"]).to_owned()],
+            root: None,
             inputs: file.into_iter().cloned().collect(),
             suppliers: file.into_iter().cloned().collect(),
             traced: None,
@@ -244,6 +247,7 @@ fn objects_of(
             found.push(Arc::new(Object {
                 value: object.applied_value(),
                 file: file.cloned(),
+                root: Some(root.clone()),
                 inputs: inputs.into(),
                 suppliers,
                 traced: Some((object.clone(), Arc::clone(files))),

@@ -152,10 +152,17 @@ impl Workspace<'_> {
         let is_absent_entry =
             matches!(layer.place, Place::Entry { .. }) && layer.parts(self.tree)?.is_empty();
         let is_values_file = matches!(layer.place, Place::File(_));
+        let prefers_override = || {
+            self.policy.shares_as_last_resort()
+                && !others.is_empty()
+                && !readers.deploy_all_of(release, &others)
+        };
         let access = if !others.is_empty() && !self.policy.kustomize.edit_shared_files {
             closed(also_read_by(file, &others), UNSHARE)
         } else if is_absent_entry {
             Access::Inline
+        } else if prefers_override() {
+            Access::LastResort
         } else if !others.is_empty() || (is_values_file && readers.looks_common(release, file)) {
             Access::Shared
         } else {

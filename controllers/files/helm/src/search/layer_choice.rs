@@ -24,8 +24,10 @@ pub enum Access {
     ExistingKeys,
     /// Other deployments may read it. It takes a value only if no own layer has the effect.
     Shared,
-    /// An inline field that has to be created or patched: the last choice.
+    /// An inline field that has to be created or patched.
     Inline,
+    /// Other deployments read it. It takes a value only if no inline field has the effect either.
+    LastResort,
     Closed(Obstacle),
     /// An empty inline field that cannot be written.
     Absent,
@@ -63,7 +65,8 @@ pub(crate) fn choose(
     });
     let chosen = innermost
         .or_else(|| with(Access::Shared).next_back())
-        .or_else(|| with(Access::Inline).next_back());
+        .or_else(|| with(Access::Inline).next_back())
+        .or_else(|| with(Access::LastResort).next_back());
     if let Some(at) = chosen {
         return (at, None);
     }

@@ -80,6 +80,13 @@ fn a_shared_file_yields_to_an_inline_field_unless_it_may_be_edited() {
         ..Setup::default()
     };
     assert_eq!(files_for(&files, &setup), ["prod/common.yaml"; 3]);
+
+    // In a folder that people own, an override comes first, as for other objects.
+    let setup = Setup {
+        is_owned: true,
+        ..setup
+    };
+    assert_eq!(files_for(&files, &setup), ["prod/web.yaml"; 3]);
 }
 
 #[test]
@@ -176,6 +183,34 @@ fn the_config_map_of_a_shared_base_is_not_copied() {
         patch.contains("HelmRelease") && !patch.contains("kept"),
         "{patch}"
     );
+}
+
+#[test]
+fn shared_values_take_an_edit_only_if_every_reader_deploys_the_whole_build() {
+    let release = [RELEASE, "  valuesFrom:\n  - {kind: ConfigMap, name: a}\n"].concat();
+    let build = "namespace: a\nresources: [web.yaml]\nconfigurations: [names.yaml]\nconfigMapGenerator:\n- name: a\n  files: [values.yaml]\n";
+    let setup = Setup {
+        is_owned: true,
+        edits_shared_files: true,
+        ..Setup::default()
+    };
+    let file_beside = |included: &str| {
+        let other = format!("resources: [../{included}]\n");
+        let mut files = repository(&[
+            ("prod/base/kustomization.yaml", build),
+            ("prod/base/names.yaml", REFERENCES),
+            ("prod/base/web.yaml", &release),
+            ("prod/base/values.yaml", TAG),
+            ("prod/eu/kustomization.yaml", "resources: [../base]\n"),
+            ("one/kustomization.yaml", "resources: [../prod/eu]\n"),
+            ("two/kustomization.yaml", &other),
+        ]);
+        let written = write(&mut files, &setup, &[("tag", Some(json!("v2")))]);
+        written.unwrap().concat()
+    };
+
+    assert_eq!(file_beside("prod/eu"), "prod/base/values.yaml");
+    assert!(file_beside("prod/base").starts_with("prod/eu/"));
 }
 
 #[test]
