@@ -1,7 +1,7 @@
 //! The folder of a target with `spec.appliers`. Only what its appliers read is indexed, and a fault stops only those
 //! that meet it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::applications::Applications;
 use model::{
@@ -156,5 +156,13 @@ impl<'a> AcceptedFolder<'a> {
             .other_appliers
             .reader_of(file)
             .map(|applier| &applier.reach.build)
+    }
+
+    /// Returns those of the files that an applier which is not covered reads without all the others.
+    pub(crate) fn read_in_part<'f>(
+        &self,
+        files: &BTreeSet<&'f RepoPath>,
+    ) -> BTreeSet<&'f RepoPath> {
+        self.0.other_appliers.read_in_part(files)
     }
 }

@@ -181,6 +181,11 @@ impl Appliers {
 
     /// Returns the appliers that have a file as an input, or list a directory above it.
     fn near(&self, file: &RepoPath) -> impl Iterator<Item = &Applier> {
+        let positions = self.positions_near(file).into_iter();
+        positions.map(|position| &*self.all[position])
+    }
+
+    fn positions_near(&self, file: &RepoPath) -> BTreeSet<usize> {
         let Positions {
             by_input,
             by_directory,
@@ -195,7 +200,7 @@ impl Appliers {
                     .flatten(),
             );
         }
-        positions.into_iter().map(|position| &*self.all[position])
+        positions
     }
 
     /// Returns an applier that reads a file in any way, or would if it existed.
@@ -206,6 +211,29 @@ impl Appliers {
                 .near(file)
                 .find(|applier| applier.reach.to_file(file).is_some()),
         }
+    }
+
+    /// Returns those of the files that some applier reads without all the others.
+    pub(super) fn read_in_part<'f>(
+        &self,
+        files: &BTreeSet<&'f RepoPath>,
+    ) -> BTreeSet<&'f RepoPath> {
+        let mut by_applier: HashMap<usize, Vec<&RepoPath>> = HashMap::new();
+        for &file in files {
+            let with_input = self.positions.by_input.get(file);
+            for position in self.positions_near(file) {
+                let is_input = with_input.is_some_and(|all| all.contains(&position));
+                if is_input || self.all[position].reach.to_file(file).is_some() {
+                    by_applier.entry(position).or_default().push(file);
+                }
+            }
+        }
+
+        let parts = by_applier.into_values();
+        parts
+            .filter(|it| it.len() < files.len())
+            .flatten()
+            .collect()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Applier> {

@@ -196,7 +196,7 @@ impl Planner<'_, '_> {
                 }
             }
         }
-        if self.shares_as_last_resort() {
+        if self.policy.shares_as_last_resort() {
             self.write_refused_to_shared_files(ids)?;
         }
         Ok(())

@@ -127,7 +127,7 @@ impl<'a, 's> Planner<'a, 's> {
         intents: &[Intent],
     ) -> Result<Outcome, ReadError> {
         // The readers elsewhere then decide whether a deletion removes a document or adds a patch.
-        if self.shares_as_last_resort() {
+        if self.policy.shares_as_last_resort() {
             self.has_readers()?;
         }
         for intent in intents {
@@ -252,8 +252,11 @@ impl<'a, 's> Planner<'a, 's> {
                 }
                 Some(plain) => {
                     let refused = self.refuse_template(id, plain, object)?;
-                    match refused {
-                        Some(_) => Ok(refused),
+                    if refused.is_some() {
+                        return Ok(refused);
+                    }
+                    match self.refuse_leaving_base(id, &plain.path)? {
+                        Some(refusal) => Ok(Some(Decision::refused(refusal))),
                         None => self.place(id, object),
                     }
                 }

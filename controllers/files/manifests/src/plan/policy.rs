@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use kustomize::PatchMode;
 use model::ApplierBuild;
 use model::applications::{Applications, IndexKey, index_key};
 use model::{FolderPath, Millis, Namespace, Sharing};
@@ -123,6 +124,12 @@ impl Policy {
     /// Whether people own the folder, as opposed to a mirror.
     pub fn is_owned(&self) -> bool {
         self.sharing.is_some() || self.is_working_copy
+    }
+
+    /// Whether `sharedFiles: Edit` opens a base of other deployments only for what no override can hold.
+    pub fn shares_as_last_resort(&self) -> bool {
+        let options = &self.kustomize;
+        self.is_owned() && options.edit_shared_files && options.patches == PatchMode::Author
     }
 
     /// Whether other files are skipped, and new documents look like those that people write.

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 
 use kustomize::change::Scope;
 use kustomize::{PatchMode, Render};
-use model::{FolderPath, ReadError, RepoPath};
+use model::{FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::planner::Planner;
 use super::policy::Policy;
+use super::refuse;
 
 /// `flux bootstrap` writes these again, without anybody's edits.
 const GENERATED_BY_FLUX: [&str; 2] = ["gotk-components.yaml", "gotk-sync.yaml"];
@@ -68,34 +69,56 @@ impl Planner<'_, '_> {
         Ok(read_only)
     }
 
-    /// Whether `sharedFiles: Edit` opens a base of other builds only for a field that no override can hold.
-    pub(super) fn shares_as_last_resort(&self) -> bool {
-        let options = &self.policy.kustomize;
-        self.policy.is_owned() && options.edit_shared_files && options.patches == PatchMode::Author
-    }
-
-    /// Returns those inputs of a build that get an override in spite of `sharedFiles: Edit`: another deployment reads
-    /// them without deploying this whole build. The readers must be known.
+    /// Returns those inputs of a build that get an override in spite of `sharedFiles: Edit`. The readers must be known.
     pub(super) fn protected_among<'f>(
         &self,
         root: &FolderPath,
         inputs: impl IntoIterator<Item = &'f RepoPath>,
     ) -> BTreeSet<&'f RepoPath> {
-        if !self.shares_as_last_resort() {
-            return BTreeSet::new();
+        match self.policy.shares_as_last_resort() {
+            true => self.shared_bases_among(root, inputs),
+            false => BTreeSet::new(),
+        }
+    }
+
+    /// Refuses to encrypt a plain document of a shared base. The encrypted file would go to this build alone.
+    pub(super) fn refuse_leaving_base(
+        &mut self,
+        id: &ResourceId,
+        path: &RepoPath,
+    ) -> Result<Option<Refusal>, ReadError> {
+        // Otherwise every change of a shared file is refused.
+        if !self.policy.kustomize.edit_shared_files {
+            return Ok(None);
         }
 
+        self.has_readers()?;
+        let mut builds = self.folder.made(id).iter();
+        let is_shared = builds.any(|it| !self.shared_bases_among(&it.root, [path]).is_empty());
+        Ok(is_shared.then(|| refuse::of_object(id, refuse::plain_in_shared_base(path))))
+    }
+
+    /// Returns those inputs of a build that another deployment reads without deploying this whole build.
+    fn shared_bases_among<'f>(
+        &self,
+        root: &FolderPath,
+        inputs: impl IntoIterator<Item = &'f RepoPath>,
+    ) -> BTreeSet<&'f RepoPath> {
         let inputs = BTreeSet::from_iter(inputs);
         let theirs = self.other_inputs(root, true);
-        let mut protected = BTreeSet::from_iter(theirs.filter_map(|it| inputs.get(it).copied()));
+        let mut shared = BTreeSet::from_iter(theirs.filter_map(|it| inputs.get(it).copied()));
 
         let has_other_applier = |file: &RepoPath| self.refuse_other_applier(file).is_some();
         let build = self.folder.builds().get(root);
+        let all_inputs = BTreeSet::from_iter(build.iter().flat_map(|it| it.render.reads.files()));
         let is_deployed_twice =
-            build.is_some_and(|build| build.render.reads.files().all(has_other_applier));
-        if !is_deployed_twice {
-            protected.extend(inputs.iter().filter(|file| has_other_applier(file)));
+            build.is_some() && all_inputs.iter().all(|it| has_other_applier(it));
+        if is_deployed_twice {
+            let read_in_part = self.folder.read_in_part(&all_inputs);
+            shared.extend(inputs.iter().filter(|file| read_in_part.contains(*file)));
+        } else {
+            shared.extend(inputs.iter().filter(|file| has_other_applier(file)));
         }
-        protected
+        shared
     }
 }

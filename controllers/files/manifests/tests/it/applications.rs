@@ -169,7 +169,7 @@ fn change_staging(repo: &mut TestRepo, before: &str, after: &str) -> Outcome {
 fn an_overlay_takes_its_edits_although_shared_files_may_be_edited() {
     const EMPTY: &str = "resources: []\n";
     type Step = fn(TestRepo) -> TestRepo;
-    let layouts: [(&str, Step, Step); 5] = [
+    let layouts: [(&str, Step, Step); 6] = [
         ("two overlays", |repo| repo, |repo| repo),
         (
             "production deploys the base itself",
@@ -188,6 +188,18 @@ fn an_overlay_takes_its_edits_although_shared_files_may_be_edited() {
             |mut repo| {
                 cover(&mut repo, &["apps/web/staging"], |applications| {
                     applications.other_builds.push(build("apps/web/staging"));
+                });
+                repo
+            },
+        ),
+        (
+            "another cluster deploys the overlay, and production the base itself",
+            |repo| repo,
+            |repo| {
+                let mut repo = repo.with("apps/web/production/kustomization.yaml", EMPTY);
+                cover(&mut repo, &["apps/web/staging"], |applications| {
+                    let others = ["apps/web/staging", "apps/web/base"];
+                    applications.other_builds.extend(others.map(build));
                 });
                 repo
             },
@@ -286,6 +298,24 @@ fn a_shared_base_takes_only_the_edit_that_no_override_can() {
 
     change_staging(&mut repo, &pod("1", own), &pod("2", own));
     assert_eq!(repo.text("apps/web/base/web.yaml"), pod("2", ""));
+}
+
+#[test]
+fn a_plain_secret_does_not_leave_a_shared_base_to_be_encrypted() {
+    let secret = |value: &str| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata:\n  name: login\n  namespace: demo\ntype: Opaque\ndata:\n  p: {value}\n"
+        )
+    };
+    let mut repo = company()
+        .with("apps/web/base/web.yaml", &secret("YQ=="))
+        .encrypted_for(&sops::NewIdentity::generate());
+    repo.policy.kustomize.edit_shared_files = true;
+
+    let outcome = change_staging(&mut repo, &secret("YQ=="), &secret("Yg=="));
+
+    assert!(outcome.edits.is_empty());
+    assert!(refusal(&outcome).1.contains("would lose it"));
 }
 
 #[test]

@@ -174,6 +174,17 @@ pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
     refusal
 }
 
+/// Encrypting the object would take it out of a base that other deployments read.
+pub(crate) fn plain_in_shared_base(path: &RepoPath) -> Refusal {
+    Refusal {
+        message: format!(
+            "{path} has it in plain text for other deployments too, which would lose it if it moved to an encrypted file"
+        ),
+        remedy: "encrypt it in Git, or give each overlay a document of its own".to_owned(),
+        ..fan_in(path)
+    }
+}
+
 /// A nested build that cannot be rendered makes the object, or may.
 pub(crate) fn closed_build(path: &RepoPath) -> Refusal {
     of_build(
