@@ -336,6 +336,17 @@ pub struct Details {
     pub missing_references: Vec<String>,
 }
 
+impl Details {
+    /// The reason in `left_out` of an object that another target writes or reports.
+    pub const OTHER_TARGET: &str = "OtherTarget";
+
+    pub(crate) fn is_left_to_other_target(&self, id: &ResourceId) -> bool {
+        let cause = self.left_out.get(id);
+        cause.is_some_and(|cause| cause.reason == Self::OTHER_TARGET)
+            || self.handed_over.iter().any(|(_, new)| new == id)
+    }
+}
+
 /// The writes that reached the remote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Published {

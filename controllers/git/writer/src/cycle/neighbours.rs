@@ -275,7 +275,7 @@ impl Division {
             .left_out
             .extend(self.left_to.iter().map(|(id, other)| {
                 let cause = Cause {
-                    reason: "OtherTarget".to_owned(),
+                    reason: Details::OTHER_TARGET.to_owned(),
                     message: format!("GitTarget {other} writes or reports it"),
                     remedy: "see the changes of that target".to_owned(),
                 };

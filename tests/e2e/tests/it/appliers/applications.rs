@@ -48,6 +48,11 @@ pub(super) fn each_change_in_a_namespace_goes_to_one_target(suite: &'static Suit
     folder.wait("the new document", || {
         folder.repository.file("main", "till/notes.yaml")
     });
+    folder.wait("the report to end before anything is deployed", || {
+        let status = folder.target()["status"].to_string();
+        ensure!(!status.contains("AmbiguousTarget"), "{status}");
+        Ok(())
+    });
     folder.fetch_and_apply();
     folder.wait_condition(&folder.target_path(), "InSync", "True", "");
     assert!(folder.git().get("notes").is_null());
@@ -86,6 +91,8 @@ pub(super) fn an_edit_does_not_reach_another_instance_of_the_folder(suite: &'sta
     folder.observe();
 
     folder.wait_warning("SharedByClusters", &[&folder.name]);
+    // A revert would make this a lost edit, which `InSync` does not count.
+    folder.correct_drift(false);
     folder.edit("test-web", "size", "large");
     folder.wait_warning("AppliedElsewhere", &["test-web"]);
     folder.wait_condition(&folder.target_path(), "InSync", "False", "");

@@ -133,6 +133,12 @@ impl TargetState {
 
     /// Leaves a note of what the plan has not written, in a folder that people own.
     fn note_planned(&mut self, planned: Planned<'_>, additions: &mut Additions) {
+        // A comparison would end this note only after the other target's commit is deployed.
+        if planned.verdict.details.is_left_to_other_target(planned.id) {
+            let is_ambiguous = |it: &Unwritten| it.refusal.code == RefusalCode::AmbiguousTarget;
+            self.record.resolve(planned.id, is_ambiguous);
+        }
+
         let mut note = planned.unwritten();
         let refusal = note.as_ref().map(|note| note.refusal.clone());
         let is_news = match (planned.change, &mut note) {
