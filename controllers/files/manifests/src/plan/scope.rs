@@ -81,7 +81,7 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// Refuses to encrypt a plain document of a shared base. The encrypted file would go to this build alone.
+    /// Refuses to encrypt a plain document that others deploy. They may not get the encrypted file, or have no key.
     pub(super) fn refuse_leaving_base(
         &mut self,
         id: &ResourceId,
@@ -94,7 +94,8 @@ impl Planner<'_, '_> {
 
         self.has_readers()?;
         let mut builds = self.folder.made(id).iter();
-        let is_shared = builds.any(|it| !self.shared_bases_among(&it.root, [path]).is_empty());
+        let is_shared = self.refuse_other_applier(path).is_some()
+            || builds.any(|it| !self.shared_bases_among(&it.root, [path]).is_empty());
         Ok(is_shared.then(|| refuse::of_object(id, refuse::plain_in_shared_base(path))))
     }
 

@@ -307,15 +307,26 @@ fn a_plain_secret_does_not_leave_a_shared_base_to_be_encrypted() {
             "apiVersion: v1\nkind: Secret\nmetadata:\n  name: login\n  namespace: demo\ntype: Opaque\ndata:\n  p: {value}\n"
         )
     };
-    let mut repo = company()
-        .with("apps/web/base/web.yaml", &secret("YQ=="))
-        .encrypted_for(&sops::NewIdentity::generate());
-    repo.policy.kustomize.edit_shared_files = true;
+    let repo = || {
+        let mut repo = company()
+            .with("apps/web/base/web.yaml", &secret("YQ=="))
+            .encrypted_for(&sops::NewIdentity::generate());
+        repo.policy.kustomize.edit_shared_files = true;
+        repo
+    };
+    // Production may have no key, or a patch that breaks the encrypted document.
+    let mut deploys_base = repo();
+    cover(&mut deploys_base, &["apps/web/staging"], |applications| {
+        applications.other_builds.push(build("apps/web/production"));
+    });
+    deploys_base.policy.sharing.as_mut().unwrap().builds[0].path = build("apps/web/base").path;
 
-    let outcome = change_staging(&mut repo, &secret("YQ=="), &secret("Yg=="));
+    for mut repo in [repo(), deploys_base] {
+        let outcome = change_staging(&mut repo, &secret("YQ=="), &secret("Yg=="));
 
-    assert!(outcome.edits.is_empty());
-    assert!(refusal(&outcome).1.contains("would lose it"));
+        assert!(outcome.edits.is_empty());
+        assert!(refusal(&outcome).1.contains("could lose it"));
+    }
 }
 
 #[test]

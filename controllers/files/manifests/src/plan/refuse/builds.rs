@@ -174,11 +174,11 @@ pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
     refusal
 }
 
-/// Encrypting the object would take it out of a base that other deployments read.
+/// Encrypting the object would change a document that other deployments read in plain text.
 pub(crate) fn plain_in_shared_base(path: &RepoPath) -> Refusal {
     Refusal {
         message: format!(
-            "{path} has it in plain text for other deployments too, which would lose it if it moved to an encrypted file"
+            "{path} has it in plain text for other deployments too, which could lose it or fail if it moved to an encrypted file"
         ),
         remedy: "encrypt it in Git, or give each overlay a document of its own".to_owned(),
         ..fan_in(path)
