@@ -49,6 +49,7 @@ impl<'a> Readers<'a> {
 
         if matches!(layer.place, Place::Text(_)) {
             found.extend(self.builds_sharing(file));
+            found.extend(self.deployed_elsewhere(file));
             return found;
         }
         for other in &self.declared {
@@ -61,6 +62,10 @@ impl<'a> Readers<'a> {
                 && (reads || carrier == file)
             {
                 found.extend(self.builds_sharing(carrier));
+                // Otherwise the applier that is not covered is the one that deploys this release.
+                if release.has_own_document() {
+                    found.extend(self.deployed_elsewhere(carrier));
+                }
             }
         }
         found
@@ -74,14 +79,22 @@ impl<'a> Readers<'a> {
         shared.map(|root| build_name(root)).collect()
     }
 
+    /// Names the builds of appliers that are not covered and read a file. No kustomization shows that a base is
+    /// deployed directly, or an overlay twice.
+    fn deployed_elsewhere(&self, file: &RepoPath) -> Vec<String> {
+        let folder = self.workspace.folder.accept().ok();
+        let paths = folder.iter().flat_map(|it| it.other_paths_reading(file));
+        paths.map(build_name).collect()
+    }
+
     /// Whether all these readers deploy the release's whole build, so that an override would reach them too.
     pub(super) fn deploy_all_of(&self, release: &Release, readers: &BTreeSet<String>) -> bool {
         let Some(own) = release.object.as_ref().and_then(|it| it.root.as_ref()) else {
             return false;
         };
-        let mut roots = self.graph.roots(&FolderPath::root());
-        roots.retain(|root| self.graph.reached_from(root).contains(&own));
-        readers.is_subset(&roots.into_iter().map(build_name).collect())
+        let folders = self.graph.folders();
+        let including = folders.filter(|it| self.graph.reached_from(it).contains(&own));
+        readers.is_subset(&including.chain([own]).map(build_name).collect())
     }
 
     /// Whether a lower values file looks like one for several environments. No document shows a generated

@@ -158,6 +158,12 @@ impl<'a> AcceptedFolder<'a> {
             .map(|applier| &applier.reach.build)
     }
 
+    /// Returns the paths of all appliers that are not covered and read a file.
+    pub fn other_paths_reading(&self, file: &RepoPath) -> Vec<&'a FolderPath> {
+        let readers = self.0.other_appliers.readers_of(file);
+        readers.map(|applier| &applier.reach.build.path).collect()
+    }
+
     /// Returns those of the files that an applier which is not covered reads without all the others.
     pub(crate) fn read_in_part<'f>(
         &self,

@@ -213,6 +213,22 @@ impl Appliers {
         }
     }
 
+    /// Returns all appliers that read a file.
+    pub(super) fn readers_of(&self, file: &RepoPath) -> impl Iterator<Item = &Applier> {
+        let positions = self.positions_reading(file);
+        positions.map(|position| &*self.all[position])
+    }
+
+    fn positions_reading(&self, file: &RepoPath) -> impl Iterator<Item = usize> {
+        let with_input = self.positions.by_input.get(file);
+        self.positions_near(file)
+            .into_iter()
+            .filter(move |position| {
+                with_input.is_some_and(|all| all.contains(position))
+                    || self.all[*position].reach.to_file(file).is_some()
+            })
+    }
+
     /// Returns those of the files that some applier reads without all the others.
     pub(super) fn read_in_part<'f>(
         &self,
@@ -220,12 +236,8 @@ impl Appliers {
     ) -> BTreeSet<&'f RepoPath> {
         let mut by_applier: HashMap<usize, Vec<&RepoPath>> = HashMap::new();
         for &file in files {
-            let with_input = self.positions.by_input.get(file);
-            for position in self.positions_near(file) {
-                let is_input = with_input.is_some_and(|all| all.contains(&position));
-                if is_input || self.all[position].reach.to_file(file).is_some() {
-                    by_applier.entry(position).or_default().push(file);
-                }
+            for position in self.positions_reading(file) {
+                by_applier.entry(position).or_default().push(file);
             }
         }
 

@@ -214,6 +214,42 @@ fn shared_values_take_an_edit_only_if_every_reader_deploys_the_whole_build() {
 }
 
 #[test]
+fn values_are_shared_with_a_cluster_that_deploys_the_base_itself() {
+    let with_file = "  chart:\n    spec:\n      chart: ./chart\n      reconcileStrategy: Revision\n      valuesFiles: [./prod/base/values.yaml]\n      sourceRef: {kind: GitRepository, name: a}\n";
+    let with_config_map = "  valuesFrom:\n  - {kind: ConfigMap, name: a}\n";
+    let generator =
+        "configurations: [names.yaml]\nconfigMapGenerator:\n- name: a\n  files: [values.yaml]\n";
+
+    for (values, generated) in [(with_file, ""), (with_config_map, generator)] {
+        let file_beside = |other_clusters, edits_shared_files| {
+            let build = format!("namespace: a\nresources: [web.yaml]\n{generated}");
+            let mut files = repository(&[
+                CHART,
+                ("prod/base/kustomization.yaml", &build),
+                ("prod/base/names.yaml", REFERENCES),
+                ("prod/base/web.yaml", &[RELEASE, values].concat()),
+                ("prod/base/values.yaml", TAG),
+                ("prod/eu/kustomization.yaml", "resources: [../base]\n"),
+            ]);
+            let setup = Setup {
+                is_owned: true,
+                edits_shared_files,
+                other_clusters,
+                ..Setup::default()
+            };
+            let written = write(&mut files, &setup, &[("tag", Some(json!("v2")))]);
+            written.unwrap().concat()
+        };
+
+        let patch = "prod/eu/helmrelease-web-patch.yaml";
+        assert_eq!(file_beside(&["prod/base"], false), patch);
+        assert_eq!(file_beside(&["prod/eu", "prod/base"], true), patch);
+        assert_eq!(file_beside(&["prod/eu"], true), "prod/base/values.yaml");
+        assert_eq!(file_beside(&["other"], false), "prod/base/values.yaml");
+    }
+}
+
+#[test]
 fn the_patch_of_a_namesake_is_no_part_of_a_release() {
     let of =
         |namespace| RELEASE.replace("name: web", &format!("name: web\n  namespace: {namespace}"));

@@ -36,6 +36,8 @@ struct Setup {
     is_owned: bool,
     knows_deployed_values: bool,
     edits_shared_files: bool,
+    /// The paths that other clusters deploy, if the target covers an applier of `prod/eu`.
+    other_clusters: &'static [&'static str],
     settings: Settings,
 }
 
@@ -50,9 +52,31 @@ fn folder_of(files: &FilesInMemory, setup: &Setup) -> (Folder, Policy) {
     policy.is_working_copy = setup.is_owned;
     policy.kustomize.patches = PatchMode::Author;
     policy.kustomize.edit_shared_files = setup.edits_shared_files;
+    if !setup.other_clusters.is_empty() {
+        policy.sharing = Some(beside(setup.other_clusters));
+    }
     let mut folder = Folder::new(policy.folder.clone());
     manifests::plan(&mut folder, files.tree(), &[], &policy, Mode::Inspect, None).unwrap();
     (folder, policy)
+}
+
+fn beside(other_clusters: &[&str]) -> model::Sharing {
+    let build = |path: &str| {
+        let owner = model::ApplierOwner::ArgoCd {
+            instance: "web".to_owned(),
+        };
+        model::ApplierBuild::new(owner, FolderPath::new(path).unwrap())
+    };
+    let applications = model::applications::Applications {
+        are_known: true,
+        other_builds: other_clusters.iter().copied().map(build).collect(),
+        ..Default::default()
+    };
+    model::Sharing {
+        builds: vec![build("prod/eu")],
+        applications: Some(applications.into()),
+        ..Default::default()
+    }
 }
 
 /// Writes top-level values of the first release, each to the layer that a search would choose. Returns their files.
