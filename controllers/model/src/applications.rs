@@ -28,6 +28,9 @@ pub struct Applications {
     pub held: Vec<FolderPath>,
     /// The builds that deploy files of the branch elsewhere, or are not covered.
     pub other_builds: Vec<ApplierBuild>,
+    /// The values files that several Applications read. Generated ones have no document that shows it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub shared_values: BTreeSet<RepoPath>,
 }
 
 impl Applications {

@@ -252,6 +252,9 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
             .reached_namespaces
             .clone_from(&coverage.reached_namespaces);
         applications.other_builds.clone_from(&coverage.other_builds);
+        applications
+            .shared_values
+            .clone_from(&coverage.shared_values);
     }
     (sharing.has_no_applier, sharing.has_only_values) = (false, false);
     sharing.applications = Some(Arc::new(applications));

@@ -1,16 +1,16 @@
-//! Finds the Applications of a chart whose values have no file that an edit could go to.
+//! Finds out where the values of generated Applications are, which no document shows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::FileTree;
+use model::{FileTree, RepoPath};
 
 use super::Rules;
 use crate::census::{Census, Name, Shape};
 
 pub(super) const NO_VALUES_FILE: &str = "a chart or an ApplicationSet generates it, and it has no values file in the repository; add one that its helm.valueFiles names";
 
-/// Such an Application has no document for inline values. Its chart's defaults take an edit only if nobody shares
-/// them, and no inline values lie above them.
+/// Returns the Applications whose values have no file that an edit could go to. They have no document for inline
+/// values. Their chart's defaults take an edit only if nobody shares them, and no inline values lie above them.
 pub(super) fn without_values_file(
     census: &Census,
     rules: &Rules<'_>,
@@ -34,8 +34,7 @@ pub(super) fn without_values_file(
     }
 
     // With `ignoreMissingValueFiles`, a template names a file for each Application, which only some have.
-    let may_exist =
-        |path: &model::RepoPath| path.as_str().contains('*') || tree.files.get(path).is_some();
+    let may_exist = |path: &RepoPath| path.as_str().contains('*') || tree.files.get(path).is_some();
     let lacks_file = |shape: &&&Shape| {
         let has_values_file = shape
             .values_files
@@ -48,4 +47,28 @@ pub(super) fn without_values_file(
     };
     let lacking = charts.iter().filter(lacks_file);
     lacking.map(|shape| Name::from(&shape.applier)).collect()
+}
+
+/// Returns the values files that several Applications read, whichever cluster they deploy to.
+pub(super) fn shared_values(
+    census: &Census,
+    rules: &Rules<'_>,
+    has_root: impl Fn(&Name) -> bool,
+) -> BTreeSet<RepoPath> {
+    // Otherwise anybody could stop the edits of a release by naming its file.
+    let counts =
+        |shape: &&Shape| shape.contents.has_objects || has_root(&Name::from(&shape.applier));
+    let shapes = census.appliers.iter().map(|listed| &listed.shape);
+
+    let (mut read, mut shared) = (BTreeSet::new(), BTreeSet::new());
+    for shape in shapes.filter(counts) {
+        let files = shape.values_files.iter();
+        let ours = files.filter(|file| (rules.is_own_source)(&file.source));
+        for path in BTreeSet::from_iter(ours.map(|file| &file.path)) {
+            if !read.insert(path) {
+                shared.insert(path.clone());
+            }
+        }
+    }
+    shared
 }

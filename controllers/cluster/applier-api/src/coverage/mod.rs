@@ -10,7 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use deployed::{Deployment, Index, Reach, Source, name_of};
 use model::applier_build::Decryption;
-use model::{ApplierBuild, ApplierOwner, CommitId, FileTree, Files, FolderPath, ReadError};
+use model::{
+    ApplierBuild, ApplierOwner, CommitId, FileTree, Files, FolderPath, ReadError, RepoPath,
+};
 
 pub use self::lineage::parentless;
 use self::lineage::{Descent, descents};
@@ -48,6 +50,8 @@ pub struct Coverage {
     pub rows: Vec<Row>,
     /// What must not change with an edit: the builds of the branch that are deployed elsewhere or are not covered.
     pub other_builds: Vec<ApplierBuild>,
+    /// The values files of the branch that several Applications read.
+    pub shared_values: BTreeSet<RepoPath>,
     /// The covered appliers that deploy to each namespace.
     pub namespaces: BTreeMap<String, Vec<ApplierOwner>>,
     /// The namespaces to which a root or a descendant deploys, covered or not.
@@ -306,6 +310,9 @@ impl Coverage {
                 .any(|name| model::wildcard::matches(root, name))
         };
         let mut coverage = Self {
+            shared_values: generated::shared_values(census, rules, |name| {
+                descents.contains_key(name)
+            }),
             missing_roots: rules.roots.iter().filter(is_missing).cloned().collect(),
             denials: census.denials.clone(),
             awaits_commit: descents.values().any(|descent| *descent != Descent::Proven),
@@ -419,7 +426,7 @@ impl Coverage {
         census: &Census,
         rules: &Rules<'_>,
         tree: FileTree<'_>,
-        declared: &[(model::RepoPath, Deployment)],
+        declared: &[(RepoPath, Deployment)],
     ) -> Result<(), ReadError> {
         let mut live = BTreeMap::<_, usize>::new();
         for deployment in census

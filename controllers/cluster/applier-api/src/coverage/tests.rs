@@ -480,3 +480,20 @@ fn a_generated_application_needs_a_values_file_or_a_chart_of_its_own() {
         ("stray", Some("descends from none")),
     ]);
 }
+
+#[test]
+fn a_values_file_of_two_applications_is_shared() {
+    let reading = |name, files: [&str; 2]| {
+        let chart = generated(application(name, "charts/web", &[]));
+        with(chart, "/spec/source/helm", json!({"valueFiles": files}))
+    };
+    let case = Case::of([
+        application("root", "apps", &["staging", "production"]),
+        reading("staging", ["/common.yaml", "/staging.yaml"]),
+        reading("production", ["/common.yaml", "/production.yaml"]),
+        reading("stray", ["/staging.yaml", "/production.yaml"]),
+    ]);
+
+    let common = RepoPath::new("common.yaml").unwrap();
+    assert_eq!(case.decide().shared_values, [common].into());
+}

@@ -68,6 +68,11 @@ impl<'a> Readers<'a> {
                 }
             }
         }
+
+        let applications = self.workspace.policy.applications();
+        if found.is_empty() && applications.is_some_and(|it| it.shared_values.contains(file)) {
+            found.insert("another Application".to_owned());
+        }
         found
     }
 

@@ -250,6 +250,29 @@ fn values_are_shared_with_a_cluster_that_deploys_the_base_itself() {
 }
 
 #[test]
+fn a_file_that_generated_applications_share_needs_consent() {
+    let live = [APPLICATION, WITH_FILE].concat();
+    let write_with = |edits_shared_files| {
+        let setup = Setup {
+            is_owned: true,
+            edits_shared_files,
+            shared_values: &["prod/values.yaml"],
+            settings: Settings {
+                cluster_objects: manifests::yaml::values(&live).unwrap(),
+                ..Settings::default()
+            },
+            ..Setup::default()
+        };
+        let mut files = repository(&[CHART, ("prod/values.yaml", TAG)]);
+        write(&mut files, &setup, &[("tag", Some(json!("v2")))])
+    };
+
+    let refusal = write_with(false).unwrap_err();
+    assert!(refusal.contains("read by another Application"), "{refusal}");
+    assert_eq!(write_with(true).unwrap(), ["prod/values.yaml"]);
+}
+
+#[test]
 fn the_patch_of_a_namesake_is_no_part_of_a_release() {
     let of =
         |namespace| RELEASE.replace("name: web", &format!("name: web\n  namespace: {namespace}"));

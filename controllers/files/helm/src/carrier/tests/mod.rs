@@ -38,6 +38,8 @@ struct Setup {
     edits_shared_files: bool,
     /// The paths that other clusters deploy, if the target covers an applier of `prod/eu`.
     other_clusters: &'static [&'static str],
+    /// The values files that several live Applications read.
+    shared_values: &'static [&'static str],
     settings: Settings,
 }
 
@@ -52,15 +54,15 @@ fn folder_of(files: &FilesInMemory, setup: &Setup) -> (Folder, Policy) {
     policy.is_working_copy = setup.is_owned;
     policy.kustomize.patches = PatchMode::Author;
     policy.kustomize.edit_shared_files = setup.edits_shared_files;
-    if !setup.other_clusters.is_empty() {
-        policy.sharing = Some(beside(setup.other_clusters));
+    if !setup.other_clusters.is_empty() || !setup.shared_values.is_empty() {
+        policy.sharing = Some(sharing(setup));
     }
     let mut folder = Folder::new(policy.folder.clone());
     manifests::plan(&mut folder, files.tree(), &[], &policy, Mode::Inspect, None).unwrap();
     (folder, policy)
 }
 
-fn beside(other_clusters: &[&str]) -> model::Sharing {
+fn sharing(setup: &Setup) -> model::Sharing {
     let build = |path: &str| {
         let owner = model::ApplierOwner::ArgoCd {
             instance: "web".to_owned(),
@@ -69,7 +71,12 @@ fn beside(other_clusters: &[&str]) -> model::Sharing {
     };
     let applications = model::applications::Applications {
         are_known: true,
-        other_builds: other_clusters.iter().copied().map(build).collect(),
+        other_builds: setup.other_clusters.iter().copied().map(build).collect(),
+        shared_values: setup
+            .shared_values
+            .iter()
+            .map(|it| RepoPath::new(*it).unwrap())
+            .collect(),
         ..Default::default()
     };
     model::Sharing {
