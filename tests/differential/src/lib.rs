@@ -1,6 +1,6 @@
 //! Differential, generated and fuzz tests that use only public interfaces.
 //!
-//! [`vectors`], [`corpus`] and [`fuzz`] test the YAML editor, [`plain_folders`] and [`kustomize_folders`] the planner,
+//! [`vectors`], [`corpus`], [`tags`] and [`fuzz`] test the YAML editor, [`plain_folders`] and [`kustomize_folders`] the planner,
 //! [`kustomize`] the renderer, and [`commit_templates`] the template engine.
 #![allow(
     clippy::disallowed_methods,
@@ -16,4 +16,5 @@ pub mod kustomize_folders;
 pub mod oracle;
 pub mod plain_folders;
 pub mod rng;
+pub mod tags;
 pub mod vectors;

@@ -366,6 +366,7 @@ impl Reader<'_> {
         let mut merged = None;
         for entry in entries {
             let at = entry.key.start;
+            self.check_key_tag(&entry, place)?;
             if entry.merge {
                 let value = self.value(entry.value, place)?;
                 if self.brings_nothing(&value) {
@@ -396,6 +397,26 @@ impl Reader<'_> {
             merged.ok_or_else(|| self.error(at, "a merge key whose value is not a mapping"))?;
         }
         Ok(Content::Mapping(fields))
+    }
+
+    /// Accepts `!!merge` on a merge key, and `!!str` on others. Kustomize rejects most other keys with a tag, and merges
+    /// whatever has `!!merge`.
+    fn check_key_tag(&self, entry: &Entry, place: ValuePosition) -> Result<(), Unreadable> {
+        let Some(properties) = entry.key.properties.clone().filter(|_| entry.key.tagged) else {
+            return Ok(());
+        };
+        let is_supported = match Tag::name(&self.text[properties]) {
+            Some("merge") => entry.merge,
+            // Kustomize writes annotations anew, without their tags.
+            Some("str") => {
+                place != ValuePosition::Annotations || resolve(entry.name()) == Meaning::Text
+            }
+            _ => false,
+        };
+        match is_supported {
+            true => Ok(()),
+            false => Err(self.error(entry.key.start, "a key has a YAML tag: remove the tag")),
+        }
     }
 
     /// Whether a merged mapping has an implicit null in a flow mapping, whose meaning depends on where it is merged.
@@ -511,19 +532,23 @@ impl PartialEq for Tag {
 }
 
 impl Tag {
-    fn read(properties: &str) -> Option<Self> {
+    /// Returns the name of the standard tag among a node's anchor and tag.
+    fn name(properties: &str) -> Option<&str> {
         let tag = properties
             .split_whitespace()
             .find(|word| word.starts_with('!'))?;
-        let name = match tag.strip_prefix("!!") {
-            Some(name) => name,
-            None => tag
-                .strip_prefix("!<tag:yaml.org,2002:")?
-                .strip_suffix('>')?,
-        };
-        Some(match name {
-            "map" | "seq" => Self::None,
-            "str" => Self::Text,
+        match tag.strip_prefix("!!") {
+            Some(name) => Some(name),
+            None => tag.strip_prefix("!<tag:yaml.org,2002:")?.strip_suffix('>'),
+        }
+    }
+
+    fn read(properties: &str) -> Option<Self> {
+        Some(match Self::name(properties)? {
+            // Kustomize ignores the tag of a collection, and converts no scalar by these.
+            "str" | "map" | "seq" | "set" | "omap" | "pairs" | "merge" | "value" | "yaml" => {
+                Self::Text
+            }
             "timestamp" => Self::Moment,
             "int" => Self::Typed(|value| value.is_i64() || value.is_u64()),
             "float" => Self::Typed(Value::is_number),

@@ -14,6 +14,7 @@ use super::chomping::keeps_blank_end;
 use super::event::{Event, Events, LibyamlEvents, Lines, Properties, Style, SyntaxError, line_of};
 use super::extent::{block_scalar_end, properties_end};
 use super::scalar::{Meaning, format_float_key, resolve};
+use super::tag;
 use super::text::{BYTE_ORDER_MARK, line_end, skip_trivia};
 use super::tree::{Document, Entry, Kind, Node, Problem, ProblemKind, merge_into};
 
@@ -329,25 +330,9 @@ impl<E: Events> Builder<'_, E> {
                 _ => None,
             };
         };
-        let fits: fn(&Value) -> bool = match tag.strip_prefix("tag:yaml.org,2002:") {
-            Some("str" | "timestamp") => return None,
-            None if tag == "!" => return None,
-            Some("int") => |value| value.is_i64() || value.is_u64(),
-            Some("float") => Value::is_number,
-            Some("bool") => Value::is_boolean,
-            Some("null") => Value::is_null,
-            Some("binary") => {
-                self.problem(ProblemKind::Binary, offset);
-                return None;
-            }
-            Some(_) | None => {
-                self.problem(ProblemKind::UnknownTag, offset);
-                return None;
-            }
-        };
-        let value = self.plain_value(text, offset);
-        if !value.as_ref().is_some_and(fits) {
-            self.problem(ProblemKind::WrongTag, offset);
+        let (value, problem) = tag::read_scalar(tag, text);
+        if let Some(problem) = problem {
+            self.problem(problem, offset);
         }
         value
     }
@@ -364,8 +349,8 @@ impl<E: Events> Builder<'_, E> {
         }
     }
 
-    fn check_collection_tag(&mut self, tag: Option<&str>, expected: &str, offset: usize) {
-        if tag.is_some_and(|tag| tag != expected && tag != "!") {
+    fn check_collection_tag(&mut self, tag: Option<&str>, names: &[&str], offset: usize) {
+        if tag.is_some_and(|tag| !tag::fits_collection(tag, names)) {
             self.problem(ProblemKind::UnknownTag, offset);
         }
     }
@@ -397,7 +382,7 @@ impl<E: Events> Builder<'_, E> {
         depth: usize,
     ) -> Result<Node, SyntaxError> {
         let (bytes, start) = self.split_properties(&properties, &range);
-        self.check_collection_tag(properties.tag.as_deref(), "tag:yaml.org,2002:seq", start);
+        self.check_collection_tag(properties.tag.as_deref(), tag::OF_SEQUENCE, start);
         self.open_anchor(&properties);
         let size_before = self.size;
         let mut items: Vec<Node> = Vec::new();
@@ -431,7 +416,7 @@ impl<E: Events> Builder<'_, E> {
         depth: usize,
     ) -> Result<Node, SyntaxError> {
         let (bytes, start) = self.split_properties(&properties, &range);
-        self.check_collection_tag(properties.tag.as_deref(), "tag:yaml.org,2002:map", start);
+        self.check_collection_tag(properties.tag.as_deref(), tag::OF_MAPPING, start);
         self.open_anchor(&properties);
         let size_before = self.size;
         let mut entries: Vec<Entry> = Vec::new();
@@ -470,12 +455,14 @@ impl<E: Events> Builder<'_, E> {
         before: usize,
         depth: usize,
     ) -> Result<Entry, SyntaxError> {
+        let merge = matches!(&event, Event::Scalar { properties, text, style }
+            if tag::is_merge_key(properties.tag.as_deref(), text, *style));
         let key = self.node(event, range, depth + 1)?;
         let lead = &self.text[before.min(key.outer_start())..key.outer_start()];
         if is_explicit_key(lead) {
             self.problem(ProblemKind::ExplicitKey, key.start);
         }
-        let (renamed, merge) = self.key_name(&key);
+        let renamed = self.key_name(&key);
         let colon = self.colon_after(&key);
         let (event, range) = self.events.next()?;
         let value = self.node(event, range, depth + 1)?;
@@ -496,25 +483,20 @@ impl<E: Events> Builder<'_, E> {
         self.text[at..].starts_with(':').then_some(at + 1)
     }
 
-    /// Returns the key as Kubernetes reads it, where that is not its text, and whether it merges.
-    fn key_name(&mut self, key: &Node) -> (Option<String>, bool) {
+    /// Returns the key as Kubernetes reads it, where that is not its text.
+    fn key_name(&mut self, key: &Node) -> Option<String> {
         let value = match &key.kind {
-            Kind::Scalar {
-                style: Style::Plain,
-                text,
-                ..
-            } if text == "<<" && !key.tagged => return (None, true),
             Kind::Scalar { value, .. } => value.as_ref(),
             Kind::Alias { target, .. } if !target.is_array() && !target.is_object() => {
                 Some(&**target)
             }
             Kind::Alias { .. } | Kind::Mapping { .. } | Kind::Sequence { .. } => {
                 self.problem(ProblemKind::ComplexKey, key.start);
-                return (None, false);
+                return None;
             }
         };
         let name = match value {
-            None => return (None, false),
+            None => return None,
             Some(Value::String(text)) => text.clone(),
             Some(Value::Bool(flag)) => flag.to_string(),
             Some(Value::Number(number)) if number.is_f64() => {
@@ -529,10 +511,10 @@ impl<E: Events> Builder<'_, E> {
             Some(Value::Null | Value::Array(_) | Value::Object(_)) => {
                 // An infinity is a legal key, and has been reported already.
                 self.problem(ProblemKind::NullKey, key.start);
-                return (None, false);
+                return None;
             }
         };
-        (Some(name), false)
+        Some(name)
     }
 
     /// Reports a duplicate key, or one that a later merge key overrides.

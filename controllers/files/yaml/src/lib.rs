@@ -4,7 +4,7 @@
 //! refused. New text uses one canonical style.
 //!
 //! - Files: [`encoding`] (UTF-16, invalid UTF-8, JSON) and [`position`] (documents and the items of a `List`).
-//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tree`, `extent`, `compose`, `field_path`.
+//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tag`, `tree`, `extent`, `compose`, `field_path`.
 //! - Editing: `diff` with `sequence`, `replace`, `align` and `flow` computes replacements; `splice` applies them;
 //!   [`mod@edit`] verifies them. `framing`, `chomping` and `repair` handle whole documents.
 //! - Formatting: `layout`, `quote`, `notation`, `order`, `folded`, `emit`.
@@ -33,6 +33,7 @@ mod scalar;
 mod sequence;
 mod simple;
 mod splice;
+mod tag;
 mod text;
 mod tree;
 

@@ -244,7 +244,7 @@ fn is_base_60(text: &str) -> bool {
 }
 
 /// Returns whether the text starts like a date, which some readers turn into a time.
-fn looks_like_date(text: &str) -> bool {
+pub(crate) fn looks_like_date(text: &str) -> bool {
     let bytes = text.as_bytes();
     bytes.len() >= 8
         && bytes[..4].iter().all(u8::is_ascii_digit)

@@ -137,7 +137,7 @@ pub struct Entry {
     pub key: Node,
     /// The key as Kubernetes reads it, where that is not its text: `true` for `on`.
     pub renamed: Option<String>,
-    /// Whether the key is `<<`.
+    /// Whether the key is a merge key, `<<`.
     pub merge: bool,
     /// The byte after the colon; `None` where a flow mapping has a key alone.
     pub colon: Option<usize>,

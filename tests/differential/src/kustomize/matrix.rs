@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::archive::{self, Files};
+use crate::tags;
 
 /// Kinds that kustomize knows, and some that it does not.
 const KINDS: [(&str, &str); 25] = [
@@ -299,6 +300,25 @@ const PLACES: [&str; 5] = [
     "metadata:\n  name: one\nspec: {a: SCALAR, b: [SCALAR]}\n",
     "metadata:\n  name: one\nspec:\n  SCALAR: a\n",
 ];
+
+/// Every standard tag on a key and a value, in a document's body and in its annotations.
+pub fn tags() -> Vec<Files> {
+    let mut folders = Vec::new();
+    for mapping in tags::mappings() {
+        let annotations = tags::below("annotations", &mapping);
+        let places = [
+            format!("metadata:\n  name: one\n{}", tags::below("spec", &mapping)),
+            tags::below("metadata", &format!("name: one\n{annotations}")),
+        ];
+        folders.extend(places.map(|place| {
+            archive::files(&format!(
+                "== kustomization.yaml\nresources: [all.yaml]\n== all.yaml\n\
+                 apiVersion: example.com/v1\nkind: Widget\n{place}"
+            ))
+        }));
+    }
+    folders
+}
 
 /// Every scalar, plain and quoted, in every place.
 pub fn scalars() -> Vec<Files> {

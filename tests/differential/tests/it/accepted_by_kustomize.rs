@@ -68,6 +68,7 @@ const LISTED: &[(&str, &str)] = &[
     ),
     ("a custom YAML tag", "a custom or binary tag"),
     ("not a standard YAML tag", "a custom or binary tag"),
+    ("a key has a YAML tag", "a key with a tag"),
     ("a value is binary", "a custom or binary tag"),
     ("UTF-16 with several", "several documents in UTF-16"),
     ("lacks the merge key", "an item without its merge key"),

@@ -93,6 +93,15 @@ fn feature_combinations_render_as_in_kustomize() -> Result<()> {
         ("images", matrix::images(), &[]),
         ("labels", matrix::labels(), &[]),
         ("scalars", matrix::scalars(), &["drops a key \"<<\""]),
+        (
+            "tags",
+            matrix::tags(),
+            &[
+                "a custom YAML tag",
+                "a key has a YAML tag",
+                "drops a key \"<<\"",
+            ],
+        ),
         ("merged lists", matrix::merged_lists()?, &[]),
     ] {
         let effort = Effort::from_environment()?;

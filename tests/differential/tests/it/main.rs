@@ -11,4 +11,5 @@ mod kustomize_releases;
 mod kustomize_undo;
 mod plain_folders;
 mod reuse;
+mod tags;
 mod vectors;
