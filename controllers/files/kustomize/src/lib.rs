@@ -51,6 +51,7 @@ pub mod overlay;
 mod pairs;
 pub mod parse;
 mod partial;
+mod patch_target;
 mod patches;
 mod path;
 mod read;

@@ -269,7 +269,9 @@ impl Target {
                 .clone()
                 .any(|it| may_have_namesake(it, is_match(&self.name, it.name()), hidden))
         {
-            return Some("a patch whose target may be the earlier name of a renamed object");
+            return Some(
+                "a patch whose target may be the name that an object had before its namePrefix or nameSuffix",
+            );
         }
         (may_share_names
             && !is_exact(&self.namespace)

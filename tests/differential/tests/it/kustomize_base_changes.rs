@@ -1,4 +1,5 @@
-//! After our edits of a workload, kustomize builds an unrelated change of the base, and the result has both.
+//! After our edits of a workload, kustomize builds an unrelated change of the base, and the result has both. It also
+//! builds a base that has dropped what we have patched.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use differential::kustomize::ours;
 use differential::rng::Rng;
 use manifests::kustomize::PatchMode;
 use manifests::{FileContent, Folder, Intent, Mode, Policy, TypeCatalog};
-use model::{FolderPath, LiveObject, ServedType, TypeId};
+use model::{DesiredObject, FolderPath, LiveObject, ServedType, TypeId};
 use serde_json::{Value, json};
 
 /// Each list of a Pod, the container that has it, and the field of an item that edits change.
@@ -76,6 +77,7 @@ fn sorted(mut pod: Value) -> Result<Value> {
     Ok(pod)
 }
 
+#[derive(Clone)]
 struct Overlay {
     served: Arc<ServedType>,
     files: Files,
@@ -116,11 +118,18 @@ impl Overlay {
 
     /// Writes a live Pod template, and returns whether that changed a file.
     fn write(&mut self, pod: &Value) -> Result<bool> {
+        self.apply(Intent::whole(self.object(self.workload(pod))?))
+    }
+
+    fn object(&self, value: Value) -> Result<DesiredObject> {
         let live = LiveObject {
             served: Arc::clone(&self.served),
-            value: serde_json::from_value(self.workload(pod))?,
+            value: serde_json::from_value(value)?,
         };
-        let object = model::sanitize::sanitize(&live).map_err(|why| anyhow!("{why:?}"))?;
+        model::sanitize::sanitize(&live).map_err(|why| anyhow!("{why:?}"))
+    }
+
+    fn apply(&mut self, intent: Intent) -> Result<bool> {
         let mut policy = Policy::new(
             FolderPath::new("prod")?,
             TypeCatalog::from_iter([&*self.served]),
@@ -128,7 +137,7 @@ impl Overlay {
         (policy.is_working_copy, policy.kustomize.patches) = (true, PatchMode::Author);
 
         let tree = ours::tree(&self.files).map_err(|error| anyhow!(error))?;
-        let (mut folder, intents) = (Folder::new(policy.folder.clone()), [Intent::whole(object)]);
+        let (mut folder, intents) = (Folder::new(policy.folder.clone()), [intent]);
         let outcome = manifests::plan(
             &mut folder,
             tree.tree(),
@@ -138,7 +147,7 @@ impl Overlay {
             None,
         )?;
         if let Some(refusal) = outcome.refusals().next() {
-            bail!("{refusal}\n{pod}\n{}", archive::text(&self.files));
+            bail!("{refusal}\n{intents:?}\n{}", archive::text(&self.files));
         }
         for edit in &outcome.edits {
             match &edit.content {
@@ -244,5 +253,107 @@ fn our_patches_survive_unrelated_changes_of_the_base() -> Result<()> {
         let pod = job_or_workload["spec"]["template"]["spec"].clone();
         assert_eq!(sorted(pod)?, sorted(expected)?, "{case}");
     }
+    Ok(())
+}
+
+#[test]
+fn the_base_can_drop_what_we_have_patched() -> Result<()> {
+    let pod =
+        |host: &str| json!({"hostname": host, "containers": [{"name": "app", "image": "app:1"}]});
+    let mut start = Overlay::new(("apps", "Deployment"));
+    let bare = start.workload(&pod("one"));
+    let with = |labels: Value, annotations: Value| {
+        let mut workload = bare.clone();
+        for (field, pairs) in [("labels", labels), ("annotations", annotations)] {
+            if !pairs.is_null() {
+                workload["metadata"][field] = pairs;
+            }
+        }
+        workload
+    };
+    let (both, one) = (json!({"a/b": "1", "c": "2"}), json!({"c": "2"}));
+    let base = with(both.clone(), both.clone());
+    let mut other_host = base.clone();
+    other_host["spec"]["template"]["spec"] = pod("two");
+
+    start
+        .files
+        .insert("base/web.yaml".to_owned(), base.to_string().into());
+    let mut oracles = [
+        Oracle::start(Version::Followed)?,
+        Oracle::start(Version::Older)?,
+    ];
+    let mut build = |files: &Files| {
+        let [followed, older] = oracles.each_mut().map(|it| it.build([(files, "prod")]));
+        let (followed, older) = (followed?.remove(0), older?.remove(0));
+        ensure!(followed == older, "{followed:?}\n{older:?}");
+        followed.map_err(|error| anyhow!("{error}\n{}", archive::text(files)))
+    };
+
+    for live in [
+        Some(other_host),
+        Some(with(one.clone(), both.clone())),
+        Some(with(both.clone(), one)),
+        Some(bare.clone()),
+        None,
+    ] {
+        let mut overlay = start.clone();
+        overlay.apply(match &live {
+            Some(live) => Intent::whole(overlay.object(live.clone())?),
+            None => Intent::Remove {
+                id: overlay.object(base.clone())?.id().clone(),
+            },
+        })?;
+        assert_eq!(build(&overlay.files)?, Vec::from_iter(live));
+
+        overlay.set_base(&pod("one"))?;
+        build(&overlay.files)?;
+
+        let retired = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: rest}\n";
+        overlay
+            .files
+            .insert("base/web.yaml".to_owned(), retired.into());
+        assert_eq!(build(&overlay.files)?.len(), 1);
+    }
+    Ok(())
+}
+
+/// Reduced from `KUSTOMIZE_SEED=1798991794`.
+#[test]
+#[ignore = "an expected failure; suite kustomize"]
+fn our_comment_in_a_persons_patch_leaves_a_base_in_flow_style_buildable() -> Result<()> {
+    let mut overlay = Overlay::new(("apps", "Deployment"));
+    overlay.files = archive::files(
+        "== base/kustomization.yaml
+resources: [web.yaml]
+== base/web.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: shop}
+spec: {replicas: 2}
+== prod/kustomization.yaml
+resources: [../base]
+patches: [{path: web.yaml}]
+labels: [{pairs: {team: a}, includeSelectors: true}]
+== prod/web.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: shop}
+spec:
+  selector: null
+  $patch: replace
+",
+    );
+    let mut live = ours::objects(&overlay.files, "prod").map_err(|it| anyhow!(it))?;
+    live[0]["spec"]["selector"]["matchLabels"]["live"] = json!("new");
+    overlay.apply(Intent::whole(overlay.object(live[0].clone())?))?;
+
+    let mut built = Oracle::start(Version::Followed)?.build([(&overlay.files, "prod")])?;
+    assert_eq!(
+        built.remove(0),
+        Ok(live),
+        "{}",
+        archive::text(&overlay.files)
+    );
     Ok(())
 }

@@ -1,7 +1,8 @@
 //! Patches that override, in an overlay, what the folder cannot edit.
 //!
 //! Our patches for an object are always computed against the build without them, so they hold only what still differs
-//! and disappear when nothing does. Every candidate is built and compared before it is taken.
+//! and disappear when nothing does. What they keep from earlier edits never moves to another input, where it would
+//! replace what somebody has committed since. Every candidate is built and compared before it is taken.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use super::mergeable::{
 };
 use super::operations::operations;
 use super::own_patches::{Content, Form, OwnPatches, Style};
+use super::removed_pairs::{take_removals, use_placeholders};
 use super::route::Router;
 use super::scope::Scope;
 use super::target::{DesiredValue, Edit, FileLocation, Target};
@@ -62,6 +64,8 @@ struct Stage<'a> {
     render: Render,
     at: usize,
     wanted: Value,
+    /// The object before the edit, in the same form.
+    unedited: Value,
     /// Those that `wanted` has in place of images.
     aliases: Aliases,
 }
@@ -73,6 +77,11 @@ impl Stage<'_> {
 
     fn deltas(&self) -> Vec<Delta<'_>> {
         deltas(self.object(), &self.wanted)
+    }
+
+    /// Returns the differences that are there without the edit: the values that our patches have from earlier ones.
+    fn earlier_deltas(&self) -> Vec<Delta<'_>> {
+        deltas(self.object(), &self.unedited)
     }
 }
 
@@ -102,7 +111,7 @@ impl<'a> Author<'a> {
             let Some(id) = alone(object, render, overlay) else {
                 continue;
             };
-            let own = OwnPatches::find(tree, render, scope, overlay, id, cache)?;
+            let own = OwnPatches::find(tree, render, scope, overlay, (object, id), cache)?;
             if rank == scope.tried_overlays || (rank > scope.tried_overlays && !own.is_empty()) {
                 chosen = Some(own);
             }
@@ -225,15 +234,29 @@ impl<'a> Author<'a> {
         let Some(object) = render.objects.get(self.at) else {
             return Ok(None);
         };
-        let wanted = in_place(&desired.relative_to(object).wanted, object, &desired.object);
-        let wanted = Value::clone(&render.with_written_names(&wanted, Some(object)));
+        let as_written = |change: &DesiredChange| {
+            let value = in_place(&change.relative_to(object).wanted, object, &change.object);
+            Value::clone(&render.with_written_names(&value, Some(object)))
+        };
+        let (wanted, unedited) = (as_written(desired), as_written(&self.unedited(desired)));
         Ok(Some(Stage {
             overlay,
             render,
             at: self.at,
             wanted,
+            unedited,
             aliases: Aliases::default(),
         }))
+    }
+
+    /// Returns the change that leaves the object as it is, spelled like the desired one wherever they mean the same.
+    fn unedited(&self, desired: &DesiredChange) -> DesiredChange {
+        let mut wanted = self.render.objects[self.at].node.to_value();
+        desired.normalizer.apply(&desired.wanted, &mut wanted);
+        DesiredChange {
+            wanted,
+            ..desired.clone()
+        }
     }
 
     fn select<'d, 'n>(
@@ -254,8 +277,11 @@ impl<'a> Author<'a> {
             cache,
         )?;
         let unroutable = router.unroutable(self.at, deltas)?;
+        let earlier = stage.earlier_deltas();
         let is_selected = |delta: &&Delta<'n>| {
-            unroutable.contains(delta) || stage.aliases.ways.contains(&delta.way)
+            unroutable.contains(delta)
+                || earlier.contains(delta)
+                || stage.aliases.ways.contains(&delta.way)
         };
         Ok(deltas.iter().filter(is_selected).collect())
     }
@@ -348,6 +374,9 @@ impl<'a> Author<'a> {
     ) -> Result<Option<Files>, BuildError> {
         let mut merge = merge_into(merge_identity(&self.own.id), base.object(), &merged)
             .filter(|_| !merged.is_empty());
+        if let Some(merge) = merge.as_mut().filter(|_| self.own.has_target()) {
+            use_placeholders(merge, base.object());
+        }
         let only_merge = Content {
             merge: merge.clone(),
             operations: Vec::new(),
@@ -360,6 +389,7 @@ impl<'a> Author<'a> {
             return Ok(None);
         };
         let mut rest = stage.deltas();
+        let removals = merge.as_ref().map(|merge| take_removals(merge, &mut rest));
         let appended = Vec::from_iter(rest.extract_if(.., |delta| {
             append_variables(delta) || (self.scope.is_owned && appends_items(stage.object(), delta))
         }));
@@ -381,14 +411,13 @@ impl<'a> Author<'a> {
         }
         // First, because a later operation may move their container.
         rest.splice(..0, appended);
-        let operations = operations(
-            stage.object(),
-            &self.select(&stage, &rest, selection, cache)?,
-        );
+        let mut selected = self.select(&stage, &rest, selection, cache)?;
         // Operations test old values.
-        if !operations.is_empty() && base.object().is_opaque() {
+        if !selected.is_empty() && base.object().is_opaque() {
             return Ok(None);
         }
+        selected.extend(removals.iter().flatten());
+        let operations = operations(stage.object(), &selected);
         let aliases = base.aliases.entries.clone();
         Ok(self.own.write(
             Content {
@@ -459,10 +488,17 @@ impl<'a> Author<'a> {
         desired: &DesiredChange,
         cache: &mut Cache,
     ) -> Result<Option<Files>, BuildError> {
-        let overlay = Overlay::new(self.tree, &files);
-        let Some(render) = build(&overlay, self.root, cache)? else {
+        let Some(stage) = self.stage(&files, desired, cache)? else {
             return Ok(None);
         };
+        let earlier = stage.earlier_deltas();
+        if stage.deltas().iter().any(|it| earlier.contains(it)) {
+            return Ok(None);
+        }
+
+        let Stage {
+            overlay, render, ..
+        } = stage;
         let mut pairs = self.render.objects.iter().zip(&render.objects).enumerate();
         let others_stay = self.render.objects.len() == render.objects.len()
             && pairs.all(|(at, (old, new))| {

@@ -7,7 +7,7 @@
 //!
 //! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
 //! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification), `batch`,
-//! `refuse`. Overrides of a base: `author` with `own_patches`, `alias`, `mergeable`, `merge_patch` and `operations`;
+//! `refuse`. Overrides of a base: `author` with `own_patches`, `alias`, `mergeable`, `merge_patch`, `removed_pairs` and `operations`;
 //! `scope` (where they go); `marker` and `unneeded` (undoing them); `overrides` and `record` (what they hide).
 
 mod alias;
@@ -30,6 +30,7 @@ mod patched;
 mod pin_comments;
 pub mod record;
 mod refuse;
+mod removed_pairs;
 mod route;
 mod scope;
 mod source;

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use yaml::encoding;
 
 use super::author::Files;
+use super::removed_pairs::has_placeholder;
 use super::scope::Scope;
 use crate::graph::Reader;
 use crate::load::Loader;
@@ -12,12 +13,14 @@ use crate::parse::PatchField;
 use crate::path::spell;
 use crate::register::{edited, spelled_alike};
 use crate::remove::{file_name, known};
-use crate::{BuildError, Cache, Id, Render};
+use crate::{BuildError, Cache, Id, Render, Rendered, patch_target};
 
 /// The first line of a patch that is ours.
 pub const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
 /// Keeps a reviewer from reading a new variable as a removed one.
 const APPENDED: &str = "# An item that is deleted here and added by the next patch is new. That keeps it last, and never twice in its list.\n";
+/// Keeps a reviewer from reading a removed label as an empty one.
+const REMOVED: &str = "# A label or annotation that is empty here is removed by the next patch. That keeps working if the base drops it.\n";
 
 /// The place of an object's patches in one kustomization.
 pub(super) struct OwnPatches<'a> {
@@ -27,6 +30,8 @@ pub(super) struct OwnPatches<'a> {
     render: &'a Render,
     /// The id by which its patches select the object.
     pub(super) id: Id,
+    /// The target that selects only the object, if there is one.
+    target: Option<Value>,
     pub(super) reader: Reader,
     /// The text of the kustomization.
     text: String,
@@ -69,7 +74,7 @@ impl<'a> OwnPatches<'a> {
         render: &'a Render,
         scope: Scope<'_>,
         reader: &Reader,
-        id: &Id,
+        (object, id): (&Rendered, &Id),
         cache: &mut Cache,
     ) -> Result<Self, BuildError> {
         let mut loader = Loader::new(tree, cache);
@@ -82,6 +87,7 @@ impl<'a> OwnPatches<'a> {
             folder: reader.path.parent(),
             render,
             id: id.clone(),
+            target: patch_target::exact(id, object, render, reader),
             reader: reader.clone(),
             text,
             existing,
@@ -90,6 +96,10 @@ impl<'a> OwnPatches<'a> {
 
     pub(super) fn is_empty(&self) -> bool {
         self.existing.is_empty()
+    }
+
+    pub(super) fn has_target(&self) -> bool {
+        self.target.is_some()
     }
 
     pub(super) fn has_alias(&self) -> bool {
@@ -128,7 +138,10 @@ impl<'a> OwnPatches<'a> {
         if let Some(merge) = content.merge {
             let body = yaml::canonical(merge.as_object()?);
             let may_append = !content.operations.is_empty() && body.contains("$patch: delete");
-            let text = [HEADER, if may_append { APPENDED } else { "" }, &body].concat();
+            let may_remove = !content.operations.is_empty() && has_placeholder(&merge);
+            let appended = if may_append { APPENDED } else { "" };
+            let removed = if may_remove { REMOVED } else { "" };
+            let text = [HEADER, appended, removed, &body].concat();
             ours.push(self.entry(Form::Merge, text, style, &mut files)?);
         }
         if !content.operations.is_empty() {
@@ -190,8 +203,11 @@ impl<'a> OwnPatches<'a> {
                 json!({"path": path})
             }
         };
-        if form == Form::Operations {
-            entry["target"] = target(&self.id);
+        match (&self.target, form) {
+            (Some(target), _) => entry["target"] = target.clone(),
+            // Operations name no object themselves. The build shows whether they change another one.
+            (None, Form::Operations) => entry["target"] = patch_target::shortest(&self.id),
+            (None, Form::Merge) => {}
         }
         Some(entry)
     }
@@ -252,9 +268,13 @@ fn existing(
         let index = patch.entry.index;
         let entry = &kustomization[PatchField::Patches.key()][index];
         let is_operations = !patch.manifests.operations.is_empty();
+        let has_our_target = patch_target::is_for(&entry["target"], id);
         let addresses = match &patch.manifests.list[..] {
-            [manifest] => entry["target"].is_null() && Id::of(&manifest.node) == *id,
-            _ => is_operations && entry["target"] == target(id),
+            // The strategic merges of earlier releases have no target.
+            [manifest] => {
+                (has_our_target || entry["target"].is_null()) && Id::of(&manifest.node) == *id
+            }
+            _ => is_operations && has_our_target,
         };
         if !addresses {
             continue;
@@ -279,26 +299,6 @@ fn existing(
         }
     }
     Ok(found)
-}
-
-/// Returns the target that selects an object.
-fn target(id: &Id) -> Value {
-    // Kustomize reads the name as a regular expression.
-    let escaped = id.name.chars().flat_map(|c| {
-        r"\.+*?()|[]{}^$"
-            .contains(c)
-            .then_some('\\')
-            .into_iter()
-            .chain([c])
-    });
-    let mut target = json!({"kind": id.kind, "name": escaped.collect::<String>()});
-    if !id.group.is_empty() {
-        target["group"] = id.group.as_str().into();
-    }
-    if let Some(namespace) = id.namespace.spelled() {
-        target["namespace"] = namespace.into();
-    }
-    target
 }
 
 fn operations_text(operations: Vec<Value>) -> String {

@@ -3,6 +3,8 @@
 use model::{FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
 
+use crate::object::Id;
+use crate::patch_target;
 use crate::path::spell;
 use crate::register::{RESOURCES, Unlistable, edited, leads_to, spelled_alike};
 
@@ -34,24 +36,31 @@ pub(super) fn without(
     })
 }
 
-/// Returns the text with a patch behind the others, unless it lists it already.
+/// Returns the text with the patch for an object behind the others, unless it lists it already.
 pub(super) fn with_patch(
     text: &str,
     folder: &FolderPath,
     file: &RepoPath,
+    (id, target): (&Id, Option<Value>),
 ) -> Result<String, Unlistable> {
     edited(text, |fields| {
         if fields.get(PATCHES).is_none_or(Value::is_null) {
             fields.insert(PATCHES.to_owned(), json!([]));
         }
         let entries = list(fields, PATCHES)?.ok_or(Unlistable::NoList(PATCHES))?;
-        if !entries.iter().any(|entry| is_patch(entry, folder, file)) {
+        if !entries
+            .iter()
+            .any(|entry| is_patch(entry, folder, file, id))
+        {
             let paths = entries
                 .iter()
                 .filter_map(|entry| entry.get("path")?.as_str());
             let paths: Vec<String> = paths.map(str::to_owned).collect();
             let path = spelled_alike(&paths, spell(folder, file));
-            entries.push(json!({ "path": path }));
+            entries.push(match target {
+                Some(target) => json!({"path": path, "target": target}),
+                None => json!({"path": path}),
+            });
         }
         Ok(())
     })
@@ -63,8 +72,8 @@ pub(super) struct Patch {
     pub(super) at: usize,
     /// The file, as it is spelled.
     pub(super) path: String,
-    /// Whether a target says what the patch is for.
-    pub(super) has_target: bool,
+    /// Null if it has none.
+    pub(super) target: Value,
 }
 
 /// Returns the patches that a kustomization lists.
@@ -76,20 +85,21 @@ pub(super) fn patches(text: &str) -> Vec<Patch> {
         Some(Patch {
             at,
             path: entry.get("path")?.as_str()?.to_owned(),
-            has_target: has_target(entry),
+            target: entry["target"].clone(),
         })
     });
     entries.collect()
 }
 
-/// Says whether an entry of `patches:` is a file of patches that say themselves what they are for.
-fn is_patch(entry: &Value, folder: &FolderPath, file: &RepoPath) -> bool {
+/// Returns whether an entry of `patches:` applies a file to the object that the file names.
+fn is_patch(entry: &Value, folder: &FolderPath, file: &RepoPath, id: &Id) -> bool {
     let path = entry.get("path").and_then(Value::as_str);
-    path.is_some_and(|path| leads_to(folder, path, file)) && !has_target(entry)
+    path.is_some_and(|path| leads_to(folder, path, file)) && selects_only(&entry["target"], id)
 }
 
-fn has_target(entry: &Value) -> bool {
-    entry.get("target").is_some_and(|target| !target.is_null())
+/// Returns whether a patch that names an object is for that one alone: it has no target, or ours.
+pub(super) fn selects_only(target: &Value, id: &Id) -> bool {
+    target.is_null() || patch_target::is_for(target, id)
 }
 
 /// Returns a list of a kustomization; a null is none.

@@ -2,6 +2,7 @@
 
 use model::files::ReadError;
 use model::{FileTree, FolderPath, Refusal};
+use serde_json::Value;
 
 use super::entries::{PATCHES, with_patch};
 use super::patch::{authored, file_name, listed};
@@ -11,7 +12,7 @@ use crate::build::fallback;
 use crate::cache::index;
 use crate::graph::{Graph, Reader};
 use crate::object::Id;
-use crate::{Render, Rendered};
+use crate::{Render, Rendered, patch_target};
 
 /// Deletes objects of a build with one patch file each, placed beside the kustomization and listed after all other
 /// patches. Patches that already exist and are listed stay.
@@ -45,7 +46,8 @@ pub fn inherited(
         let kept = kept.filter_map(|object| known(object, render, reader).next());
         let others = kept.chain(patches.iter().flat_map(|patch| &patch.ids));
         let others: Vec<&Id> = others.filter(|other| *other != id).collect();
-        if let Some(refusal) = patch(&mut rewrite, reader, id, &others)? {
+        let target = patch_target::exact(id, object, render, reader);
+        if let Some(refusal) = patch(&mut rewrite, reader, (id, target), &others)? {
             refused.push((at, refusal));
         }
     }
@@ -59,7 +61,7 @@ pub fn inherited(
 fn patch(
     rewrite: &mut Rewrite<'_>,
     reader: &Reader,
-    id: &Id,
+    (id, target): (&Id, Option<Value>),
     others: &[&Id],
 ) -> Result<Option<Refusal>, ReadError> {
     let folder = reader.path.parent();
@@ -74,7 +76,7 @@ fn patch(
         Held::Bytes(_) | Held::Other => return Ok(Some(refuse::taken(&path))),
     }
     let text = rewrite.text(&reader.path)?;
-    Ok(match with_patch(&text, &folder, &path) {
+    Ok(match with_patch(&text, &folder, &path, (id, target)) {
         Ok(text) => {
             rewrite.put(&reader.path, text.into_bytes())?;
             rewrite.put(&path, bytes)?;

@@ -77,7 +77,7 @@ pub(super) struct Listed {
     pub(super) path: RepoPath,
     /// Its position among the patches of the kustomization.
     pub(super) at: usize,
-    /// The object that it deletes; none if a target selects it.
+    /// The object that it deletes; none if a person's target selects it.
     pub(super) ids: Vec<Id>,
     /// Whether the file holds exactly what we write, and no target says otherwise.
     pub(super) is_ours: bool,
@@ -105,11 +105,12 @@ pub(super) fn listed(
         let [first, ..] = ids.as_slice() else {
             continue;
         };
-        let is_ours = !entry.has_target && *bytes == *authored(first).as_bytes();
+        let names_objects = entries::selects_only(&entry.target, first);
+        let is_ours = names_objects && *bytes == *authored(first).as_bytes();
         found.push(Listed {
             path,
             at: entry.at,
-            ids: if entry.has_target { Vec::new() } else { ids },
+            ids: if names_objects { ids } else { Vec::new() },
             is_ours,
         });
     }

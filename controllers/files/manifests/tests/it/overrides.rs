@@ -155,6 +155,41 @@ fn a_fix_that_leaves_a_shared_entry_is_stale_once_the_entry_has_another_tag() {
 }
 
 #[test]
+fn an_unrelated_edit_leaves_the_tag_that_an_earlier_fix_hides() {
+    let mut site = Site::new();
+    let released = "resources: [../base, worker.yaml]\nimages:\n- {name: nginx, newTag: v1}\n";
+    let worker = "apps/web/production/worker.yaml";
+    site.repo.put(OVERLAY, released);
+    site.repo
+        .put(worker, &WEB.replace("name: web", "name: worker"));
+    site.edit("nginx:v1", "nginx:fix");
+
+    // Now nothing else shares the entry, so it could take the fix.
+    site.push(OVERLAY, ", worker.yaml", "");
+    site.push(worker, "kind: Deployment", "kind: Retired");
+    site.push(OVERLAY, "newTag: v1", "newTag: v2");
+    site.edit("fast", "careful");
+
+    let overlay = site.repo.text(OVERLAY);
+    assert!(overlay.contains("{name: nginx, newTag: v2}"), "{overlay}");
+    assert_eq!(site.stale().len(), 1, "{overlay}");
+}
+
+#[test]
+fn an_unrelated_edit_leaves_a_persons_patch_that_an_earlier_fix_hides() {
+    let mut site = Site::new();
+    site.edit("path: /data", "path: /fixed");
+
+    let theirs = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, namespace: demo}\n\
+        spec: {template: {spec: {volumes: [{name: data, hostPath: {path: /theirs}}]}}}\n";
+    site.repo.put("apps/web/production/volume.yaml", theirs);
+    site.push(OVERLAY, "patches:\n", "patches:\n- path: volume.yaml\n");
+    site.edit("fast", "careful");
+
+    assert_eq!(site.repo.text("apps/web/production/volume.yaml"), theirs);
+}
+
+#[test]
 fn an_automated_image_of_a_shared_base_is_refused_for_its_automation() {
     let mut site = Site::new();
     site.push(
@@ -203,9 +238,18 @@ fn overrides_of_earlier_releases_are_edited_where_they_are() {
         .replace("replicas: 1", "replicas: 2")
         .replace("env:\n", "env:\n        - {name: OLD, value: one}\n");
 
+    // The first edit of the object also gives its patch a target.
     assert_eq!(
         site.edit("replicas: 2", "replicas: 3"),
-        ["-  count: 2", "+  count: 3"]
+        [
+            "-  count: 2",
+            "+  count: 3",
+            "+  target:",
+            "+    group: apps",
+            "+    kind: Deployment",
+            "+    name: web",
+            "+    namespace: demo"
+        ]
     );
     assert_eq!(
         site.edit("value: one", "value: two"),

@@ -55,6 +55,10 @@ resources:
 patches: # some
 - path: more.yaml # more
 - path: deployment-web-delete.yaml
+  target:
+    group: apps
+    kind: Deployment
+    name: web
 ";
     assert_eq!(after.text("app/kustomization.yaml"), expected);
 }

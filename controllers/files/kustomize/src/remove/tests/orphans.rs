@@ -132,7 +132,8 @@ fn orphaned_replicas_entries_are_removed_and_image_entries_kept() {
     let after = repo.without(&["Deployment shop"], removed);
     let before = repo.text("app/kustomization.yaml");
     let expected = before.replace("  - name: shop\n    count: 2\n", "")
-        + "  - path: deployment-shop-delete.yaml\n";
+        + "  - path: deployment-shop-delete.yaml\n"
+        + "    target:\n      group: apps\n      kind: Deployment\n      name: shop\n";
     assert_eq!(after.text("app/kustomization.yaml"), expected);
 }
 

@@ -133,7 +133,8 @@ fn restore_keeps_other_patches_and_shared_patch_files() {
     let files = ["-app/deployment-web-delete.yaml", "app/kustomization.yaml"];
     assert_eq!(names(&changes), files);
     let now = Fixture::of_files(after.with(&changes));
-    let expected = "resources: [../base]\npatches:\n  - path: configmap-settings-delete.yaml\n";
+    let expected = "resources: [../base]\npatches:\n  - path: configmap-settings-delete.yaml\n    \
+        target:\n      kind: ConfigMap\n      name: settings\n      namespace: a\n";
     assert_eq!(now.text("app/kustomization.yaml"), expected);
 
     // A file that another kustomization lists stays for that one.
@@ -145,6 +146,22 @@ fn restore_keeps_other_patches_and_shared_patch_files() {
         .unwrap()
         .unwrap();
     assert_eq!(names(&changes), ["app/kustomization.yaml"]);
+}
+
+#[test]
+fn the_delete_patch_of_an_earlier_release_has_no_target_and_is_removed_too() {
+    let repo = folder("resources: [../base]\n");
+    let web = ["Deployment web"];
+    let after = repo.without(&web, repo.inherited(&web));
+    let earlier = "resources: [../base]\npatches:\n- path: deployment-web-delete.yaml\n";
+    let entry = (path("app/kustomization.yaml"), Some(earlier.into()));
+    let earlier = Fixture::of_files(after.with(&Changes::from([entry])));
+
+    let changes = restored(&earlier, "apps/v1 Deployment web")
+        .unwrap()
+        .unwrap();
+    let files = ["-app/deployment-web-delete.yaml", "app/kustomization.yaml"];
+    assert_eq!(names(&changes), files);
 }
 
 #[test]

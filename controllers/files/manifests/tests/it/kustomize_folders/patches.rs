@@ -6,6 +6,7 @@ use super::{ROOT, WEB, bare, config, web};
 use crate::support::{TestRepo, changed_lines};
 
 const OVERLAY: &str = "namespace: demo\nresources:\n- ../base\n";
+const TARGET: &str = "  target:\n    kind: ConfigMap\n    name: a\n";
 const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patch and removes it when it is no longer needed.\n";
 const WIDGET: &str = "apiVersion: example.org/v1\nkind: Widget\nmetadata:\n  name: w.1\n  namespace: demo\nspec:\n  rules:\n  - {host: a, image: a}\n  - {host: b, port: 1}\n";
 
@@ -88,7 +89,7 @@ fn a_field_of_a_base_becomes_a_patch_that_goes_when_the_value_returns() {
     repo.mirror(&config("a", "z"));
     assert_eq!(
         repo.text(ROOT),
-        format!("{OVERLAY}patches:\n- path: configmap-a-patch.yaml\n")
+        format!("{OVERLAY}patches:\n- path: configmap-a-patch.yaml\n{TARGET}")
     );
     assert_eq!(
         repo.text("apps/configmap-a-patch.yaml"),
@@ -261,7 +262,7 @@ fn a_shared_patch_is_overridden_for_one_object_in_the_style_of_the_list() {
     let inline = indented(&format!("{HEADER}{}", bare("a", "z")));
     assert_eq!(
         repo.text(ROOT),
-        format!("{OVERLAY}{shared}- patch: |-\n{inline}")
+        format!("{OVERLAY}{shared}- patch: |-\n{inline}{TARGET}")
     );
     repo.mirror(&config("a", "all"));
     assert_eq!(repo.text(ROOT), format!("{OVERLAY}{shared}"));
