@@ -75,7 +75,7 @@ pub enum ChangeState {
         /// The commit that has the rest of it, if a part was written.
         commit: Option<CommitId>,
     },
-    /// It is an applier's write, or repeats another change. Views do not list it.
+    /// It is an applier's write, another target takes it, or it repeats another change. Views do not list it.
     Ignored,
 }
 

@@ -3,6 +3,8 @@
 use model::{DesiredObject, Scope, Selector};
 use serde::{Deserialize, Serialize};
 
+use crate::message::TargetConfig;
+
 /// The rules of one target. They are known before its watches start.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Coverage {
@@ -52,5 +54,32 @@ impl Coverage {
                     .selector
                     .matches(|key| value.get("metadata")?["labels"][key].as_str())
         })
+    }
+}
+
+impl TargetConfig {
+    /// Returns what its rules select, if it has `capture: Edits`.
+    pub fn coverage(&self) -> Option<&Coverage> {
+        self.coordination.as_ref()?.coverage.as_ref()
+    }
+
+    /// Returns whether it divides the objects of its source cluster with another target of the branch.
+    pub fn is_neighbour_of(&self, other: &Self) -> bool {
+        let both = self.coverage().zip(other.coverage());
+        self.key != other.key && both.is_some_and(|(own, other)| own.provider == other.provider)
+    }
+
+    /// Returns whether it gets the changes of an object.
+    pub fn watches(&self, object: &DesiredObject) -> bool {
+        self.coverage()
+            .is_some_and(|coverage| coverage.selects(object))
+            && !self.capture.exclude.excludes_object(object.id())
+    }
+
+    /// Returns whether it watches an object, and has the applier that a neighbour has found to be foreign.
+    pub fn takes_foreign(&self, object: &DesiredObject) -> bool {
+        let mut builds = self.coordination.iter().flat_map(|it| &it.sharing.builds);
+        let has_applier = builds.any(|build| Some(&build.owner) == object.other_applier());
+        has_applier && self.watches(object)
     }
 }

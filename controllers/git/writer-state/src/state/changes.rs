@@ -24,7 +24,7 @@ pub(super) enum Outcome {
     NoCommit {
         has_refusals: bool,
     },
-    /// They are an applier's, or repeat other changes.
+    /// They are an applier's, another target takes them, or they repeat other changes.
     NotAnEdit,
     Refused(Arc<Cause>),
     Dropped(DropReason),
@@ -96,6 +96,8 @@ struct Plan {
     /// Why it is not written, or only in part.
     cause: Option<Arc<Cause>>,
     is_autoscalers: bool,
+    /// Whether another target writes or reports it, and so has the only result.
+    is_left_to_other_target: bool,
 }
 
 impl Open {
@@ -119,6 +121,7 @@ impl Open {
         };
         let state = match (outcome, cause, commit) {
             (Outcome::PushedEarlier | Outcome::NotAnEdit, ..) => ChangeState::Ignored,
+            (_, _, None) if self.plan.is_left_to_other_target => ChangeState::Ignored,
             (_, None, commit)
                 if self.replaced == Replaced::All
                     || (self.replaced == Replaced::Some && commit.is_none()) =>
@@ -269,7 +272,7 @@ impl Changes {
             let plan = Plan {
                 is_written: true,
                 cause,
-                is_autoscalers: false,
+                ..Plan::default()
             };
             self.snapshots.insert(
                 draft.id,
@@ -299,6 +302,7 @@ impl Changes {
                 is_written: written.contains(id),
                 cause: cause.map(Arc::new),
                 is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
+                is_left_to_other_target: details.is_left_to_other_target(id),
             };
             report.values_file = details.values_files.get(id).cloned();
             checked.push(report.id);

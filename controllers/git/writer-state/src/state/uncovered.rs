@@ -1,4 +1,5 @@
-//! The changes of objects that belong to no application of a target with `spec.appliers`. They affect no condition.
+//! The changes that are not a target's own: those that a neighbour takes and, with `spec.appliers`, those of no
+//! application. They affect no condition.
 
 use std::sync::Arc;
 
@@ -10,7 +11,34 @@ use super::changes::Outcome;
 use crate::message::Accepted;
 
 impl BranchState {
-    /// Gives such a change its outcome, before it causes a read of the appliers. Returns whether it is one.
+    /// Ends a user's edit of an object whose applier is a neighbour's, and returns whether it is one.
+    ///
+    /// The neighbour gets the same edit. So only it has a commit window to save, and a result for the editor.
+    pub(super) fn settle_neighbours_edit(
+        &mut self,
+        Accepted { number, delivery }: &Accepted,
+    ) -> bool {
+        let (Change::Upsert { object, .. }, Some(own)) =
+            (&delivery.change, self.targets.get(&delivery.target))
+        else {
+            return false;
+        };
+        let Some(applier) = object.other_applier().filter(|_| delivery.writer.is_user()) else {
+            return false;
+        };
+        let is_taken = self.targets.all().any(|(key, other)| {
+            self.targets.stays(key)
+                && other.config.is_neighbour_of(&own.config)
+                && other.config.takes_foreign(object)
+        });
+        if is_taken {
+            self.applies.note_other_applier(delivery, applier);
+            self.settle_one(*number, &Outcome::NotAnEdit);
+        }
+        is_taken
+    }
+
+    /// Gives a change of no application its outcome, before it causes a read of the appliers. Returns whether it is one.
     pub(super) fn settle_uncovered(&mut self, Accepted { number, delivery }: &Accepted) -> bool {
         let target = self.targets.get(&delivery.target);
         let Some(applications) = target.and_then(|target| target.config.applications()) else {

@@ -213,7 +213,7 @@ impl BranchState {
         if is_repeated || self.recovery.has_seen(delivery) {
             return self.settle_one(*number, &Outcome::NotAnEdit);
         }
-        if self.settle_uncovered(&accepted) {
+        if self.settle_neighbours_edit(&accepted) || self.settle_uncovered(&accepted) {
             return;
         }
         let step = self.step_time.monotonic;

@@ -12,7 +12,6 @@ use model::{
     ResourceId, TargetKey,
 };
 use status_store::Cause;
-use writer_state::coverage::Coverage;
 use writer_state::cycle::Details;
 use writer_state::message::TargetConfig;
 
@@ -42,29 +41,13 @@ enum Tie {
     Holds,
 }
 
-fn coverage(target: &TargetConfig) -> Option<&Coverage> {
-    target.coordination.as_ref()?.coverage.as_ref()
-}
-
-fn watches(target: &TargetConfig, object: &DesiredObject) -> bool {
-    coverage(target).is_some_and(|coverage| coverage.selects(object))
-        && !target.capture.exclude.excludes_object(object.id())
-}
-
 /// A new object may belong to an application whose rules lack its type.
 fn concerns(target: &TargetConfig, object: &DesiredObject) -> bool {
-    watches(target, object)
+    target.watches(object)
         || (object.applier().is_none()
-            && coverage(target)
+            && target
+                .coverage()
                 .is_some_and(|coverage| coverage.surrounds(object) && !coverage.selects(object)))
-}
-
-fn has_applier_of(target: &TargetConfig, object: &DesiredObject) -> bool {
-    let mut builds = target
-        .coordination
-        .iter()
-        .flat_map(|coordination| &coordination.sharing.builds);
-    builds.any(|build| Some(&build.owner) == object.applier())
 }
 
 impl Cycle<'_> {
@@ -76,14 +59,11 @@ impl Cycle<'_> {
         intents: &mut Vec<Intent>,
     ) -> Result<Division, CycleError> {
         let mut division = Division::default();
-        let Some(provider) = coverage(own).map(|coverage| &coverage.provider) else {
-            return Ok(division);
-        };
         let mut neighbours = self.request.targets.clone();
-        neighbours.retain(|other| {
-            other.key != own.key
-                && coverage(other).is_some_and(|coverage| coverage.provider == *provider)
-        });
+        neighbours.retain(|other| other.is_neighbour_of(own));
+        if neighbours.is_empty() {
+            return Ok(division);
+        }
 
         let mut open = Vec::new();
         for object in intents.iter_mut().flat_map(Intent::objects_mut) {
@@ -94,9 +74,7 @@ impl Cycle<'_> {
             if watchers.peek().is_none() {
                 continue;
             }
-            match watchers
-                .find(|other| object.other_applier().is_some() && has_applier_of(other, object))
-            {
+            match watchers.find(|other| other.takes_foreign(object)) {
                 Some(other) => drop(
                     division
                         .left_to
@@ -126,7 +104,7 @@ impl Cycle<'_> {
         for object in &open {
             let ties = |is_watcher: bool| {
                 let chosen = all.iter().filter(move |(target, _)| {
-                    (target.key == own.key || watches(target, object)) == is_watcher
+                    (target.key == own.key || target.watches(object)) == is_watcher
                 });
                 chosen.filter_map(|(target, ties)| Some((&target.key, *ties.get(object.id())?)))
             };

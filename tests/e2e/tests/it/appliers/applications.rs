@@ -32,6 +32,15 @@ pub(super) fn each_change_in_a_namespace_goes_to_one_target(suite: &'static Suit
 
     folder.edit("web", "shape", "round");
     folder.wait_in_git("web", "shape", "round");
+    let changes = format!("/apis/views.configbutler.ai/v1alpha1/namespaces/{name}/gitchanges");
+    folder.wait("one result for the edit", || {
+        let changes = suite.client.get(&changes)?;
+        let all = changes["items"].as_array().into_iter().flatten();
+        let of_edit = all.filter(|it| it["spec"]["object"]["name"] == "web");
+        let states = Vec::from_iter(of_edit.map(|it| &it["status"]["state"]));
+        ensure!(states == ["Pushed"], "{states:?}");
+        Ok(())
+    });
     suite.client.create(
         CONFIG_MAP,
         name,

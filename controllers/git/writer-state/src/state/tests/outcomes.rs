@@ -121,6 +121,32 @@ fn a_change_waits_with_a_reason_from_the_second_failure_on() {
     );
 }
 
+#[test]
+fn a_change_that_another_target_takes_has_no_result_here() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "x", 1, "alice"));
+    sim.advance(20_000);
+
+    let request = CycleRequest {
+        publish: false,
+        ..sim.running.take().unwrap()
+    };
+    let mut outcome = sim.outcome(&request, End::Works);
+    let DraftResult::Classified(verdict) = &mut outcome.drafts[0].result else {
+        unreachable!("the folder is accepted")
+    };
+    let cause = status_store::Cause {
+        reason: crate::cycle::Details::OTHER_TARGET.to_owned(),
+        ..Default::default()
+    };
+    verdict.write = None;
+    verdict.details.left_out = [(object("x", 1).id().clone(), cause)].into();
+    sim.feed(Event::CycleDone(Box::new(outcome)));
+    sim.drain();
+
+    assert_eq!(sim.reports.shown(1), "Ignored");
+}
+
 /// Each name says what the planner does with the object.
 const NAMES: [&str; 5] = ["written", "written-too", "refused", "omitted", "unchanged"];
 
