@@ -321,6 +321,7 @@ GitTarget:
   - {path: "status.sharing.appliers[].uncovered[].reason", type: "string", required: true, list: status}
   - {path: "status.sharing.clusterInventoryTypes", type: "[]string", list: status}
   - {path: "status.sharing.inventoryTypes", type: "[]string", list: status}
+  - {path: "status.sharing.unreportedTypes", type: "[]string", list: status}
   - {path: "status.sharing.baseCommit", type: "string", list: status}
   - {path: "status.sharing.folderFound", type: "boolean", list: status}
   - {path: "status.sharing.leftOut", type: "Object", list: status}
