@@ -61,6 +61,10 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [applicationsets]
     verbs: [list]
+  # The same for Kustomizations.
+  - apiGroups: [fluxcd.controlplane.io]
+    resources: [resourcesets]
+    verbs: [list]
 ---
 # Users who can view a namespace can read its views.
 apiVersion: rbac.authorization.k8s.io/v1

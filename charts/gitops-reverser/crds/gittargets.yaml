@@ -257,7 +257,7 @@ spec:
                     - name
                     type: object
                   roots:
-                    description: Kustomizations, Applications and ApplicationSets, as NAMESPACE/NAME; * matches any text. They are covered with their descendants. Whoever may create or change one of them can change any file of the folder.
+                    description: Kustomizations, Applications, ApplicationSets and ResourceSets, as NAMESPACE/NAME; * matches any text. They are covered with their descendants. Whoever may create or change one of them can change any file of the folder.
                     items:
                       maxLength: 317
                       pattern: ^[-a-z0-9*]+/[-a-z0-9.*]+$
@@ -985,7 +985,7 @@ spec:
                           description: Whether it fails to build or apply.
                           type: boolean
                         kind:
-                          description: Kustomization or Application.
+                          description: Kustomization or Application. With spec.appliers, also a ResourceSet that deploys objects itself.
                           type: string
                         name:
                           description: Its name.

@@ -34,6 +34,10 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [applicationsets]
     verbs: [list]
+  # The same for Kustomizations.
+  - apiGroups: [fluxcd.controlplane.io]
+    resources: [resourcesets]
+    verbs: [list]
   {{- end }}
   {{- if $helm }}
   # Find the chart of an edited release.

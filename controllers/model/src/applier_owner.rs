@@ -29,6 +29,14 @@ pub enum ApplierOwner {
     Manager { name: String },
 }
 
+/// Returns `NAMESPACE/NAME` of the ResourceSet of Flux Operator that an object's labels name.
+pub fn resource_set_of(metadata: &Value) -> Option<String> {
+    let label = |key: &str| {
+        metadata["labels"][format!("resourceset.fluxcd.controlplane.io/{key}")].as_str()
+    };
+    Some(format!("{}/{}", label("namespace")?, label("name")?))
+}
+
 fn instance<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     let tracking_id = String::deserialize(from)?;
     Ok(tracking_id.split(':').next().unwrap_or_default().to_owned())

@@ -40,7 +40,7 @@ pub mod wildcard;
 
 pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Leftover, Sharing, Writer};
 pub use applier_build::{ApplierBuild, Naming};
-pub use applier_owner::ApplierOwner;
+pub use applier_owner::{ApplierOwner, resource_set_of};
 pub use author::{Author, Identity, Signature, trailers_start};
 pub use capture::Capture;
 pub use delivery::{Adoption, Change, Delivery, Gap, ObjectState, Operation, Recovered, Snapshot};

@@ -315,6 +315,14 @@ impl DesiredObject {
         self.applier.as_ref()
     }
 
+    /// Returns `NAMESPACE/NAME` of the ResourceSet that labels it, unless it has the mark of an applier too.
+    pub fn resource_set(&self) -> Option<String> {
+        if !matches!(self.applier, None | Some(ApplierOwner::Manager { .. })) {
+            return None;
+        }
+        crate::resource_set_of(self.value().get("metadata")?)
+    }
+
     /// Returns when Flux, Argo CD or Helm last changed the object, according to its managed fields.
     pub fn applied_at(&self) -> Option<&str> {
         self.applied_at.as_deref()

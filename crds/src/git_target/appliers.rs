@@ -14,8 +14,8 @@ use crate::references::NamespacedReference;
         .message("kubeProviderRef needs cluster, which says how the appliers name the source cluster"),
 ]))]
 pub struct Appliers {
-    /// Kustomizations, Applications and ApplicationSets, as NAMESPACE/NAME; * matches any text. They are covered with
-    /// their descendants. Whoever may create or change one of them can change any file of the folder.
+    /// Kustomizations, Applications, ApplicationSets and ResourceSets, as NAMESPACE/NAME; * matches any text. They are
+    /// covered with their descendants. Whoever may create or change one of them can change any file of the folder.
     #[schemars(
         length(min = 1, max = 1000),
         inner(length(max = 317), pattern(r"^[-a-z0-9*]+/[-a-z0-9.*]+$"))

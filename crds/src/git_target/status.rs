@@ -250,7 +250,7 @@ pub struct Unlisted {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FolderApplier {
-    /// Kustomization or Application.
+    /// Kustomization or Application. With spec.appliers, also a ResourceSet that deploys objects itself.
     pub kind: String,
     /// Its namespace. Absent if the Application could not be found.
     #[serde(default, skip_serializing_if = "Option::is_none")]

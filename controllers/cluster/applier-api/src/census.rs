@@ -1,4 +1,4 @@
-//! Lists the Kustomizations, Applications, ApplicationSets and HelmReleases of a cluster.
+//! Lists the Kustomizations, Applications, their generators and the HelmReleases of a cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,25 +6,26 @@ use deployed::spec::argocd::{Application, ValuesFile};
 use deployed::spec::flux::Kustomization;
 use deployed::{Deployment, FluxSource};
 use model::observation::{Inventory, Reading};
-use model::{Applier, ApplierKind, ApplierOwner, FolderPath};
+use model::{Applier, ApplierKind, ApplierOwner, FolderPath, resource_set_of};
 use serde_json::Value;
 
 use crate::client::{
-    APPLICATION, APPLICATION_SET, Api, ApiError, HELM_RELEASE, KUSTOMIZATION, Reference, Resource,
-    items, text,
+    APPLICATION, APPLICATION_SET, Api, ApiError, HELM_RELEASE, KUSTOMIZATION, RESOURCE_SET,
+    Reference, Resource, items, text,
 };
 use crate::deployments::source_of;
 use crate::describe;
+use crate::generator::Generator;
 use crate::once::readable;
 
 /// The appliers that may be listed.
 #[derive(Default)]
 pub struct Census {
     pub appliers: Vec<Listed>,
-    pub sets: Vec<ApplicationSet>,
+    pub sets: Vec<Generator>,
     /// What each HelmRelease deploys to its own cluster. Older versions of Flux do not record that.
     pub releases: BTreeMap<Name, Contents>,
-    /// Why some may be missing: the lists that were forbidden.
+    /// Why some may be missing: the lists that were forbidden or rejected.
     pub denials: Vec<String>,
 }
 
@@ -52,7 +53,9 @@ pub struct Shape {
     pub is_terminating: bool,
     /// The ApplicationSet that it names as its owner.
     pub generator: Option<String>,
-    /// Whether the field manager of an applier or of an ApplicationSet has its source, path and destination.
+    /// Whether its labels name a ResourceSet. That proves nothing, but says that one should be there.
+    pub names_resource_set: bool,
+    /// Whether the field manager of an applier or of a generator has its source, path and destination.
     pub has_applied_source: bool,
     pub contents: Contents,
 }
@@ -61,7 +64,7 @@ pub struct Shape {
 #[derive(Default, PartialEq)]
 pub struct Contents {
     pub has_objects: bool,
-    /// Appliers and ApplicationSets.
+    /// Appliers and generators.
     pub children: BTreeSet<Name>,
     /// Those of them that Argo CD has found equal to their documents.
     pub synced: BTreeSet<Name>,
@@ -85,14 +88,7 @@ pub struct Deployed {
     pub namespace: String,
 }
 
-/// An ApplicationSet, and the Applications that it has generated.
-#[derive(PartialEq)]
-pub struct ApplicationSet {
-    pub name: Name,
-    pub children: BTreeSet<Name>,
-}
-
-/// Names an applier, an ApplicationSet or a HelmRelease.
+/// Names an applier, a generator or a HelmRelease.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name {
     pub kind: &'static str,
@@ -117,7 +113,7 @@ impl Census {
         );
         let (mut census, mut sources) = (Self::default(), Sources::new());
 
-        for namespace in scopes {
+        for &namespace in &scopes {
             for (kind, resource) in [
                 (ApplierKind::Flux, KUSTOMIZATION),
                 (ApplierKind::ArgoCd, APPLICATION),
@@ -136,7 +132,7 @@ impl Census {
 
             let listed = api
                 .list_in(APPLICATION_SET, namespace, |object| {
-                    Some(ApplicationSet::of(object))
+                    Some(Generator::of_application_set(object))
                 })
                 .await;
             let sets = census.allowed(listed)?;
@@ -148,13 +144,38 @@ impl Census {
                 .releases
                 .extend(readable(listed)?.into_iter().flatten());
         }
+        for namespace in scopes {
+            census.add_resource_sets(api, namespace).await?;
+        }
         census.add_generated();
         Ok(census)
     }
 
+    async fn add_resource_sets(
+        &mut self,
+        api: &Api,
+        namespace: Option<&str>,
+    ) -> Result<(), String> {
+        let listed = api
+            .list_in(RESOURCE_SET, namespace, |object| {
+                Some(Generator::of_resource_set(object))
+            })
+            .await;
+
+        // The API server forbids the list even where Flux Operator is not installed.
+        let is_in_use = self.appliers.iter().any(|it| it.shape.names_resource_set);
+        let sets = match is_in_use {
+            true => self.allowed(listed)?,
+            false => readable(listed)?.unwrap_or_default(),
+        };
+        self.sets.extend(sets);
+        Ok(())
+    }
+
     /// Argo CD lists a new Application in its ApplicationSet's status only minutes later. An owner is in the same namespace.
     pub(crate) fn add_generated(&mut self) {
-        for set in &mut self.sets {
+        let sets = self.sets.iter_mut();
+        for set in sets.filter(|set| set.name.kind == APPLICATION_SET.kind) {
             let generated = self
                 .appliers
                 .iter()
@@ -170,13 +191,13 @@ impl Census {
     }
 
     fn allowed<T>(&mut self, listed: Result<Vec<T>, ApiError>) -> Result<Vec<T>, String> {
-        if let Err(denial @ ApiError::Forbidden(..)) = &listed {
+        if let Err(denial @ (ApiError::Forbidden(..) | ApiError::Rejected(..))) = &listed {
             self.denials.push(denial.to_string());
         }
         Ok(readable(listed)?.unwrap_or_default())
     }
 
-    /// Returns an applier or an ApplicationSet, with all that its inventory leads to.
+    /// Returns an applier or a generator, with all that its inventory leads to.
     pub fn descendants(&self, root: &Name) -> BTreeSet<Name> {
         let appliers = self.appliers.iter().map(|listed| {
             (
@@ -201,7 +222,7 @@ impl Census {
         found
     }
 
-    /// Returns whether a newly forbidden list may be why an applier or ApplicationSet of `earlier` is missing.
+    /// Returns whether a newly forbidden list may be why an applier or generator of `earlier` is missing.
     pub fn hides_any_of(&self, earlier: &Self) -> bool {
         let is_new = |denial| !earlier.denials.contains(denial);
         self.denials.iter().any(is_new) && !earlier.names().is_subset(&self.names())
@@ -316,6 +337,7 @@ impl Unresolved {
             generator: items(&object["metadata"]["ownerReferences"])
                 .find(|owner| owner["kind"] == APPLICATION_SET.kind)
                 .and_then(|owner| Some(text(&owner["name"])?.to_owned())),
+            names_resource_set: resource_set_of(&object["metadata"]).is_some(),
             has_applied_source: has_applied_source(object),
             contents: Contents::of(inventory, object),
             deployments,
@@ -401,20 +423,8 @@ impl Contents {
     }
 }
 
-impl ApplicationSet {
-    pub fn of(object: &Value) -> Self {
-        let applications = items(&object["status"]["resources"]);
-        Self {
-            name: Name::of(APPLICATION_SET.kind, &object["metadata"]),
-            children: applications
-                .map(|application| Name::of(APPLICATION.kind, application))
-                .collect(),
-        }
-    }
-}
-
 impl Name {
-    fn of(kind: &'static str, named: &Value) -> Self {
+    pub(crate) fn of(kind: &'static str, named: &Value) -> Self {
         let [namespace, name] =
             ["namespace", "name"].map(|key| text(&named[key]).unwrap_or_default().to_owned());
         Self {
@@ -430,10 +440,10 @@ impl Name {
         Self::of_child(group, kind, namespace, name)
     }
 
-    fn of_child(group: &str, kind: &str, namespace: &str, name: &str) -> Option<Self> {
+    pub(crate) fn of_child(group: &str, kind: &str, namespace: &str, name: &str) -> Option<Self> {
         let is_named = |resource: &&Resource| (resource.group(), resource.kind) == (group, kind);
         Some(Self {
-            kind: [KUSTOMIZATION, APPLICATION, APPLICATION_SET]
+            kind: [KUSTOMIZATION, APPLICATION, APPLICATION_SET, RESOURCE_SET]
                 .iter()
                 .find(is_named)?
                 .kind,
@@ -509,7 +519,7 @@ pub(crate) fn flux_scope(Kustomization { spec, .. }: &Kustomization) -> Vec<Stri
 fn has_applied_source(object: &Value) -> bool {
     let is_controller = |entry: &&Value| {
         let manager = text(&entry["manager"]).unwrap_or_default();
-        manager == "kustomize-controller"
+        matches!(manager, "kustomize-controller" | "flux-operator")
             || (manager.starts_with("argocd") && manager != "argocd-server")
     };
     let entries = Vec::from_iter(items(&object["metadata"]["managedFields"]).filter(is_controller));

@@ -17,8 +17,8 @@ const PAGE_SIZE: u32 = 250;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resource {
     pub kind: &'static str,
-    api_version: &'static str,
-    plural: &'static str,
+    pub(crate) api_version: &'static str,
+    pub(crate) plural: &'static str,
 }
 
 impl Resource {
@@ -90,6 +90,11 @@ pub(crate) const APPLICATION_SET: Resource = Resource {
     kind: "ApplicationSet",
     api_version: "argoproj.io/v1alpha1",
     plural: "applicationsets",
+};
+pub(crate) const RESOURCE_SET: Resource = Resource {
+    kind: "ResourceSet",
+    api_version: "fluxcd.controlplane.io/v1",
+    plural: "resourcesets",
 };
 const FLUX_CLAIM: Resource = Resource {
     kind: "FluxClaim",
@@ -219,7 +224,8 @@ pub struct Api(pub Option<kube::Client>);
 impl Api {
     pub async fn get(&self, object: &Reference) -> Result<Value, ApiError> {
         let request = object.request()?.get(&object.name, &GetParams::default());
-        self.send(object, request).await
+        let answer = self.send(object, request).await;
+        self.unless_unserved(object.resource, answer).await
     }
 
     /// Reads an object without its content.
@@ -309,6 +315,24 @@ impl Api {
             .collect())
     }
 
+    /// Lists the Secrets of a namespace that match a label selector.
+    pub(crate) async fn labelled_secrets(
+        &self,
+        namespace: &str,
+        selector: &str,
+    ) -> Result<Vec<Value>, ApiError> {
+        let secrets = Reference {
+            resource: SECRET,
+            namespace: namespace.to_owned(),
+            name: SECRET.plural.to_owned(),
+        };
+        let params = ListParams::default().labels(selector);
+        let page = self
+            .send(&secrets, secrets.request()?.list(&params))
+            .await?;
+        Ok(items(&page["items"]).cloned().collect())
+    }
+
     /// Returns whether RBAC lets this client patch a type in all namespaces.
     pub async fn may_patch(&self, resource: Resource) -> Result<bool, ApiError> {
         let attributes =
@@ -326,11 +350,16 @@ impl Api {
 
     /// Returns the version of the API server.
     pub async fn version(&self) -> Result<String, ApiError> {
-        let request = http::Request::get("/version")
+        let answer = self.get_path("the cluster's version", "/version").await?;
+        Ok(text(&answer["gitVersion"]).unwrap_or_default().to_owned())
+    }
+
+    /// Reads a path that names no object.
+    pub(crate) async fn get_path(&self, subject: &str, path: &str) -> Result<Value, ApiError> {
+        let request = http::Request::get(path)
             .body(Vec::new())
             .map_err(kube::core::request::Error::BuildRequest);
-        let answer = self.send(&"the cluster's version", request).await?;
-        Ok(text(&answer["gitVersion"]).unwrap_or_default().to_owned())
+        self.send(&subject, request).await
     }
 
     /// Lists a type in all namespaces, page by page, and keeps what `select` returns.
@@ -357,7 +386,8 @@ impl Api {
         let mut selected = Vec::new();
         loop {
             let request = Request::new(path.as_str()).list(&params);
-            let page = self.send(&resource.plural, request).await?;
+            let answer = self.send(&resource.plural, request).await;
+            let page = self.unless_unserved(resource, answer).await?;
             selected.extend(items(&page["items"]).filter_map(&select));
             match text(&page["metadata"]["continue"]) {
                 Some(token) => params = params.continue_token(token),

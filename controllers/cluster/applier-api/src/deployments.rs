@@ -65,7 +65,11 @@ pub(crate) async fn source_of(
             &external.metadata.namespace,
         )
         .await?
-        && let Some((generated, source)) = ArtifactGenerator::read(&generator).artifact(&named.name)
+        .as_ref()
+        .map(ArtifactGenerator::read)
+        && let Some((generated, source)) = generator
+            .artifact(&named.name)
+            .or_else(|| generator.patterned_artifact(&named.name))
     {
         (named, artifact) = (source, Some(generated.clone()));
     }

@@ -15,7 +15,7 @@ pub mod spec;
 #[cfg(test)]
 mod tests;
 
-pub use describe::{Deployment, FluxSource};
+pub use describe::{Deployment, FluxSource, Renderer};
 pub use index::{Index, name_of};
 pub use output::{Output, Provenance};
 pub use reach::{Entry, Reach, Route};

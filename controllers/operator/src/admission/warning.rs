@@ -77,6 +77,9 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     // Targets and appliers are not named, because they may be in namespaces that the user cannot read.
     let cause = match object.applier() {
         _ if is_paused => "the object is paused; see kubectl reverser resume",
+        _ if object.resource_set().is_some() => {
+            "a ResourceSet generates the object; change its templates or inputs instead"
+        }
         None => {
             "Helm manages the object; change its values instead, unless Git has a copy of the object"
         }
@@ -99,6 +102,9 @@ fn adds_credential(old: Option<&DesiredObject>, new: &DesiredObject) -> bool {
 
 /// A folder that is a plain mirror takes the objects of every applier.
 fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
+    if mirror.config.applications().is_some() && object.resource_set().is_some() {
+        return false;
+    }
     if object.applier().is_none() {
         let capture = &mirror.config.capture;
         return capture.no_document_reason(object) != Some(NoDocumentReason::Helm)

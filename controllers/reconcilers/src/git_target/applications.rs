@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use applier::observer::{ClusterNames, OptIn, Roots, Row, Watches};
+use applier::observer::{ClusterNames, Coverage, OptIn, Roots, Row, Watches};
 use crds::GitTarget;
 use crds::conditions::{ConditionType, Reason};
 use crds::git_target::{ApplierState, FolderApplier, UncoveredObjects};
@@ -358,12 +358,32 @@ pub(super) fn status(observed: &Observed) -> Option<Vec<FolderApplier>> {
     if rows.len() > MAX_LISTED {
         rows.sort_by_key(|row| {
             (
+                !row.deploys_here,
                 row.problem.is_none() && !broken.contains_key(&row.owner),
                 !row.has_root,
             )
         });
     }
-    Some(rows.into_iter().take(MAX_LISTED).map(entry).collect())
+    let listed = rows.into_iter().map(entry).chain(resource_sets(coverage));
+    Some(listed.take(MAX_LISTED).collect())
+}
+
+fn resource_sets(coverage: &Coverage) -> impl Iterator<Item = FolderApplier> {
+    coverage.resource_sets.iter().map(|set| FolderApplier {
+        kind: set.kind.to_owned(),
+        namespace: Some(set.namespace.clone()),
+        name: set.name.clone(),
+        tracking_name: None,
+        path: None,
+        state: ApplierState::Elsewhere,
+        failing: None,
+        substitutes: None,
+        build: None,
+        problem: Some(Coverage::TEMPLATED.to_owned()),
+        unwatched_types: Vec::new(),
+        objects: None,
+        uncovered: Vec::new(),
+    })
 }
 
 /// Gates `Ready` on the roots. Otherwise returns what its message says about the coverage.
@@ -381,7 +401,8 @@ pub(super) fn note(observed: &Observed, set: &mut ConditionSet) -> Option<String
         return None;
     };
 
-    let (covered, all) = (coverage.covered().count(), coverage.rows.len());
+    let covered = coverage.covered().count();
+    let all = coverage.rows.len() + coverage.resource_sets.len();
     let mut message =
         format!("{covered} of {all} applier(s) are covered, see kubectl reverser status");
     if !coverage.missing_roots.is_empty() {
@@ -394,7 +415,7 @@ pub(super) fn note(observed: &Observed, set: &mut ConditionSet) -> Option<String
         || coverage
             .rows
             .iter()
-            .any(|row| !row.has_root && row.followed.is_some());
+            .any(|row| row.deploys_here && !row.has_root && row.followed.is_some());
     let denial = coverage.denials.first().filter(|_| may_hide_appliers);
     if let Some(denial) = denial {
         message += &format!("; {denial}");

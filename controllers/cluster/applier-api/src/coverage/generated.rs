@@ -7,7 +7,7 @@ use model::{FileTree, RepoPath};
 use super::Rules;
 use crate::census::{Census, Name, Shape};
 
-pub(super) const NO_VALUES_FILE: &str = "a chart or an ApplicationSet generates it, and it has no values file in the repository; add one that its helm.valueFiles names";
+pub(super) const NO_VALUES_FILE: &str = "a chart, an ApplicationSet or a ResourceSet generates it, and it has no values file in the repository; add one that its helm.valueFiles names";
 
 /// Returns the Applications whose values have no file that an edit could go to. They have no document for inline
 /// values. Their chart's defaults take an edit only if nobody shares them, and no inline values lie above them.
@@ -19,7 +19,9 @@ pub(super) fn without_values_file(
     let is_only_chart = |shape: &&Shape| shape.has_chart && rules.documents_of(shape).is_empty();
     let charts = census.appliers.iter().map(|listed| &listed.shape);
     let charts = Vec::from_iter(charts.filter(is_only_chart));
-    let rendered = BTreeSet::from_iter(charts.iter().flat_map(|shape| &shape.contents.children));
+    let mut rendered =
+        BTreeSet::from_iter(charts.iter().flat_map(|shape| &shape.contents.children));
+    rendered.extend(census.sets.iter().flat_map(|set| &set.children));
 
     let is_generated =
         |shape: &Shape| shape.generator.is_some() || rendered.contains(&Name::from(&shape.applier));

@@ -1,4 +1,4 @@
-//! Finds the appliers that descend from the roots, by inventories and ApplicationSets. Labels can be forged.
+//! Finds the appliers that descend from the roots, by inventories and generators. Labels can be forged.
 //!
 //! Outside of the roots' namespaces, tenants may change appliers and their sources. There only documents are evidence.
 
@@ -41,7 +41,7 @@ struct Lineage<'a> {
     root_namespaces: BTreeSet<String>,
 }
 
-/// An applier or an ApplicationSet whose descent is proven.
+/// An applier or a generator whose descent is proven.
 struct Parent<'a> {
     name: Name,
     shape: Option<&'a Shape>,
@@ -50,7 +50,7 @@ struct Parent<'a> {
     applied: Documents,
 }
 
-/// Returns the descent of each applier and ApplicationSet that has one.
+/// Returns the descent of each applier and generator that has one.
 pub(super) fn descents(
     census: &Census,
     rules: &Rules<'_>,
@@ -245,7 +245,7 @@ impl Lineage<'_> {
     }
 }
 
-/// Returns the appliers and ApplicationSets that count, and that no other which counts lists or has generated.
+/// Returns the appliers and generators that count, and that no other which counts lists or has generated.
 pub fn parentless(census: &Census, counts: impl Fn(&Name) -> bool) -> BTreeSet<Name> {
     let appliers = census.appliers.iter().map(|listed| {
         (

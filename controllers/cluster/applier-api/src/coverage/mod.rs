@@ -18,6 +18,8 @@ pub use self::lineage::parentless;
 use self::lineage::{Descent, descents};
 pub use self::objects::{Gap, OptIn, Watches};
 use crate::census::{Census, Deployed, Name, Shape};
+pub use crate::cluster_names::ClusterNames;
+use crate::cluster_names::unknown_destination;
 
 /// The settings of one target.
 pub struct Rules<'a> {
@@ -35,19 +37,12 @@ pub struct Rules<'a> {
     pub files_at: &'a dyn Fn(&CommitId) -> Option<Files>,
 }
 
-/// How appliers name the source cluster.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ClusterNames {
-    /// Whether they run in another cluster.
-    pub has_hub: bool,
-    /// Names and servers of destinations, and kubeConfig Secrets.
-    pub names: Vec<String>,
-}
-
 /// What a target does about the appliers that deploy to its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Coverage {
     pub rows: Vec<Row>,
+    /// The ResourceSets below the roots that deploy objects themselves; see [`Self::TEMPLATED`].
+    pub resource_sets: Vec<Name>,
     /// What must not change with an edit: the builds of the branch that are deployed elsewhere or are not covered.
     pub other_builds: Vec<ApplierBuild>,
     /// The values files of the branch that several Applications read.
@@ -73,6 +68,8 @@ pub struct Row {
     pub applier: model::Applier,
     pub owner: ApplierOwner,
     pub is_covered: bool,
+    /// Whether it is known to deploy to the source cluster.
+    pub deploys_here: bool,
     /// Whether it descends from a root.
     pub has_root: bool,
     /// The position of its deployment that follows the branch.
@@ -93,25 +90,8 @@ pub struct Row {
     pub has_shared_files: bool,
 }
 
-const HYDRATED: &str = "Argo CD's hydrator writes its branch";
-const UNDOCUMENTED: &str = "tenants may change it or its source, and no document confirms them; if you trust its namespace, add it to spec.appliers.roots";
+const UNDOCUMENTED: &str = "tenants may change it or its source, and no document confirms them; if you trust its namespace, add it with init --apply --root, which takes a * (spec.appliers.roots)";
 const NEEDS_HELM: &str = "edits of a chart's output are written only with spec.helm.values: Edit and the chart value helmValues.enabled";
-
-impl ClusterNames {
-    /// Returns whether a deployment goes to the source cluster.
-    pub fn contains(&self, deployment: &Deployment) -> bool {
-        let Some(remote) = deployment.remote_cluster.as_deref() else {
-            return !self.has_hub;
-        };
-        let secret = match deployment.owner {
-            ApplierOwner::Flux { .. } => remote.split_once('/').map(|(_, name)| name),
-            _ => None,
-        };
-        self.names
-            .iter()
-            .any(|name| name == remote || Some(name.as_str()) == secret)
-    }
-}
 
 impl Rules<'_> {
     fn is_root(&self, name: &Name) -> bool {
@@ -147,6 +127,17 @@ impl Rules<'_> {
             .is_some_and(|deployment| self.cluster.contains(deployment))
     }
 
+    /// Returns the destination of an applier of the branch, if that may be another name of the source cluster.
+    fn destination_in_doubt<'s>(
+        &self,
+        shape: &'s Shape,
+        descent: Option<&Descent>,
+    ) -> Option<&'s str> {
+        let is_of_branch = self.follows_branch(shape) || (shape.has_chart && descent.is_some());
+        self.cluster
+            .in_doubt(shape.deployments.first().filter(|_| is_of_branch)?)
+    }
+
     /// Returns whether the appliers in its inventory are those that were listed.
     fn deploys_beside_appliers(&self, shape: &Shape) -> bool {
         let is_local = shape
@@ -170,12 +161,11 @@ impl Rules<'_> {
 
     /// Returns why an applier is not covered.
     fn gap(&self, shape: &Shape, descent: Option<&Descent>) -> Option<String> {
-        let mut builds = shape
-            .deployments
-            .iter()
-            .flat_map(|deployment| &deployment.build);
-        if builds.any(|build| build.unmodelled.as_deref() == Some(ApplierBuild::HYDRATOR)) {
-            return Some(HYDRATED.to_owned());
+        if let Some(destination) = self.destination_in_doubt(shape, descent) {
+            return Some(unknown_destination(destination));
+        }
+        if let Some(renderer) = shape.deployments.iter().find_map(|it| it.renderer.as_ref()) {
+            return Some(renderer.to_string());
         }
         // The values of a packaged chart are in the document of its Application.
         let may_have_document =
@@ -271,6 +261,7 @@ impl Rules<'_> {
             applier: shape.applier.clone(),
             owner: shape.owner.clone(),
             is_covered: gap.is_none(),
+            deploys_here: self.deploys_here(shape),
             has_root: descent.is_some(),
             followed: deployments()
                 .position(has_build)
@@ -293,6 +284,9 @@ impl Rules<'_> {
 }
 
 impl Coverage {
+    /// Why the objects that a ResourceSet deploys itself are not covered.
+    pub const TEMPLATED: &'static str = "what a ResourceSet deploys itself has no document; change its templates or inputs in Git, or let it generate a Kustomization for a folder";
+
     /// # Errors
     /// Fails if a file cannot be read.
     pub fn decide(
@@ -329,8 +323,9 @@ impl Coverage {
         for shape in census.appliers.iter().map(|listed| &listed.shape) {
             let name = Name::from(&shape.applier);
             let descent = descents.get(&name);
-            let row = rules
-                .deploys_here(shape)
+            let may_deploy_here =
+                rules.deploys_here(shape) || rules.destination_in_doubt(shape, descent).is_some();
+            let row = may_deploy_here
                 .then(|| rules.row(shape, descent, without_values_file.contains(&name)));
             match row.as_ref().filter(|row| row.is_covered) {
                 Some(row) => coverage.add_namespaces(shape, row, descent),
@@ -367,6 +362,10 @@ impl Coverage {
             coverage.rows.extend(row);
         }
 
+        // A hub's ResourceSets deploy to the hub.
+        if !rules.cluster.has_hub {
+            coverage.add_resource_sets(census, &descents);
+        }
         coverage.add_twins();
         coverage.add_documented(census, rules, tree, &declared)?;
         coverage
@@ -398,6 +397,16 @@ impl Coverage {
             let appliers = self.namespaces.entry(namespace.to_owned()).or_default();
             if appliers.last() != Some(&row.owner) {
                 appliers.push(row.owner.clone());
+            }
+        }
+    }
+
+    fn add_resource_sets(&mut self, census: &Census, descents: &BTreeMap<Name, Descent>) {
+        for set in &census.sets {
+            if set.deploys_objects && descents.contains_key(&set.name) {
+                self.resource_sets.push(set.name.clone());
+                self.reached_namespaces
+                    .extend(set.namespaces.iter().cloned());
             }
         }
     }

@@ -4,7 +4,8 @@ use model::{ApplierKind, FilesInMemory, RepoPath};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::census::{ApplicationSet, Listed};
+use crate::census::Listed;
+use crate::generator::Generator;
 
 const OURS: &str = "https://git.example.com/acme/platform";
 const THEIRS: &str = "https://git.example.com/team/own";
@@ -103,7 +104,7 @@ fn only_an_inventory_or_a_set_makes_a_descendant() {
     let forged = with(new.clone(), "/metadata/namespace", "team".into());
     let mut case = Case::of([generated(application("a", "apps/a", &[])), new, forged]);
     let status = json!({"resources": [{"namespace": "argocd", "name": "a"}]});
-    case.census.sets.push(ApplicationSet::of(
+    case.census.sets.push(Generator::of_application_set(
         &json!({"metadata": {"namespace": "argocd", "name": "root"}, "status": status}),
     ));
 
@@ -496,4 +497,181 @@ fn a_values_file_of_two_applications_is_shared() {
 
     let common = RepoPath::new("common.yaml").unwrap();
     assert_eq!(case.decide().shared_values, [common].into());
+}
+
+#[test]
+fn a_destination_that_may_be_this_cluster_is_listed_with_the_flag_until_it_is_named() {
+    let to = |destination: Value, name: &str| {
+        let application = generated(application(name, name, &[]));
+        with(application, "/spec/destination", destination)
+    };
+    let foreign = to(json!({"name": "harbour"}), "foreign");
+    let mut case = Case::of([
+        application("root", "root", &["named", "addressed"]),
+        to(json!({"name": "harbour"}), "named"),
+        to(json!({"server": "https://10.0.0.1"}), "addressed"),
+        with(foreign, "/spec/source/repoURL", THEIRS.into()),
+    ]);
+    let addressed = ("addressed", Some("--applier-cluster=https://10.0.0.1"));
+    let foreign = ("foreign", Some("another repository"));
+
+    case.assert(&[
+        ("root", None),
+        ("named", Some("--applier-cluster=harbour")),
+        addressed,
+    ]);
+    assert_eq!(case.decide().covered().count(), 1);
+
+    case.cluster.names = vec!["harbour".to_owned()];
+    case.assert(&[("root", None), ("named", None), addressed, foreign]);
+
+    // A hub may spell the same cluster both ways.
+    case.cluster.has_hub = true;
+    case.assert(&[("named", None), addressed, foreign]);
+}
+
+/// Returns a ResourceSet with these inventory entries.
+fn resource_set(namespace: &str, name: &str, entries: &[&str]) -> Generator {
+    let entries = Vec::from_iter(entries.iter().map(|id| json!({"id": id})));
+    Generator::of_resource_set(
+        &json!({"metadata": {"namespace": namespace, "name": name}, "status": {"inventory": {"entries": entries}}}),
+    )
+}
+
+/// Returns a Kustomization of our repository whose source and path belong to this field manager.
+fn kustomization(namespace: &str, name: &str, manager: &str) -> Listed {
+    let fields =
+        json!({"f:spec": {"f:path": {}, "f:sourceRef": {"f:name": {}, "f:namespace": {}}}});
+    let object = json!({
+        "metadata": {"namespace": namespace, "name": name, "managedFields": [{"manager": manager, "fieldsV1": fields}]},
+        "spec": {"path": name, "sourceRef": {"kind": "GitRepository", "namespace": "argocd", "name": "platform"}},
+    });
+    let source = FluxSource {
+        repository: Some(GitRepository::read(&json!({"spec": {"url": OURS}}))),
+        artifact: None,
+    };
+    Listed::of(ApplierKind::Flux, &object, &source)
+}
+
+#[test]
+fn a_resource_set_below_a_root_vouches_for_what_it_has_generated_beside_the_roots() {
+    let entry = |namespace: &str, name: &str| {
+        format!("{namespace}_{name}_kustomize.toolkit.fluxcd.io_Kustomization")
+    };
+    let set = |namespace: &str| json!({"group": "fluxcd.controlplane.io", "kind": "ResourceSet", "namespace": namespace, "name": "apps"});
+    let mut case = Case::of([with(
+        application("root", "root", &[]),
+        "/status/resources",
+        json!([set("argocd"), set("team")]),
+    )]);
+    case.census.appliers.extend([
+        kustomization("argocd", "web", "flux-operator"),
+        kustomization("argocd", "edited", "kubectl-edit"),
+        kustomization("argocd", "unlisted", "flux-operator"),
+        kustomization("team", "placed", "flux-operator"),
+        kustomization("team", "grab", "flux-operator"),
+    ]);
+    let generated = [
+        entry("argocd", "web"),
+        entry("argocd", "edited"),
+        entry("team", "placed"),
+    ];
+    case.census.sets = vec![
+        resource_set("argocd", "apps", &generated.each_ref().map(String::as_str)),
+        resource_set("team", "apps", &[&entry("team", "grab")]),
+    ];
+    case.documents = Vec::from(
+        [
+            "web/a.json",
+            "edited/a.json",
+            "placed/a.json",
+            "grab/a.json",
+        ]
+        .map(|file| (file, json!({}))),
+    );
+
+    case.assert(&[
+        ("root", None),
+        ("web", None),
+        ("edited", Some("that ResourceSet argocd/apps gives it")),
+        ("unlisted", Some("descends from none")),
+        ("placed", Some("--root")),
+        ("grab", Some("--root")),
+    ]);
+}
+
+#[test]
+fn a_resource_set_that_deploys_objects_itself_is_named() {
+    let nested = [
+        "argocd_direct_fluxcd.controlplane.io_ResourceSet",
+        "argocd_platform_source.toolkit.fluxcd.io_GitRepository",
+        "_shop__Namespace",
+    ];
+    let mut case = Case::default();
+    case.census.sets = vec![
+        resource_set("argocd", "root", &nested),
+        resource_set("argocd", "direct", &["shop_web_apps_Deployment"]),
+        resource_set("team", "own", &["team_web_apps_Deployment"]),
+    ];
+
+    let coverage = case.decide();
+    let names = Vec::from_iter(coverage.resource_sets.iter().map(Name::key));
+    assert_eq!(names, ["argocd/direct"]);
+    assert_eq!(Vec::from_iter(coverage.reached_namespaces), ["shop"]);
+}
+
+#[test]
+fn what_kargo_renders_is_not_covered_and_what_it_only_updates_is() {
+    for (branch, source_type, says_output, is_covered) in [
+        ("stage/test", "Directory", None, false),
+        ("stage/test", "Kustomize", None, false),
+        ("test", "Kustomize", None, false),
+        ("main", "Directory", None, false),
+        ("main", "", None, false),
+        ("main", "Kustomize", None, true),
+        ("main", "Kustomize", Some("true"), false),
+        ("stage/test", "Directory", Some("false"), true),
+    ] {
+        let mut root = application("root", "apps", &[]);
+        root["spec"]["source"]["targetRevision"] = branch.into();
+        root["status"]["sourceType"] = source_type.into();
+        root["metadata"]["annotations"] = json!({"kargo.akuity.io/authorized-stage": "shop:test", "configbutler.ai/kargo-output": says_output});
+
+        let problem = (!is_covered).then_some("Kargo's stage shop:test");
+        Case::of([root]).assert(&[("root", problem)]);
+    }
+}
+
+#[test]
+fn a_hydrated_application_names_its_dry_folder_and_follows_its_sync_repository() {
+    let hydrator = json!({
+        "drySource": {"repoURL": OURS, "targetRevision": "main", "path": "apps/web"},
+        "syncSource": {"repoURL": THEIRS, "targetBranch": "main", "path": "hydrated"},
+    });
+    let root = application("root", "", &[]);
+    let case = Case::of([with(root, "/spec/sourceHydrator", hydrator)]);
+
+    case.assert(&[("root", Some(&format!("apps/web on branch main of {OURS}")))]);
+    assert_eq!(case.decide().rows[0].path, None);
+}
+
+#[test]
+fn an_artifact_of_a_path_pattern_is_named_as_such() {
+    let generator = deployed::spec::flux::ArtifactGenerator::read(&json!({"spec": {
+        "sources": [{"alias": "git", "kind": "GitRepository", "name": "platform"}],
+        "pathPattern": "@git/sites/{site}",
+        "artifacts": [{"name": "site-{site}", "copy": [{"from": "@git/sites/{site}/**", "to": "@artifact/"}]}],
+    }}));
+    assert!(generator.patterned_artifact("other").is_none());
+    let (artifact, named) = generator.patterned_artifact("site-north").unwrap();
+    assert_eq!(named.name, "platform");
+
+    let source = FluxSource {
+        repository: Some(GitRepository::read(&json!({"spec": {"url": OURS}}))),
+        artifact: Some(artifact.clone()),
+    };
+    let root = json!({"metadata": {"namespace": "argocd", "name": "root"}, "spec": {"sourceRef": {"kind": "ExternalArtifact", "name": "site-north"}}});
+    let mut case = Case::default();
+    case.census.appliers = vec![Listed::of(ApplierKind::Flux, &root, &source)];
+    case.assert(&[("root", Some("pathPattern"))]);
 }

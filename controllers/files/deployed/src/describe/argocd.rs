@@ -5,7 +5,7 @@ use model::applier_build::{Decryption, FileSelection, IgnoredFields, Overrides};
 use model::{ApplierBuild, Naming};
 use serde_json::{Value, json};
 
-use super::{Deployment, add_components, directory, literal, pointer_keys};
+use super::{Deployment, Renderer, add_components, directory, literal, pointer_keys};
 use crate::spec::argocd::{Application, ApplicationSource, IgnoreDifference, Kustomize, Replicas};
 use crate::spec::first;
 
@@ -18,6 +18,7 @@ impl Application {
             index,
             build: self.build(index, source),
             remote_cluster: self.spec.destination.remote_cluster().map(str::to_owned),
+            renderer: self.renderer(index, source),
             substitutes: false,
             decrypts: false,
             has_plugin: self.source_type(index) == "Plugin",
@@ -26,8 +27,12 @@ impl Application {
 
         match &self.spec.hydrator {
             Some(hydrator) => {
+                let urls = [
+                    &*hydrator.sync_source.repo_url,
+                    &hydrator.dry_source.repo_url,
+                ];
                 let synced = ApplicationSource {
-                    repo_url: hydrator.dry_source.repo_url.clone(),
+                    repo_url: first(&urls).unwrap_or_default().to_owned(),
                     target_revision: hydrator.sync_source.target_branch.clone(),
                     path: hydrator.sync_source.path.clone(),
                     ..ApplicationSource::default()
@@ -52,13 +57,13 @@ impl Application {
         }
 
         let has_plugin = self.source_type(index) == "Plugin" || source.plugin.is_some();
-        let unmodelled = match self.source_type(index) {
-            _ if self.spec.hydrator.is_some() => Some(ApplierBuild::HYDRATOR.to_owned()),
+        let has_chart = self.source_type(index) == "Helm" || source.helm.is_some();
+        let unmodelled = match self.renderer(index, source) {
+            Some(hydrator @ Renderer::Hydrator { .. }) => Some(hydrator.setting().to_owned()),
             _ if has_plugin => Some("a plugin".to_owned()),
-            found if found == "Helm" || source.helm.is_some() => {
-                Some(ApplierBuild::CHART.to_owned())
-            }
-            _ => self
+            _ if has_chart => Some(ApplierBuild::CHART.to_owned()),
+            Some(kargo @ Renderer::Kargo { .. }) => Some(kargo.setting().to_owned()),
+            None => self
                 .unmodelled
                 .clone()
                 .filter(|field| !field.contains(".helm.")),

@@ -8,6 +8,7 @@ use crate::spec::flux::{ArtifactGenerator, CopyOperation, GeneratedArtifact};
 
 const REARRANGED: &str =
     "its ArtifactGenerator does more than copy directories of one source as they are";
+const PATTERNED: &str = "its ArtifactGenerator finds directories by a pathPattern, and only an artifact that names its directory is traced";
 
 /// A directory of a source, and where its content is in the artifact.
 struct DirectoryCopy<'a> {
@@ -24,6 +25,24 @@ impl ArtifactGenerator {
             .artifacts
             .iter()
             .find(|artifact| artifact.name == name)?;
+        self.with_source(artifact)
+    }
+
+    /// The same for an entry whose name has the placeholders of a `pathPattern`. Such a name may match nearly any, so
+    /// this is only for an ExternalArtifact that names this generator.
+    pub fn patterned_artifact(&self, name: &str) -> Option<(&GeneratedArtifact, ObjectRef)> {
+        let gives_name = |artifact: &&GeneratedArtifact| {
+            let parts = artifact.name.split('{');
+            let literals = parts.map(|part| part.split_once('}').map_or(part, |(_, rest)| rest));
+            !self.spec.path_pattern.is_empty() && model::wildcard::matches_literals(literals, name)
+        };
+        self.with_source(self.spec.artifacts.iter().find(gives_name)?)
+    }
+
+    fn with_source<'a>(
+        &self,
+        artifact: &'a GeneratedArtifact,
+    ) -> Option<(&'a GeneratedArtifact, ObjectRef)> {
         let (alias, _) = split_alias(&artifact.copies.first()?.from)?;
         let source = self
             .spec
@@ -48,6 +67,9 @@ pub(super) fn trace_back(
     build: &mut ApplierBuild,
     artifact: &GeneratedArtifact,
 ) -> Result<(), &'static str> {
+    if artifact.name.contains('{') {
+        return Err(PATTERNED);
+    }
     let copies: Option<Vec<_>> = artifact.copies.iter().map(DirectoryCopy::of).collect();
     let copies = copies.ok_or(REARRANGED)?;
     let anchor = copies

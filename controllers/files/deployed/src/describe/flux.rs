@@ -40,6 +40,7 @@ impl Kustomization {
                     self.metadata.namespace, config.secret.name, config.config_map.name
                 )
             }),
+            renderer: None,
             substitutes: self.spec.post_build.is_some(),
             decrypts: self.spec.decryption.is_some(),
             has_plugin: false,

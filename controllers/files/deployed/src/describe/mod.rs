@@ -3,10 +3,12 @@
 pub(crate) mod argocd;
 mod artifact;
 mod flux;
+mod renderer;
 
 use model::{ApplierBuild, ApplierOwner, FolderPath};
 
 pub use self::flux::FluxSource;
+pub use self::renderer::Renderer;
 use crate::Source;
 
 /// One source of a Kustomization or an Application.
@@ -21,6 +23,8 @@ pub struct Deployment {
     pub build: Result<ApplierBuild, &'static str>,
     /// The name, server or kubeconfig of its cluster, unless it applies to the one that it runs in.
     pub remote_cluster: Option<String>,
+    /// Set if its files are the output of another tool.
+    pub renderer: Option<Renderer>,
     /// Whether it substitutes `${…}` tokens.
     pub substitutes: bool,
     /// Whether it decrypts SOPS files, which may be of any kind.

@@ -100,6 +100,7 @@ fields! {
     }
 
     SyncSource {
+        "repoURL" => repo_url: String,
         "targetBranch" => target_branch: String,
         "path" => path: Option<String>,
     }

@@ -97,6 +97,7 @@ fields! {
 
     ArtifactGeneratorSpec {
         "sources" => sources: Vec<GeneratorSource>,
+        "pathPattern" => path_pattern: String,
         "artifacts" => artifacts: Vec<GeneratedArtifact>,
         no_effect: ["commonMetadata"],
     }

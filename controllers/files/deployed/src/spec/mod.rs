@@ -83,8 +83,16 @@ fields! {
     Metadata {
         "name" => name: String,
         "namespace" => namespace: String,
+        "annotations" => annotations: Annotations,
         "generation" => generation: Value,
         "ownerReferences" => owners: Vec<()>,
+    }
+
+    /// The first lets a Stage of Kargo, as `PROJECT:STAGE`, update an Application. The second says whether that Stage
+    /// writes all of its files, where its spec suggests the opposite.
+    Annotations {
+        "kargo.akuity.io/authorized-stage" => kargo_stage: Option<String>,
+        "configbutler.ai/kargo-output" => is_kargo_output: String,
     }
 
     /// Names another object. An empty namespace is that of the referrer.

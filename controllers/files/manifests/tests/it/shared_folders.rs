@@ -149,6 +149,28 @@ fn an_applied_object_without_a_document_is_left_out_and_its_edit_refused() {
 }
 
 #[test]
+fn the_refusal_for_an_object_of_a_resource_set_names_that_set() {
+    let mut repo = shared(WEB);
+    let [before, after] = ["k: a", "k: b"].map(|data| {
+        let mut live = repo.live(&map(data));
+        let fields = field_set(&live.value.clone().into());
+        let metadata = &mut live.value["metadata"];
+        metadata["labels"]["resourceset.fluxcd.controlplane.io/name"] = "apps".into();
+        metadata["labels"]["resourceset.fluxcd.controlplane.io/namespace"] = "flux-system".into();
+        metadata["managedFields"] = json!([{"manager": "flux-operator", "fieldsV1": fields}]);
+        sanitize(&live)
+            .unwrap()
+            .with_ownership(&Ownership::of(&live.value))
+    });
+
+    let refusal = refused(&mut repo, Edit::between(&before, &after));
+    assert!(
+        refusal.message.contains("ResourceSet flux-system/apps"),
+        "{refusal:?}"
+    );
+}
+
+#[test]
 fn an_edit_of_another_appliers_object_is_refused_although_it_has_a_document() {
     let mut repo = shared(&map("k: a"));
     let object =

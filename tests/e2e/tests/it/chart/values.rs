@@ -179,6 +179,7 @@ fn appliers_can_be_read_by_default_and_changed_only_on_request() {
         [["helmreleases"], ["get"]],
         [["applications"], ["get", "list"]],
         [["applicationsets"], ["list"]],
+        [["resourcesets"], ["list"]],
     ]);
     assert_eq!(rights(json!({})), read);
     // As after an upgrade with --reuse-values.

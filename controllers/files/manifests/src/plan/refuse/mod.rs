@@ -154,6 +154,13 @@ pub(crate) fn applied_elsewhere(object: &Edit, owner: &ApplierOwner) -> Refusal 
     } else {
         "change it where that applier gets it from, or undo the change in the cluster"
     };
+    let (owner, remedy) = match object.resource_set() {
+        Some(set) => (
+            format!("ResourceSet {set}"),
+            "change the templates or inputs of that ResourceSet, or undo the change in the cluster",
+        ),
+        None => (owner.to_string(), remedy),
+    };
     Refusal {
         code: RefusalCode::AppliedElsewhere,
         issue: None,
