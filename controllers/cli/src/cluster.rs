@@ -67,6 +67,7 @@ pub(crate) struct ApplierFlags {
     #[arg(long, value_name = "NAME", requires = "applier_cluster")]
     pub(crate) applier_context: Option<String>,
     /// What the appliers call this cluster: the name or server of an Argo CD destination, or a Flux kubeConfig Secret.
+    /// Defaults to what Argo CD's cluster Secrets say, if you may read them. May be repeated.
     #[arg(long, value_name = "NAME")]
     pub(crate) applier_cluster: Vec<String>,
 }
@@ -79,6 +80,8 @@ pub(crate) fn selector(text: &str) -> Result<Selector, String> {
 /// A cluster that has answered discovery.
 pub(crate) struct Cluster {
     pub(crate) client: kube::Client,
+    /// The URL of its API server.
+    pub(crate) server: String,
     /// The cluster of its appliers, and how they name this one.
     pub(crate) applier_client: kube::Client,
     pub(crate) names: ClusterNames,
@@ -144,6 +147,7 @@ impl ClusterFlags {
                 names: self.appliers.applier_cluster.clone(),
             },
             client,
+            server,
             connection,
             settings,
             discovery,

@@ -23,6 +23,7 @@ mod init;
 mod interrupt;
 mod key_service;
 mod objects;
+mod own_cluster;
 pub mod panic_hook;
 mod pause;
 mod plan;

@@ -1,8 +1,9 @@
 //! Derives one target for every application below a folder, and says which it covers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use applier_api::census::{Census, Deployed, Name};
+use applier_api::cluster_names::unknown_destination;
 use applier_api::coverage::{ClusterNames, Coverage, Row, Rules, Watches, parentless};
 use crds::git_target::{InventoryWatch, UncoveredObjects};
 use deployed::{Index, Source};
@@ -39,6 +40,8 @@ pub(super) struct Survey<'a> {
 pub(super) struct Choices {
     /// The values of `--root`.
     pub(super) roots: Vec<String>,
+    /// The roots of the existing target.
+    pub(super) stored_roots: Vec<String>,
     /// Where Flux or Argo CD is installed.
     pub(super) applier_namespaces: BTreeSet<String>,
     /// The folders of other targets, each with its target.
@@ -73,6 +76,32 @@ impl Survey<'_> {
             || (*self.folder == FolderPath::root() && paths.iter().any(|path| *path != self.folder))
     }
 
+    /// Names the appliers below the folder that would count if their destination were known as this cluster.
+    pub(super) fn left_out(&self) -> Vec<String> {
+        let is_below = |deployment: &&deployed::Deployment| {
+            let mut paths = deployment.build.iter().map(|build| &build.path);
+            deployment.source.as_ref().is_some_and(self.is_own_source)
+                && paths.any(|path| path != self.folder && path.is_in(self.folder))
+        };
+        let mut by_destination = BTreeMap::<_, Vec<_>>::new();
+        for shape in self.census.appliers.iter().map(|listed| &listed.shape) {
+            let own = shape.deployments.iter().find(is_below);
+            if let Some(destination) = own.and_then(|own| self.cluster.in_doubt(own)) {
+                let names = by_destination.entry(destination).or_default();
+                names.push(shape.applier.to_string());
+            }
+        }
+
+        let line = |(destination, names): (&str, Vec<String>)| {
+            format!(
+                "Left out: {}: {}",
+                crate::pull::listed(names),
+                unknown_destination(destination)
+            )
+        };
+        by_destination.into_iter().map(line).collect()
+    }
+
     fn decide(
         &self,
         roots: &[String],
@@ -95,8 +124,10 @@ impl Survey<'_> {
 
     /// Returns the parentless appliers that lead to this repository, and that only administrators can change.
     fn roots(&self, choices: &Choices, script: &mut Script) -> Result<Vec<String>, Problem> {
+        let mut known = choices.stored_roots.clone();
+        known.retain(|root| !choices.roots.contains(root));
         if !choices.roots.is_empty() {
-            return Ok(choices.roots.clone());
+            return Ok([known, choices.roots.clone()].concat());
         }
         let shapes = || self.census.appliers.iter().map(|listed| &listed.shape);
         let follows = |shape: &&applier_api::census::Shape| {
@@ -122,15 +153,21 @@ impl Survey<'_> {
             Vec::from_iter(BTreeSet::from_iter(names.iter().map(Name::key)))
         };
 
-        let roots = candidates(&|name| choices.applier_namespaces.contains(&name.namespace));
-        if !roots.is_empty() {
-            return Ok(roots);
+        let mut found = candidates(&|name| choices.applier_namespaces.contains(&name.namespace));
+        found.retain(|root| !known.contains(root));
+        if !found.is_empty() || !known.is_empty() {
+            return Ok([known, found].concat());
         }
 
         let others = candidates(&|_| true);
         let problem = "no root applier of this repository is in the namespace of Flux or Argo CD";
         if others.is_empty() {
-            return Err(format!("no Kustomization or Application that you may list deploys {} to this cluster; check --url, --branch and --applier-cluster", self.folder).into());
+            let mut lines = vec![format!(
+                "no Kustomization or Application that you may list deploys {} to this cluster; check --url, --branch and --applier-cluster",
+                self.folder
+            )];
+            lines.extend(self.census.denials.iter().cloned());
+            return Err(Problem::Input(lines));
         }
         if choices.is_applied {
             return Err(format!(
@@ -166,10 +203,9 @@ pub(super) fn target(
             &options.catalog,
             script,
         );
-        return Err(Problem::Input(vec![
-            script.text(),
-            "no application can be covered".to_owned(),
-        ]));
+        let mut lines = vec![script.text(), "no application can be covered".to_owned()];
+        lines.extend(survey.census.denials.iter().cloned());
+        return Err(Problem::Input(lines));
     }
 
     let mut spec = json!({"path": options.path, "kustomize": {"patches": "Author"}, "appliers": {"roots": roots, "allowSaves": true}});
@@ -347,7 +383,13 @@ fn list(
                 .collect(),
         }
     };
-    for line in listing(&Vec::from_iter(coverage.rows.iter().map(entry))) {
+    let templated = coverage.resource_sets.iter().map(|set| Entry {
+        name: set.to_string(),
+        problem: Some(Coverage::TEMPLATED.to_owned()),
+        ..Entry::default()
+    });
+    let entries = Vec::from_iter(coverage.rows.iter().map(entry).chain(templated));
+    for line in listing(&entries) {
         match line.starts_with([' ', '-']) {
             true => script.comment(&line),
             false => script.note(&line),

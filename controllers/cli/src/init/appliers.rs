@@ -1,5 +1,6 @@
 //! Chooses the deployed builds from which a target takes its namespace and names.
 
+use deployed::Source;
 use model::{ApplierBuild, FileTree, FolderPath, Namespace};
 
 use crate::Problem;
@@ -53,6 +54,22 @@ impl<'a> Appliers<'a> {
             }
         }
         Ok(builds)
+    }
+
+    /// Says why the folder is no source, if another tool writes it. Another branch may have the source at this path.
+    pub(super) fn rendered(&self, is_own_source: impl Fn(&Source) -> bool) -> Option<String> {
+        self.all.iter().find_map(|applied| {
+            let deployment = &applied.deployment;
+            let renderer = deployment.renderer.as_ref()?;
+            let follows_branch = is_own_source(deployment.source.as_ref()?);
+            follows_branch.then(|| {
+                format!(
+                    "{} deploys {}, and {renderer}",
+                    applied.owner(),
+                    self.folder
+                )
+            })
+        })
     }
 
     /// Names the appliers if one commit would change several instances of the application.

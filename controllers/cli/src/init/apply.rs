@@ -15,7 +15,7 @@ use super::protection::{self, Protection, Token};
 use super::script::Script;
 use super::setup::Setup;
 use super::update::{self, Change};
-use super::{Arguments, objects, preview, prompt};
+use super::{Arguments, objects, preview, prompt, unmet};
 use crate::cluster::Cluster;
 use crate::commands::own_name;
 use crate::{Problem, Verdict, complain, coverage};
@@ -44,9 +44,10 @@ struct Secrets {
 impl Run<'_> {
     /// `script` is empty, and prints the commands for what cannot be done here.
     pub(super) fn run(mut self, mut login: Login, script: &Script) -> Result<Verdict, Problem> {
+        let changes = self.changes(self.arguments.upgrade);
+        self.check_flags(&changes)?;
         self.check_grants(script.clone())?;
         let secrets = self.secrets(&mut login)?;
-        let changes = self.changes(self.arguments.upgrade);
         if !self.confirm(&changes) {
             complain("Nothing was changed. Run the command again to be asked; --yes does not ask.");
             return Ok(Verdict::Unconfirmed);
@@ -63,6 +64,26 @@ impl Run<'_> {
                 };
                 Problem::Failure(anyhow!("{failure:#}\n{done}{suspension} Fix the cause and run the command again; it continues from there."))
         })
+    }
+
+    /// Stops before any change if a flag would have no effect on the existing target.
+    fn check_flags(&self, changes: &[Change]) -> Result<(), Problem> {
+        let Some(existing) = self.existing else {
+            return Ok(());
+        };
+        let after = existing.after(changes, &self.missing_objects());
+        let (unmet, target) = (
+            unmet::flags(self.arguments, self.mirror, &after),
+            self.mirror.reference(),
+        );
+        if unmet.is_empty() {
+            return Ok(());
+        }
+
+        let problems = unmet.iter().map(|unmet::Unmet { flag, remedy }| {
+            format!("nothing was changed: {flag} does not fit GitTarget {target}: {remedy}")
+        });
+        Err(Problem::Input(problems.collect()))
     }
 
     /// Stops before any change if somebody else has to act first.
@@ -442,17 +463,22 @@ impl Run<'_> {
         }
     }
 
+    fn missing_objects(&self) -> Vec<Value> {
+        let mut objects = self.mirror.objects(self.setup.owner.as_ref());
+        if let Some(existing) = self.existing {
+            objects.retain(|object| match objects::text(&object["kind"]) {
+                "GitProvider" => existing.provider.is_none(),
+                "GitBranch" => existing.branch.is_none(),
+                "WatchRule" => existing.rules.is_empty(),
+                _ => false,
+            });
+        }
+        objects
+    }
+
     fn create_missing(&mut self) -> anyhow::Result<()> {
-        for object in self.mirror.objects(self.setup.owner.as_ref()) {
-            let exists =
-                self.existing
-                    .is_some_and(|existing| match objects::text(&object["kind"]) {
-                        "GitProvider" => existing.provider.is_some(),
-                        "GitBranch" => existing.branch.is_some(),
-                        "WatchRule" => !existing.rules.is_empty(),
-                        _ => true,
-                    });
-            if !exists && objects::create(self.cluster, &object)? {
+        for object in self.missing_objects() {
+            if objects::create(self.cluster, &object)? {
                 self.note(&format!("{} created", objects::title(&object)));
             }
         }

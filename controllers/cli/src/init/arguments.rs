@@ -13,7 +13,8 @@ const AFTER_HELP: &str = "Above several builds, one target covers every applicat
 Without --apply, nothing is changed. Standard output has the objects, for `kubectl apply -f -`. Standard error has the
 commands for the credential and for missing grants.
 
-A later run with --apply shows what its flags would change, and asks. What no flag names stays.
+A later run with --apply shows what its flags would change, and asks. What no flag names stays, and a flag
+that cannot change the target is an error.
 
 Exit codes:
   0  the objects are printed, or the target runs or is on trial
@@ -48,9 +49,10 @@ pub struct Arguments {
     /// How long to wait for the target.
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::save::timeout, requires = "apply")]
     pub(super) timeout: std::time::Duration,
-    /// A root applier or ApplicationSet. Defaults to the parentless ones in the namespace of Flux or Argo CD.
-    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = reference, conflicts_with = "namespace")]
-    pub(super) root: Vec<Reference>,
+    /// A root applier, ApplicationSet or ResourceSet; * matches any text. Defaults to the parentless ones in the
+    /// namespace of Flux or Argo CD.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = root, conflicts_with = "namespace")]
+    pub(super) root: Vec<String>,
     /// Watch only this namespace, to start with one team. May be repeated.
     #[arg(long, value_name = "NAME", value_parser = |name: &str| Namespace::new(name), conflicts_with = "namespace")]
     pub(super) only_namespace: Vec<Namespace>,
@@ -130,12 +132,22 @@ pub struct Arguments {
     /// End --no-helm for an existing target.
     #[arg(long, conflicts_with = "no_helm", requires = "apply")]
     pub(super) helm: bool,
-    /// The KubeProvider of this cluster.
-    #[arg(long, value_name = "NAMESPACE/NAME", default_value = "gitops-reverser/local", value_parser = reference)]
-    pub(super) kube_provider: Reference,
+    /// The KubeProvider of this cluster. Defaults to gitops-reverser/local, or to that of an existing target.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = reference)]
+    pub(super) kube_provider: Option<Reference>,
     /// Mirror Secrets, encrypted for this age recipient (age1…). For one folder, defaults to those that .sops.yaml names for its Secrets.
     #[arg(long, value_name = "KEY")]
     pub(super) age_recipient: Vec<String>,
+}
+
+impl Arguments {
+    /// Returns the KubeProvider for a new target.
+    pub(super) fn kube_provider(&self) -> Reference {
+        self.kube_provider.clone().unwrap_or_else(|| Reference {
+            namespace: "gitops-reverser".to_owned(),
+            name: "local".to_owned(),
+        })
+    }
 }
 
 fn dns_label(text: &str) -> Result<String, String> {
@@ -151,6 +163,13 @@ fn secret_name(text: &str) -> Result<String, String> {
     reference(&format!("default/{text}")).map(|secret| secret.name)
 }
 
+/// Accepts what `spec.appliers.roots` does.
+fn root(text: &str) -> Result<String, String> {
+    let literal = reference(&text.replace('*', "x"))?;
+    Namespace::new(literal.namespace).map_err(|error| error.rule)?;
+    Ok(text.to_owned())
+}
+
 fn reference(text: &str) -> Result<Reference, String> {
     let (namespace, name) = text.split_once('/').ok_or("write NAMESPACE/NAME")?;
     for label in name.split('.') {
@@ -160,4 +179,19 @@ fn reference(text: &str) -> Result<Reference, String> {
         namespace: namespace.to_owned(),
         name: name.to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_root_may_have_wildcards() {
+        for text in ["flux-system/*", "team-*/apps.*", "*/*", "argocd/root"] {
+            assert_eq!(root(text).as_deref(), Ok(text));
+        }
+        for text in ["*", "/*", "flux-system/", "Team/*", "a/b/*"] {
+            assert!(root(text).is_err(), "{text}");
+        }
+    }
 }

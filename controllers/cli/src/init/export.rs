@@ -6,12 +6,14 @@ use serde_json::{Value, json};
 use super::installation::{Installation, referenced};
 use super::mirror::Mirror;
 use super::objects::{self, items};
+use super::{Arguments, unmet};
 use crate::cluster::Cluster;
 use crate::{Problem, Verdict, complain};
 
 const GRANTS: [&str; 2] = ["allowedGitTargets", "allowedApplierClaims"];
 
 pub(super) fn print(
+    arguments: &Arguments,
     cluster: &Cluster,
     mirror: &Mirror,
     installation: Option<&Installation>,
@@ -25,6 +27,12 @@ pub(super) fn print(
             anyhow!("cannot read the GitBranch or the GitProvider of GitTarget {target}").into(),
         );
     };
+
+    let unmet = unmet::flags(arguments, mirror, installation);
+    if !unmet.is_empty() {
+        let flags = Vec::from_iter(unmet.iter().map(|unmet| unmet.flag)).join(", ");
+        return Err(format!("--export prints what runs, and {flags} does not fit GitTarget {target}; leave that out, or run init --apply with it first").into());
+    }
 
     let running = [provider, branch, &installation.target]
         .into_iter()

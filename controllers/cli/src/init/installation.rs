@@ -6,9 +6,11 @@ use serde_json::Value;
 use super::Arguments;
 use super::mirror::{Mirror, Reference};
 use super::objects::{self, text};
+use super::update::Change;
 use crate::Problem;
 use crate::cluster::Cluster;
 
+#[derive(Clone)]
 pub(super) struct Installation {
     pub(super) target: Value,
     /// These are `None` if they are missing or may not be read.
@@ -19,7 +21,10 @@ pub(super) struct Installation {
 
 /// Resolves a reference in an object's spec.
 pub(super) fn referenced(object: &Value, field: &str) -> Reference {
-    let reference = &object["spec"][field];
+    resolved(object, &object["spec"][field])
+}
+
+fn resolved(object: &Value, reference: &Value) -> Reference {
     Reference {
         namespace: text(
             reference
@@ -61,16 +66,62 @@ impl Installation {
             .is_some_and(|branch| !branch["spec"]["pullRequest"].is_null())
     }
 
+    pub(super) fn url(&self) -> Option<RepositoryUrl> {
+        RepositoryUrl::new(text(&self.provider.as_ref()?["spec"]["url"])).ok()
+    }
+
+    /// Returns the branch that the appliers follow, if the GitBranch names it.
+    pub(super) fn applied_branch(&self) -> Option<&str> {
+        let field = match self.has_pull_requests() {
+            true => "parentBranch",
+            false => "branch",
+        };
+        self.branch.as_ref()?["spec"][field].as_str()
+    }
+
+    /// Returns the KubeProvider of the management cluster.
+    pub(super) fn hub(&self) -> Option<Reference> {
+        let reference = self.target.pointer("/spec/appliers/kubeProviderRef")?;
+        Some(resolved(&self.target, reference))
+    }
+
+    /// Returns the entries of all WatchRules.
+    pub(super) fn entries(&self) -> impl Iterator<Item = &Value> {
+        let rules = self.rules.iter();
+        rules.flat_map(|rule| objects::items(&rule["spec"]["rules"]))
+    }
+
+    /// Returns the objects as they are once these are changed, and those are created.
+    pub(super) fn after(&self, changes: &[Change], created: &[Value]) -> Self {
+        let mut after = self.clone();
+        let objects = std::iter::once(&mut after.target)
+            .chain(&mut after.branch)
+            .chain(&mut after.provider)
+            .chain(&mut after.rules);
+        for object in objects {
+            if let Some(change) = changes.iter().find(|change| change.object == *object) {
+                object["spec"] = change.spec.clone();
+            }
+        }
+
+        for object in created.iter().cloned() {
+            match text(&object["kind"]) {
+                "GitProvider" => after.provider = Some(object),
+                "GitBranch" => after.branch = Some(object),
+                "WatchRule" => after.rules.push(object),
+                _ => {}
+            }
+        }
+        after
+    }
+
     /// Gives a mirror the names, the URL and the way to Git that no flag replaces.
     pub(super) fn lend_names(
         &self,
         arguments: &Arguments,
         mirror: &mut Mirror,
     ) -> Result<(), Problem> {
-        let url = self
-            .provider
-            .as_ref()
-            .and_then(|provider| RepositoryUrl::new(text(&provider["spec"]["url"])).ok());
+        let url = self.url();
         let has_other_url = url.as_ref().is_some_and(|url| match arguments.url {
             Some(_) => mirror.url.id() != url.id(),
             None => !mirror.url.reaches(&url.id()),
@@ -108,6 +159,12 @@ impl Installation {
             ).into());
         }
 
+        // The grants go to the providers that the target has.
+        mirror.kube_provider = referenced(&self.target, "kubeProviderRef");
+        if let Some((hub, stored)) = mirror.hub.as_mut().zip(self.hub()) {
+            hub.provider = stored;
+        }
+
         let Some(provider) = &self.provider else {
             return Ok(());
         };
@@ -123,11 +180,8 @@ impl Installation {
             .take()
             .or(spec["secretRef"]["name"].as_str().map(str::to_owned));
         // Kinds that are added get the selector of the others, which the inventories would ignore.
-        let entries = self
-            .rules
-            .iter()
-            .flat_map(|rule| objects::items(&rule["spec"]["rules"]));
-        let mut selectors = entries
+        let mut selectors = self
+            .entries()
             .filter(|entry| entry["resources"] != serde_json::json!(["secrets"]))
             .map(|entry| &entry["objectSelector"]);
         if let Some(selector) = selectors
@@ -153,14 +207,7 @@ impl Installation {
     /// Returns the setting in which the target writes to another place, or for other objects, and that cannot change.
     fn conflict(&self, mirror: &Mirror) -> Option<&'static str> {
         let (stored, wanted) = (&self.target["spec"], &mirror.target.spec);
-        let applied_branch = self.branch.as_ref().and_then(|branch| {
-            let field = if self.has_pull_requests() {
-                "parentBranch"
-            } else {
-                "branch"
-            };
-            branch["spec"][field].as_str()
-        });
+        let applied_branch = self.applied_branch();
         [
             ("spec.path", stored["path"] != wanted["path"]),
             (

@@ -2,7 +2,8 @@
 //!
 //! `remote` reads the checkout. `folder` derives the target of one folder, and `applications` that of all below it; both use `releases`.
 //! `mirror` and `rules` build the objects, and `setup` reads the cluster for the remaining steps. Those go into a `script`, or to `apply`,
-//! once `access` has tried the credential. For an existing `installation`, `update` turns the flags into patches.
+//! once `access` has tried the credential. For an existing `installation`, `update` turns the flags into patches,
+//! and `unmet` finds those that would have no effect.
 
 mod access;
 mod applications;
@@ -32,10 +33,12 @@ mod scene;
 mod schema;
 mod script;
 mod setup;
+mod unmet;
 mod update;
 
 use std::collections::BTreeSet;
 
+use crds::git_target::Appliers;
 use model::{Namespace, Selector, Sensitivity};
 use serde_json::Value;
 use sops::Recipient;
@@ -44,7 +47,7 @@ pub(crate) use self::arguments::Arguments;
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
 pub(crate) use self::folder::default_types;
 use self::installation::Installation;
-use self::mirror::{Mirror, repository_name, slug};
+use self::mirror::{Mirror, Reference, repository_name, slug};
 use self::scene::{Derived, Scene};
 use self::schema::Schema;
 use self::script::Script;
@@ -59,7 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
     let (cluster, mut mirror) = derive(arguments, &mut script)?;
     let installation = Installation::read(&cluster, &mirror)?;
     if arguments.export {
-        return export::print(&cluster, &mirror, installation.as_ref());
+        return export::print(arguments, &cluster, &mirror, installation.as_ref());
     }
 
     if let Some(installation) = &installation {
@@ -120,7 +123,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
     let recipients = recipients
         .collect::<Result<BTreeSet<_>, _>>()
         .map_err(|error| format!("--age-recipient: {error}"))?;
-    let kube_provider = arguments.kube_provider.clone();
+    let kube_provider = arguments.kube_provider();
     let provider_namespace = Namespace::new(kube_provider.namespace.as_str())
         .map_err(|error| format!("--kube-provider: {error}"))?;
 
@@ -137,7 +140,18 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         (None, None) => repository_name(&url),
     };
 
-    let cluster = flags.connect(Sensitivity::default())?;
+    let mut cluster = flags.connect(Sensitivity::default())?;
+    let at = Reference {
+        namespace: kube_provider.namespace.clone(),
+        name: name.clone(),
+    };
+    let stored = stored_appliers(arguments, &cluster, &at, &checkout)?;
+    if let Some(stored) = &stored {
+        cluster
+            .names
+            .extend(stored.cluster.iter().flatten().cloned());
+    }
+    let cluster = cluster.with_registered_names()?;
     script.comment(&format!(
         "GitTarget {name}: folder {} on branch {branch} of {url}",
         checkout.folder
@@ -157,6 +171,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         checkout: &checkout,
         url: &url,
         branch: &branch,
+        stored: stored.as_ref(),
     };
     let Derived {
         mut target,
@@ -194,6 +209,28 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         expressions,
     };
     Ok((cluster, mirror))
+}
+
+/// Returns `spec.appliers` of the target that a later run is about, so that its flags need not be repeated.
+fn stored_appliers(
+    arguments: &Arguments,
+    cluster: &Cluster,
+    at: &Reference,
+    checkout: &Checkout,
+) -> Result<Option<Appliers>, Problem> {
+    let may_be_later_run = arguments.apply || arguments.export;
+    if !may_be_later_run || arguments.cluster.namespace.is_some() {
+        return Ok(None);
+    }
+    let target = objects::get(cluster, "GitTarget", at)?.unwrap_or_default();
+    let spec = &target["spec"];
+    let appliers = serde_json::from_value::<Appliers>(spec["appliers"].clone()).ok();
+
+    // The roots and names of a hub mean nothing in another cluster.
+    Ok(appliers.filter(|appliers| {
+        spec["path"] == serde_json::json!(checkout.folder)
+            && appliers.kube_provider_ref.is_some() == cluster.names.has_hub
+    }))
 }
 
 fn documents(objects: &[Value]) -> String {

@@ -7,6 +7,8 @@ use super::script::Script;
 use crate::Problem;
 
 pub(super) const CREATED: &str = "Created";
+/// The mode of a target that names none.
+pub(super) const ON_EVENT: &str = "OnEvent";
 /// The mode instead of `Created` in a release that lacks it.
 pub(super) const FALLBACK: &str = "Never";
 
@@ -28,7 +30,7 @@ pub(super) fn choose(
         }
         _ if arguments.prune_created => CREATED,
         // It is the default, but a second run has to find the difference.
-        _ if arguments.prune && has_applications => "OnEvent",
+        _ if arguments.prune && has_applications => ON_EVENT,
         _ if !is_default => return Ok(()),
         Some(None) => return Ok(()),
         Some(Some(stored)) => stored,

@@ -55,7 +55,7 @@ pub(super) fn upstream(
 }
 
 /// Drops the password and the query, and over HTTP the user, which is often a token. An error does not quote the URL.
-fn without_credential(url: &str) -> Result<RepositoryUrl, &'static str> {
+pub(super) fn without_credential(url: &str) -> Result<RepositoryUrl, &'static str> {
     let Some((scheme, rest)) = url.split_once("://") else {
         return RepositoryUrl::new(url).map_err(|error| error.rule);
     };

@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use crate::disk::unread;
 use applier_api::census::{Census, Name, Shape};
 use applier_api::client::Api;
-use crds::git_target::InventoryWatch;
+use crds::git_target::{Appliers, InventoryWatch};
 use deployed::Source;
 use kube::api::{ListParams, Request};
 use manifests::folder::{Folder, Joining};
 use model::{FileTree, RepositoryUrl};
-use model::{Namespace, ResourceId};
+use model::{Namespace, ResourceId, wildcard};
 
 use super::applications::{self, Choices, Survey};
 use super::folder::{self, Options, Target};
 use super::mirror::{Hub, Reference};
 use super::releases::Releases;
 use super::script::Script;
-use super::{Arguments, appliers, setup};
+use super::{Arguments, appliers, objects, setup};
 use crate::Problem;
 use crate::checkout::Checkout;
 use crate::cluster::Cluster;
@@ -35,6 +35,8 @@ pub(super) struct Scene<'a> {
     pub(super) checkout: &'a Checkout,
     pub(super) url: &'a RepositoryUrl,
     pub(super) branch: &'a str,
+    /// `spec.appliers` of the existing target.
+    pub(super) stored: Option<&'a Appliers>,
 }
 
 /// What follows from the checkout and the appliers.
@@ -83,7 +85,10 @@ impl Scene<'_> {
             || arguments.appliers
             || arguments.all_namespaces
             || !arguments.only_namespace.is_empty();
-        let is_asked_for = has_flag_for_all || !arguments.root.is_empty() || cluster.names.has_hub;
+        let is_asked_for = has_flag_for_all
+            || !arguments.root.is_empty()
+            || cluster.names.has_hub
+            || self.stored.is_some();
         let has_applications =
             options.namespace.is_none() && (is_asked_for || survey.has_several_builds());
         // The operator reads the releases in the source cluster.
@@ -94,26 +99,37 @@ impl Scene<'_> {
 
         if !has_applications {
             let target = self.of_folder(
+                &survey,
                 &deployments,
                 disk.tree(),
                 options,
                 releases.as_ref(),
                 script,
             );
-            return match (target, census.denials.first()) {
-                (Err(Problem::Input(mut lines)), Some(denial)) => {
-                    lines.push(format!(
-                        "to cover several applications, init must list their appliers: {denial}"
-                    ));
+            let left_out = match arguments.cluster.namespace {
+                Some(_) => Vec::new(),
+                None => survey.left_out(),
+            };
+            return match target {
+                Err(Problem::Input(mut lines)) => {
+                    lines.extend(census.denials.first().map(|denial| {
+                        format!(
+                            "to cover several applications, init must list their appliers: {denial}"
+                        )
+                    }));
+                    lines.extend(left_out);
                     Err(Problem::Input(lines))
                 }
-                (Err(problem), _) => Err(problem),
-                (Ok(target), _) => Ok(Derived {
-                    applier_namespaces: applier_namespaces_of_folder(&survey, &target),
-                    target,
-                    hub: None,
-                    cluster_name: arguments.cluster_name.clone(),
-                }),
+                Err(problem) => Err(problem),
+                Ok(target) => {
+                    left_out.iter().for_each(|line| script.note(line));
+                    Ok(Derived {
+                        applier_namespaces: applier_namespaces_of_folder(&survey, &target),
+                        target,
+                        hub: None,
+                        cluster_name: arguments.cluster_name.clone(),
+                    })
+                }
             };
         }
         let target = applications::target(
@@ -131,8 +147,9 @@ impl Scene<'_> {
             |hub| hub.namespaces.clone(),
         );
         let is_root = |shape: &&Shape| {
-            super::objects::items(&target.spec["appliers"]["roots"])
-                .contains(&Name::from(&shape.applier).key().into())
+            let key = Name::from(&shape.applier).key();
+            let mut roots = objects::items(&target.spec["appliers"]["roots"]).iter();
+            roots.any(|root| wildcard::matches(objects::text(root), &key))
         };
         let roots = census
             .appliers
@@ -156,6 +173,7 @@ impl Scene<'_> {
 
     fn of_folder(
         &self,
+        survey: &Survey<'_>,
         deployments: &Deployments,
         tree: FileTree<'_>,
         mut options: Options,
@@ -163,6 +181,9 @@ impl Scene<'_> {
         script: &mut Script,
     ) -> Result<Target, Problem> {
         let appliers = appliers::Appliers::of(deployments, tree, &options.path);
+        if let Some(problem) = appliers.rendered(survey.is_own_source) {
+            return Err(problem.into());
+        }
         options.applied = appliers.builds(options.namespace.as_ref())?;
 
         if let Some(problem) = deployments
@@ -251,7 +272,7 @@ impl Scene<'_> {
                 .ok()
         };
         let list = list().unwrap_or_default();
-        let names = super::objects::items(&list["items"])
+        let names = objects::items(&list["items"])
             .iter()
             .filter_map(|item| item["metadata"]["namespace"].as_str());
         names.filter_map(|name| Namespace::new(name).ok()).collect()
@@ -261,17 +282,18 @@ impl Scene<'_> {
         let Self {
             arguments, cluster, ..
         } = self;
+        let kube_provider = arguments.kube_provider();
         let held = setup::held_folders(
             &cluster.client,
             self.url,
             self.branch,
-            &arguments.kube_provider.namespace,
+            &kube_provider.namespace,
             &self.checkout.folder,
         );
         Ok(Choices {
-            roots: arguments.root.iter().map(ToString::to_string).collect(),
-            applier_namespaces: cluster
-                .block_on(setup::applier_namespaces(&cluster.applier_client))?,
+            roots: arguments.root.clone(),
+            stored_roots: self.stored.map(|it| it.roots.clone()).unwrap_or_default(),
+            applier_namespaces: cluster.applier_namespaces()?,
             held: cluster.block_on(held)?,
             edits_shared_files: arguments.shared,
             is_applied: arguments.apply,
@@ -304,15 +326,17 @@ impl Scene<'_> {
                 .any(survey.is_own_source)
         });
         let mut namespaces = BTreeSet::from_iter(own.map(|shape| shape.applier.namespace.clone()));
-        namespaces.extend(
-            self.arguments
-                .root
-                .iter()
-                .map(|root| root.namespace.clone()),
-        );
+        // A grant takes no pattern, and the appliers that one matches have been added.
+        let of_roots = self
+            .arguments
+            .root
+            .iter()
+            .filter_map(|root| root.split_once('/'));
+        let literal = of_roots.filter(|(namespace, _)| !namespace.contains('*'));
+        namespaces.extend(literal.map(|(namespace, _)| namespace.to_owned()));
 
         let default = || Reference {
-            namespace: self.arguments.kube_provider.namespace.clone(),
+            namespace: self.arguments.kube_provider().namespace,
             name: HUB.to_owned(),
         };
         self.cluster.names.has_hub.then(|| Hub {

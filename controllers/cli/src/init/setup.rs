@@ -16,10 +16,6 @@ use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use crate::Problem;
 
-/// How the namespace of Flux or Argo CD is known. An applier's own status could be forged.
-const APPLIER_LABEL: &str = "app.kubernetes.io/part-of in (flux,argocd)";
-const APPLIER_NAMESPACES: [&str; 3] = ["flux-system", "argocd", "openshift-gitops"];
-
 pub(super) enum Lookup<T> {
     Found(T),
     Missing,
@@ -242,18 +238,6 @@ pub(super) async fn held_folders(
             .then(|| (folder, format!("{namespace}/{}", target.name_any())))
     });
     Ok(held.collect())
-}
-
-/// Returns where Flux or Argo CD is installed. Tenants cannot label a namespace.
-pub(super) async fn applier_namespaces(client: &Client) -> Result<BTreeSet<String>, Problem> {
-    let labelled = Api::<Namespace>::all(client.clone())
-        .list_metadata(&ListParams::default().labels(APPLIER_LABEL))
-        .await;
-    let mut names = BTreeSet::from(APPLIER_NAMESPACES.map(str::to_owned));
-    if let Lookup::Found(list) = lookup("namespaces", labelled)? {
-        names.extend(list.iter().map(kube::ResourceExt::name_any));
-    }
-    Ok(names)
 }
 
 fn reference(branch: &GitBranch) -> Reference {

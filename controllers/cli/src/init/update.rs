@@ -84,6 +84,9 @@ pub(super) fn changes(
                 fill(spec, &mirror.target.spec, pointer);
             }
         }
+        if upgrades || !arguments.cluster.appliers.applier_cluster.is_empty() {
+            add_cluster_names(&mirror.target.spec, spec);
+        }
         edit_target(arguments, &mirror.target.spec, spec);
     }));
 
@@ -97,6 +100,15 @@ pub(super) fn changes(
         })
     }));
     changes
+}
+
+/// Adds the names by which the appliers know this cluster. A target for one folder needs none: its objects name their
+/// applier.
+fn add_cluster_names(wanted: &Value, spec: &mut Value) {
+    let names = items(&wanted["appliers"]["cluster"]);
+    if !names.is_empty() {
+        add_items(&mut spec["appliers"]["cluster"], names);
+    }
 }
 
 fn edit_target(arguments: &Arguments, wanted: &Value, spec: &mut Value) {
@@ -120,7 +132,11 @@ fn edit_target(arguments: &Arguments, wanted: &Value, spec: &mut Value) {
     }
 
     let fixed = [
-        (arguments.prune, "/prune/mode", json!("OnEvent")),
+        (
+            arguments.prune,
+            "/prune/mode",
+            json!(super::prune::ON_EVENT),
+        ),
         (arguments.helm, "/helm/values", json!("Edit")),
         (arguments.trial, "/suspend", json!(true)),
     ];
@@ -151,10 +167,7 @@ fn edit_rule(
     installation: &Installation,
     spec: &mut Value,
 ) {
-    let entries = installation
-        .rules
-        .iter()
-        .flat_map(|rule| items(&rule["spec"]["rules"]));
+    let entries = installation.entries();
     let named = BTreeSet::from_iter(
         entries
             .flat_map(|entry| items(&entry["resources"]))

@@ -227,7 +227,12 @@ fn compare(flags: &ComparisonFlags) -> Result<Comparison, Problem> {
     ])?;
 
     // Bad paths and keys are reported without a cluster, unless only its types can tell what the paths are.
-    let connect = || flags.cluster.connect(parse_sensitivity(&flags.sensitive)?);
+    let connect = || {
+        let cluster = flags
+            .cluster
+            .connect(parse_sensitivity(&flags.sensitive)?)?;
+        cluster.with_registered_names()
+    };
     if flags
         .operands
         .iter()

@@ -78,7 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
                 .into());
             }
             (targets, false) if targets.is_empty() => of_namespace(&cluster, namespace, None)?,
-            (targets, has_all) => of_targets(&cluster, targets, has_all)?,
+            (targets, has_all) => of_targets(&cluster.with_registered_names()?, targets, has_all)?,
         },
     };
 

@@ -1,11 +1,12 @@
 //! One target for every application: `init --apply`, `spec.appliers` and `status`.
 //!
 //! `company` is a repository, a cluster and the operator. `flux` and `argocd` use the examples with real controllers, and
-//! `recorded` has many appliers that no controller runs. `editor` and `later_init` use a few of those.
+//! `recorded` has many appliers that no controller runs. `editor`, `later_init` and `left_out` use a few of those.
 
 mod argocd;
 pub(crate) mod company;
 mod editor;
 mod flux;
 mod later_init;
+mod left_out;
 pub(crate) mod recorded;
