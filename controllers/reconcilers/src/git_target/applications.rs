@@ -124,7 +124,8 @@ pub(super) fn covered_in(target: &GitTarget) -> impl Iterator<Item = &FolderAppl
     appliers.filter(|applier| applier.state == ApplierState::Applying)
 }
 
-/// Returns the appliers that a target does not cover, and a neighbour does. Their edits are not its own to refuse.
+/// Returns the appliers that a target does not cover, and a neighbour does, with their HelmReleases. Their edits are not
+/// its own to refuse.
 pub(super) fn covered_by_others(observed: &Observed) -> BTreeSet<ApplierOwner> {
     let covered = observed
         .neighbours
@@ -149,7 +150,8 @@ pub(super) fn covered_by_others(observed: &Observed) -> BTreeSet<ApplierOwner> {
         .iter()
         .flat_map(|coverage| &coverage.rows);
     let others = rows.filter(|row| !row.is_covered).filter(is_covered);
-    others.map(|row| row.owner.clone()).collect()
+    let marks = others.flat_map(|row| std::iter::once(&row.owner).chain(&row.releases));
+    marks.cloned().collect()
 }
 
 fn folder_of(target: &Candidate) -> Option<(FolderPath, String)> {

@@ -81,6 +81,8 @@ pub struct Row {
     pub problem: Option<String>,
     /// The number of its objects, by kind and namespace.
     pub counts: BTreeMap<Deployed, usize>,
+    /// The HelmReleases in its inventory, as they mark their objects.
+    pub releases: Vec<ApplierOwner>,
     pub has_chart: bool,
     /// Whether `builds` are all of its sources, and Argo CD renders each as a directory or a kustomization.
     pub has_plain_sources: bool,
@@ -276,10 +278,18 @@ impl Rules<'_> {
                 (has_release && !self.edits_helm_values).then(|| NEEDS_HELM.to_owned())
             }),
             counts: shape.contents.counts.clone(),
+            releases: shape.contents.releases.iter().map(release_mark).collect(),
             has_chart: shape.has_chart,
             edits_helm_values: self.edits_helm_values,
             has_shared_files: false,
         }
+    }
+}
+
+fn release_mark(release: &Name) -> ApplierOwner {
+    ApplierOwner::HelmRelease {
+        namespace: release.namespace.clone(),
+        name: release.name.clone(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! One target for every application: `init --apply`, `spec.appliers` and `status`.
 //!
 //! `company` is a repository, a cluster and the operator. `flux` and `argocd` use the examples with real controllers, and
-//! `recorded` has many appliers that no controller runs. `editor`, `later_init` and `left_out` use a few of those.
+//! `recorded` has many appliers that no controller runs. `editor`, `later_init`, `left_out` and `two_targets` use a few of those.
 
 mod argocd;
 pub(crate) mod company;
@@ -10,3 +10,4 @@ mod flux;
 mod later_init;
 mod left_out;
 pub(crate) mod recorded;
+mod two_targets;

@@ -22,14 +22,18 @@ pub(crate) fn crd(group: &str, kind: &str, plural: &str) -> Value {
     })
 }
 
-fn kustomization(name: &str, path: &str) -> Value {
+pub(super) fn kustomization(name: &str, path: &str) -> Value {
     json!({
         "apiVersion": format!("{KUSTOMIZE}/v1"), "kind": "Kustomization", "metadata": {"name": name, "namespace": "flux-system"},
         "spec": {"path": path, "prune": true, "sourceRef": {"kind": "GitRepository", "name": "flux-system"}},
     })
 }
 
-fn applied(mut applier: Value, commit: &str, inventory: impl Iterator<Item = String>) -> Value {
+pub(super) fn applied(
+    mut applier: Value,
+    commit: &str,
+    inventory: impl Iterator<Item = String>,
+) -> Value {
     let entries = Vec::from_iter(inventory.map(|id| json!({"id": id, "v": "v1"})));
     let revision = format!("main@sha1:{commit}");
     applier["status"] = json!({"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "inventory": {"entries": entries}});
