@@ -115,6 +115,8 @@ impl Unwritten {
             None => UnwrittenKind::Period,
             Some(_) if self.is_deletion => UnwrittenKind::Deletion,
             Some(_) if is_shared && is_found_again => UnwrittenKind::Difference,
+            // The object only lacks a document, and a snapshot has to write that once the file is repaired.
+            Some(_) if self.refusal.code == RefusalCode::UnreadableFile => UnwrittenKind::Refused,
             Some(_) => UnwrittenKind::Fields,
         }
     }

@@ -1,5 +1,6 @@
 //! Configuration errors are reported, and clear once they are fixed.
 
+use anyhow::{Result, ensure};
 use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TEAM, TestEnv};
 use serde_json::Value;
 use testkit::wait;
@@ -184,6 +185,47 @@ fn an_unsupported_kustomization_is_reported_until_it_is_removed() {
     env.wait_file("team-a/configmaps/kept.yaml", |text| text.contains("a: b"))
         .unwrap();
     env.stop_operator().unwrap();
+}
+
+#[test]
+fn a_new_object_beside_an_unreadable_file_is_written_after_a_restart_and_a_repair() -> Result<()> {
+    let unreadable = "clusters/demo/typo.yaml";
+    let seed = [(unreadable, "data: [\n"), ("clusters/demo/README.md", "")];
+    let options = EnvOptions {
+        seed: Vec::from(seed.map(|(path, text)| (path.to_owned(), text.to_owned()))),
+        ..EnvOptions::default()
+    };
+    let mut env = TestEnv::prepare(&options, options.control_plane.clone().start()?)?;
+    env.apply_mirror(&options)?;
+    let patch = r#"--patch={"spec":{"capture":"Edits"}}"#;
+    env.admin
+        .run(&["patch", "gittarget/demo", "-n", TEAM, "--type=merge", patch])?;
+    env.start_operator()?;
+    env.wait_ready("demo")?;
+
+    env.admin.run(&[
+        "create",
+        "configmap",
+        "kept",
+        "-n",
+        TEAM,
+        "--from-literal=a=b",
+    ])?;
+    wait::until_ok("the refusal to be stored", wait::GENEROUS, || {
+        let target = env.admin.json(&["get", "gittarget", "demo", "-n", TEAM])?;
+        let stored = target["status"]["unwritten"]["remembered"].to_string();
+        ensure!(stored.contains("team-a/kept"), "{stored}");
+        Ok(())
+    })?;
+    env.stop_operator()?;
+
+    let clone = env.git.clone("platform")?;
+    clone.remove(unreadable)?;
+    clone.commit("Remove the typo")?;
+    clone.push()?;
+    env.start_operator()?;
+    env.wait_file("team-a/configmaps/kept.yaml", |text| text.contains("a: b"))?;
+    env.stop_operator()
 }
 
 #[test]
