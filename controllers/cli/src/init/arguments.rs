@@ -60,10 +60,10 @@ pub struct Arguments {
     #[arg(long, conflicts_with_all = ["only_namespace", "namespace"])]
     pub(super) all_namespaces: bool,
     /// Also commit edits of the cluster-scoped kinds that are deployed, such as Namespaces and ClusterRoles.
-    #[arg(long, conflicts_with = "namespace")]
+    #[arg(long, conflicts_with_all = ["namespace", "selector"])]
     pub(super) cluster_scoped: bool,
     /// Also commit edits of Kustomizations, their sources, and Applications.
-    #[arg(long, conflicts_with = "namespace")]
+    #[arg(long, conflicts_with_all = ["namespace", "selector"])]
     pub(super) appliers: bool,
     /// This cluster's name in pull requests and in the committer's email. Defaults to the one in the root's path.
     #[arg(long, value_name = "NAME", value_parser = dns_label)]
